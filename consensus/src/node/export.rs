@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::engine::{Export, ExportPage, GatheringExport};
-use vivarium_storage::runtime::{now, sleep, sometimes};
+use vivarium_storage::runtime::{BoxFuture, now, sleep, sometimes};
 
 /// The timeout of one page, which may queue behind the chunks of copies and snapshots.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(10);
@@ -28,13 +28,15 @@ impl Node {
     ///
     /// # Errors
     /// `ShardsUnavailable`; `Reopened` (take a new snapshot), `Stopped`.
-    pub async fn export_all_shards(&self, export: Export) -> Result<ClusterExport> {
-        let (shards, export) = (self.running()?.shards.clone(), GatheringExport::new(export));
-        let (snapshot, pin) = (export.snapshot(), Read::Pin { id: self.runtime().random() });
-        let (found, _) = shards.read((snapshot, snapshot.version()), (export.missing(), pin), None).await?;
-        let pin = |(node, found)| if let Found::Pin(pin) = found { Ok((node, pin)) } else { Err(Error::Reopened) };
-        let pins = found.into_iter().map(pin).collect::<Result<_>>()?;
-        Ok(ClusterExport { export, shards, pins })
+    pub fn export_all_shards(&self, export: Export) -> BoxFuture<'_, Result<ClusterExport>> {
+        Box::pin(async move {
+            let (shards, export) = (self.running()?.shards.clone(), GatheringExport::new(export));
+            let (snapshot, pin) = (export.snapshot(), Read::Pin { id: self.runtime().random() });
+            let (found, _) = shards.read((snapshot, snapshot.version()), (export.missing(), pin), None).await?;
+            let pin = |(node, found)| if let Found::Pin(pin) = found { Ok((node, pin)) } else { Err(Error::Reopened) };
+            let pins = found.into_iter().map(pin).collect::<Result<_>>()?;
+            Ok(ClusterExport { export, shards, pins })
+        })
     }
 }
 
@@ -48,15 +50,18 @@ impl ClusterExport {
     ///
     /// # Errors
     /// `Refused` if a replica was lost; storage errors.
-    pub async fn next(&mut self) -> Result<Option<Vec<u8>>> {
-        let chunk = self.chunk().await;
-        if chunk.is_err() || self.is_over() {
-            for (node, pin) in std::mem::take(&mut self.pins) {
-                // A pin that is not released expires.
-                self.shards.call(node, &ShardRequest::Unpin(pin), now() + RETRY_PAUSE).await;
+    #[expect(clippy::should_implement_trait, reason = "it returns a future")]
+    pub fn next(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>> {
+        Box::pin(async move {
+            let chunk = self.chunk().await;
+            if chunk.is_err() || self.is_over() {
+                for (node, pin) in std::mem::take(&mut self.pins) {
+                    // A pin that is not released expires.
+                    self.shards.call(node, &ShardRequest::Unpin(pin), now() + RETRY_PAUSE).await;
+                }
             }
-        }
-        chunk
+            chunk
+        })
     }
 
     async fn chunk(&mut self) -> Result<Option<Vec<u8>>> {

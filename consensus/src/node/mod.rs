@@ -31,7 +31,7 @@ use rpc_server::RpcServer;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_storage::runtime::{self, Instant, Runtime, Task};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, Runtime, Task};
 use vivarium_storage::{DataFolder, Identity, Store, Version};
 
 /// The longest replay: a log of five segments is applied in seconds, on a slow disk in minutes.
@@ -59,27 +59,29 @@ impl Node {
     /// # Errors
     /// Storage errors: locked, foreign or corrupt folder, and what the operating system refuses; `Refused` for an empty
     /// folder where a node of a cluster is expected.
-    pub async fn open(options: NodeOptions) -> Result<Node> {
-        if options.cluster.is_some() {
-            recovery::expect_node(&options.dir)?;
-        }
-        let folder = Arc::new(DataFolder::open(&options.dir)?);
-        let identity = recovery::identify(&folder, &options.runtime)?;
-        let Some(cluster) = options.cluster.clone() else {
-            return Node::open_with(folder, identity, options, ClusterAccess::none()).await;
-        };
-        let token = membership::prepare(&folder, &identity, &options.runtime)?;
-        // Resume a replacement that a crash interrupted.
-        let identity = membership::replace(&folder, identity, &cluster, &token, &options.runtime).await?;
-        match Node::open_member(&folder, identity, &options, &cluster, &token).await {
-            Err(Error::Storage(vivarium_storage::Error::Corrupt { .. }))
-                if membership::begin_replacement(&folder, &identity, &options)? =>
-            {
-                let identity = membership::replace(&folder, identity, &cluster, &token, &options.runtime).await?;
-                Node::open_member(&folder, identity, &options, &cluster, &token).await
+    pub fn open(options: NodeOptions) -> BoxFuture<'static, Result<Node>> {
+        Box::pin(async move {
+            if options.cluster.is_some() {
+                recovery::expect_node(&options.dir)?;
             }
-            opened => opened,
-        }
+            let folder = Arc::new(DataFolder::open(&options.dir)?);
+            let identity = recovery::identify(&folder, &options.runtime)?;
+            let Some(cluster) = options.cluster.clone() else {
+                return Node::open_with(folder, identity, options, ClusterAccess::none()).await;
+            };
+            let token = membership::prepare(&folder, &identity, &options.runtime)?;
+            // Resume a replacement that a crash interrupted.
+            let identity = membership::replace(&folder, identity, &cluster, &token, &options.runtime).await?;
+            match Node::open_member(&folder, identity, &options, &cluster, &token).await {
+                Err(Error::Storage(vivarium_storage::Error::Corrupt { .. }))
+                    if membership::begin_replacement(&folder, &identity, &options)? =>
+                {
+                    let identity = membership::replace(&folder, identity, &cluster, &token, &options.runtime).await?;
+                    Node::open_member(&folder, identity, &options, &cluster, &token).await
+                }
+                opened => opened,
+            }
+        })
     }
 
     /// Opens a clustered node.
@@ -180,12 +182,26 @@ impl Node {
     /// # Errors
     /// `Unavailable`, `DeadlineExceeded`, `VersionGone`, `Stopped`.
     pub async fn begin(&self, consistency: Consistency, deadline: Instant) -> Result<Transaction> {
-        loop {
-            match Transaction::begin(self.wait_running(deadline).await?, consistency, deadline).await {
-                Err(Error::Reopened) => self.pause_for_reopen(deadline).await?,
-                begun => return begun,
-            }
+        // Every request begins a stale transaction, which needs no waiting and no allocation.
+        if let Some(transaction) = self.begin_at_once(consistency) {
+            return Ok(transaction);
         }
+        self.begin_waiting(consistency, deadline).await
+    }
+
+    fn begin_at_once(&self, consistency: Consistency) -> Option<Transaction> {
+        if consistency == Consistency::Stale { Transaction::begin_stale(self.running().ok()?).ok() } else { None }
+    }
+
+    fn begin_waiting(&self, consistency: Consistency, deadline: Instant) -> BoxFuture<'_, Result<Transaction>> {
+        Box::pin(async move {
+            loop {
+                match Transaction::begin(self.wait_running(deadline).await?, consistency, deadline).await {
+                    Err(Error::Reopened) => self.pause_for_reopen(deadline).await?,
+                    begun => return begun,
+                }
+            }
+        })
     }
 
     /// Makes `version` readable: no future commit gets it or a lower one, and the local store has all commits up to
@@ -193,25 +209,29 @@ impl Node {
     ///
     /// # Errors
     /// `VersionGone` if it is ahead of the leader's clock; those of [`Node::begin`].
-    pub async fn close_version(&self, version: Version, deadline: Instant) -> Result<()> {
-        loop {
-            let reached = self.wait_running(deadline).await?.leader.reach_version(version, deadline).await;
-            match reached {
-                Err(Error::Reopened) => self.pause_for_reopen(deadline).await?,
-                reached => return reached,
+    pub fn close_version(&self, version: Version, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            loop {
+                let reached = self.wait_running(deadline).await?.leader.reach_version(version, deadline).await;
+                match reached {
+                    Err(Error::Reopened) => self.pause_for_reopen(deadline).await?,
+                    reached => return reached,
+                }
             }
-        }
+        })
     }
 
     /// Resolves once a commit after `since` has written into `reads` and can be read on this node. Holds no snapshot.
     ///
     /// It also resolves when that cannot be ruled out: when very many keys were written between `since` and this call,
     /// and when the node reopens, stops or closes. A node that is cut off sees no commits; a strong read detects that.
-    pub async fn changed(&self, reads: ReadSet, since: Version) {
-        let table = self.handle.lifecycle.wait_running().await.map(|running| running.watches.clone());
-        if let Some(watch) = table.ok().and_then(|table| table.watch(reads, since)) {
-            watch.fired().await;
-        }
+    pub fn changed(&self, reads: ReadSet, since: Version) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let table = self.handle.lifecycle.wait_running().await.map(|running| running.watches.clone());
+            if let Some(watch) = table.ok().and_then(|table| table.watch(reads, since)) {
+                watch.fired().await;
+            }
+        })
     }
 
     /// The number of calls of [`Node::changed`] that are waiting.
@@ -226,9 +246,11 @@ impl Node {
     ///
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`.
-    pub async fn agreed_time(&self) -> Result<Option<u64>> {
-        let running = self.running()?;
-        Ok(running.clock.agreed_time(&running.leader).await)
+    pub fn agreed_time(&self) -> BoxFuture<'_, Result<Option<u64>>> {
+        Box::pin(async move {
+            let running = self.running()?;
+            Ok(running.clock.agreed_time(&running.leader).await)
+        })
     }
 
     /// Yields to the supervisor, which is about to reopen the node.
@@ -255,16 +277,16 @@ impl Node {
     ///
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`, `Storage`.
-    pub async fn members_below(&self, required: FeatureLevel) -> Result<Vec<u64>> {
-        membership::members_below(&self.running()?, required).await
+    pub fn members_below(&self, required: FeatureLevel) -> BoxFuture<'_, Result<Vec<u64>>> {
+        Box::pin(async move { membership::members_below(&self.running()?, required).await })
     }
 
     /// The members below [`FeatureLevel::CONVERSIONS`].
     ///
     /// # Errors
     /// As [`Node::members_below`].
-    pub async fn outdated_members(&self) -> Result<Vec<u64>> {
-        self.members_below(FeatureLevel::CONVERSIONS).await
+    pub fn outdated_members(&self) -> BoxFuture<'_, Result<Vec<u64>>> {
+        Box::pin(async move { self.members_below(FeatureLevel::CONVERSIONS).await })
     }
 
     /// The cluster's join token; `None` for a standalone node.
@@ -286,37 +308,39 @@ impl Node {
     /// # Errors
     /// `Refused` if there is no such node, or the rest would lack a quorum or a shard; `Unavailable`; `DeadlineExceeded`, after
     /// which the removal may still complete.
-    pub async fn remove_member(&self, id: u64, deadline: Instant) -> Result<()> {
-        membership::remove(&self.running()?, id, deadline).await
+    pub fn remove_member(&self, id: u64, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { membership::remove(&self.running()?, id, deadline).await })
     }
 
     /// Transfers leadership to the voter `to`, or by default to the most up-to-date one, and waits for the transfer.
     ///
     /// # Errors
     /// `Refused` when it is no voter or does not take over in time, `Unavailable`.
-    pub async fn transfer_leadership(&self, to: Option<u64>, deadline: Instant) -> Result<()> {
-        self.running()?.leader.transfer_leadership(to, deadline).await
+    pub fn transfer_leadership(&self, to: Option<u64>, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { self.running()?.leader.transfer_leadership(to, deadline).await })
     }
 
     /// The outcome of the mutation with this key, if it committed and has not expired.
     ///
     /// # Errors
     /// As [`Node::begin`] with strong consistency.
-    pub async fn outcome(&self, key: &IdempotencyKey, deadline: Instant) -> Result<Option<Outcome>> {
-        loop {
-            let running = self.wait_running(deadline).await?;
-            match running.leader.linearizable_barrier(deadline).await {
-                Err(Error::Reopened) => {}
-                reached => {
-                    reached?;
-                    let record = idempotency::find(&running.store.snapshot(), key)?;
-                    return Ok(record.map(|record| record.outcome));
+    pub fn outcome<'f>(&'f self, key: &'f IdempotencyKey, deadline: Instant) -> BoxFuture<'f, Result<Option<Outcome>>> {
+        Box::pin(async move {
+            loop {
+                let running = self.wait_running(deadline).await?;
+                match running.leader.linearizable_barrier(deadline).await {
+                    Err(Error::Reopened) => {}
+                    reached => {
+                        reached?;
+                        let record = idempotency::find(&running.store.snapshot(), key)?;
+                        return Ok(record.map(|record| record.outcome));
+                    }
                 }
+                // Holding the running node would block reopening.
+                drop(running);
+                self.pause_for_reopen(deadline).await?;
             }
-            // Holding the running node would block reopening.
-            drop(running);
-            self.pause_for_reopen(deadline).await?;
-        }
+        })
     }
 
     /// As [`Node::outcome`], but from the local store only: `None` is not conclusive.
@@ -332,14 +356,16 @@ impl Node {
     ///
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`, `DeadlineExceeded`.
-    pub async fn queues(&self, deadline: Instant) -> Result<QueueDepths> {
-        let running = self.running()?;
-        let (client, counted) = oneshot::channel();
-        running.notify(DriverMessage::QueueDepths(client));
-        with_deadline(deadline, counted)
-            .await
-            .ok_or(Error::DeadlineExceeded)?
-            .map_err(|_| running.progress.stop_error())
+    pub fn queues(&self, deadline: Instant) -> BoxFuture<'_, Result<QueueDepths>> {
+        Box::pin(async move {
+            let running = self.running()?;
+            let (client, counted) = oneshot::channel();
+            running.notify(DriverMessage::QueueDepths(client));
+            with_deadline(deadline, counted)
+                .await
+                .ok_or(Error::DeadlineExceeded)?
+                .map_err(|_| running.progress.stop_error())
+        })
     }
 
     /// The node's status; while it reopens, the last known one.
@@ -348,8 +374,8 @@ impl Node {
     }
 
     /// Resolves when the node has stopped by itself, after a storage failure, with the reason.
-    pub async fn stopped(&self) -> String {
-        self.handle.lifecycle.stopped().await
+    pub fn stopped(&self) -> BoxFuture<'_, String> {
+        Box::pin(async move { self.handle.lifecycle.stopped().await })
     }
 
     /// The store, which may lack shards, for status, verification and export. Drop it soon: no snapshot can be installed while it is held.
@@ -370,7 +396,7 @@ impl Node {
     ///
     /// # Errors
     /// Errors of the final fsyncs; `Stopped` if the node had already failed.
-    pub async fn close(&self) -> Result<()> {
-        self.handle.lifecycle.close().await
+    pub fn close(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { self.handle.lifecycle.close().await })
     }
 }

@@ -12,7 +12,7 @@ use futures_util::future::join3;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{Instant, sleep};
+use vivarium_storage::runtime::{BoxFuture, Instant, sleep};
 use vivarium_storage::{KeyRange, Space, key};
 
 /// The pause between rounds that find nothing to do.
@@ -36,28 +36,30 @@ impl Node {
     /// # Errors
     /// `Refused` outside a cluster, and the first time while a member is unreachable or of an older release; those of
     /// transactions.
-    pub async fn set_replicas(&self, replicas: Replicas, deadline: Instant) -> Result<()> {
-        rebalance::set_replicas(&self.running()?, replicas, deadline).await
+    pub fn set_replicas(&self, replicas: Replicas, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { rebalance::set_replicas(&self.running()?, replicas, deadline).await })
     }
 
     /// Pauses or resumes the moves of shards.
     ///
     /// # Errors
     /// `Refused` if the number of replicas was never set; those of transactions.
-    pub async fn set_moves(&self, moves: Moves, deadline: Instant) -> Result<()> {
-        let set = |map: &mut ShardMap| {
-            map.is_paused = moves == Moves::Paused;
-            Ok(())
-        };
-        update_shard_map(&self.running()?, deadline, set).await
+    pub fn set_moves(&self, moves: Moves, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let set = |map: &mut ShardMap| {
+                map.is_paused = moves == Moves::Paused;
+                Ok(())
+            };
+            update_shard_map(&self.running()?, deadline, set).await
+        })
     }
 
     /// Asks every member for its shards. Needs no leader, and takes 1.5 seconds at most.
     ///
     /// # Errors
     /// `Reopened`, `Stopped`, storage errors.
-    pub async fn shard_status(&self) -> Result<ShardStatus> {
-        rebalance::status(&*self.running()?).await
+    pub fn shard_status(&self) -> BoxFuture<'_, Result<ShardStatus>> {
+        Box::pin(async move { rebalance::status(&*self.running()?).await })
     }
 
     /// The shards of this node alone.
@@ -88,16 +90,18 @@ impl Node {
     ///
     /// # Errors
     /// As [`ClusterSnapshot::scan_many`].
-    pub async fn measure(&self, space: Space, range: KeyRange) -> Result<u64> {
-        let (mut scan, mut total) = (Scan { range, reverse: false, limit: MEASURED_AT_ONCE }, 0);
-        loop {
-            // A new snapshot for each batch: a long-lived one would pin history.
-            let (bytes, last) = self.cluster_snapshot()?.measure(space, &scan).await?;
-            total += bytes;
-            let Some(last) = last else { return Ok(total) };
-            scan.range.start = key::successor(&last);
-            tokio::task::yield_now().await;
-        }
+    pub fn measure(&self, space: Space, range: KeyRange) -> BoxFuture<'_, Result<u64>> {
+        Box::pin(async move {
+            let (mut scan, mut total) = (Scan { range, reverse: false, limit: MEASURED_AT_ONCE }, 0);
+            loop {
+                // A new snapshot for each batch: a long-lived one would pin history.
+                let (bytes, last) = self.cluster_snapshot()?.measure(space, &scan).await?;
+                total += bytes;
+                let Some(last) = last else { return Ok(total) };
+                scan.range.start = key::successor(&last);
+                tokio::task::yield_now().await;
+            }
+        })
     }
 }
 

@@ -34,22 +34,29 @@ impl Transaction {
         consistency: Consistency,
         deadline: Instant,
     ) -> Result<Transaction> {
-        let mut is_newest = consistency == Consistency::Strong;
         match consistency {
             Consistency::Strong => node.leader.linearizable_barrier(deadline).await?,
-            Consistency::Stale => {
-                node.progress.check()?;
-                is_newest = node.progress.is_sole_leader();
-            }
+            Consistency::Stale => return Transaction::begin_stale(node),
             Consistency::Within(age) if node.progress.is_fresh(age) || mutant("read-01") => node.progress.check()?,
             Consistency::Within(_) => node.leader.linearizable_barrier(deadline).await?,
             Consistency::At(version) => return Transaction::begin_at(node, version, deadline).await,
             Consistency::AtLeast(_) if mutant("read-02") => node.progress.check()?,
             Consistency::AtLeast(version) => node.progress.wait_for_version(version, deadline).await?,
         }
+        Ok(Transaction::at_local_version(node, consistency == Consistency::Strong))
+    }
+
+    /// Begins a transaction with [`Consistency::Stale`].
+    pub(crate) fn begin_stale(node: Arc<RunningNode>) -> Result<Transaction> {
+        node.progress.check()?;
+        let is_newest = node.progress.is_sole_leader();
+        Ok(Transaction::at_local_version(node, is_newest))
+    }
+
+    fn at_local_version(node: Arc<RunningNode>, is_newest: bool) -> Transaction {
         let snapshot = node.store.snapshot();
         let version = snapshot.version();
-        Ok(Transaction::new(node, snapshot, version, is_newest))
+        Transaction::new(node, snapshot, version, is_newest)
     }
 
     async fn begin_at(node: Arc<RunningNode>, version: Version, deadline: Instant) -> Result<Transaction> {

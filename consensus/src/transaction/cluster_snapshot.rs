@@ -13,7 +13,7 @@ use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Ver
 /// Link tombstones have the database 0.
 const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
 
-type Rows = Vec<(Bytes, Cell)>;
+pub(super) type Rows = Vec<(Bytes, Cell)>;
 
 /// The stored rows of all shards as of this node's newest version, for reads outside a transaction. Tombstones hide
 /// no links here. Drop it soon: no snapshot can be installed while it is held.

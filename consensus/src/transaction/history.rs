@@ -5,7 +5,7 @@ use super::cluster_snapshot::RoutedReader;
 use crate::state_machine::FeatureLevel;
 use crate::{Error, Result};
 use vivarium_storage::engine::{ChangePage, CommitChanges, Retention};
-use vivarium_storage::runtime::sometimes;
+use vivarium_storage::runtime::{BoxFuture, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Space, Version, key};
 
 impl Transaction {
@@ -49,32 +49,34 @@ impl Transaction {
     /// # Errors
     /// `VersionGone` if some of these changes are not kept, or `after` is later than the transaction; `VersionLost`;
     /// those of [`Transaction::get_many`].
-    pub async fn changes(
+    pub fn changes(
         &mut self,
         database: DatabaseId,
         collection: CollectionId,
         after: Version,
         limit: usize,
-    ) -> Result<ChangePage> {
-        self.node.progress.check_reads()?;
-        self.batches += 1;
-        if after > self.version {
-            return Err(Error::VersionGone { version: after, oldest: self.oldest_version(database, collection) });
-        }
-        if let Some(lost) = self.snapshot.lost_around(after).map_err(|error| self.read_error(error))? {
-            sometimes("a token names a version that a recovery lost");
-            return Err(Error::VersionLost { version: after, kept: lost.kept });
-        }
-        if self.recording {
-            self.read_set.range(Space::Document, key::documents(database, collection));
-        }
-        let page = match self.routed(Space::Document) {
-            Some(reader) => reader.changes((database, collection), after, limit).await,
-            None => self.snapshot.changes((database, collection), after, self.version, limit).map_err(Error::from),
-        };
-        let page = page.map_err(|error| self.routed_error(error))?;
-        self.budget.charge(page.commits.len()).await?;
-        Ok(page)
+    ) -> BoxFuture<'_, Result<ChangePage>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            if after > self.version {
+                return Err(Error::VersionGone { version: after, oldest: self.oldest_version(database, collection) });
+            }
+            if let Some(lost) = self.snapshot.lost_around(after).map_err(|error| self.read_error(error))? {
+                sometimes("a token names a version that a recovery lost");
+                return Err(Error::VersionLost { version: after, kept: lost.kept });
+            }
+            if self.recording {
+                self.read_set.range(Space::Document, key::documents(database, collection));
+            }
+            let page = match self.routed(Space::Document) {
+                Some(reader) => reader.changes((database, collection), after, limit).await,
+                None => self.snapshot.changes((database, collection), after, self.version, limit).map_err(Error::from),
+            };
+            let page = page.map_err(|error| self.routed_error(error))?;
+            self.budget.charge(page.commits.len()).await?;
+            Ok(page)
+        })
     }
 
     /// At most `limit` committed changes of a record up to `through`, newest first, as far back as its history is
@@ -82,26 +84,28 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub async fn versions(
+    pub fn versions(
         &mut self,
         database: DatabaseId,
         collection: CollectionId,
         id: DocumentId,
         through: Version,
         limit: usize,
-    ) -> Result<Vec<CommitChanges>> {
-        self.node.progress.check_reads()?;
-        self.batches += 1;
-        let key = key::document(database, collection, id);
-        self.depend_on(Space::Document, &key);
-        let at = through.min(self.version);
-        let found = match self.routed(Space::Document) {
-            Some(reader) => RoutedReader { at, ..reader }.versions(key, limit).await,
-            None => self.snapshot.versions(&key, at, limit).map_err(Error::from),
-        };
-        let found = found.map_err(|error| self.routed_error(error))?;
-        self.budget.charge(found.len()).await?;
-        Ok(found)
+    ) -> BoxFuture<'_, Result<Vec<CommitChanges>>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            let key = key::document(database, collection, id);
+            self.depend_on(Space::Document, &key);
+            let at = through.min(self.version);
+            let found = match self.routed(Space::Document) {
+                Some(reader) => RoutedReader { at, ..reader }.versions(key, limit).await,
+                None => self.snapshot.versions(&key, at, limit).map_err(Error::from),
+            };
+            let found = found.map_err(|error| self.routed_error(error))?;
+            self.budget.charge(found.len()).await?;
+            Ok(found)
+        })
     }
 
     /// Sets the retention of a collection from this commit on; `None` releases its retained history for good. Writes

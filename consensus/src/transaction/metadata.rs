@@ -4,6 +4,7 @@ use super::{Transaction, tombstone};
 use crate::Result;
 use crate::conflict_check::uncommitted_cell;
 use crate::state_machine::FeatureLevel;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
 
 impl Transaction {
@@ -45,17 +46,19 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub async fn grows_data(&self) -> Result<bool> {
-        let (mut added, mut removed) = (0, 0);
-        for space in [Space::Document, Space::Index, Space::KeyValue] {
-            let mut keys = self.written(space);
-            keys.retain(|key| !(space == Space::Index && tombstone::is_tombstone(key)));
-            for (key, stored) in keys.iter().zip(self.peek_many(space, &keys).await?) {
-                added += self.writes.get(space, key).flatten().map_or(0, |value| key.len() + value.len());
-                removed += stored.map_or(0, |cell| key.len() + cell.value.len());
+    pub fn grows_data(&self) -> BoxFuture<'_, Result<bool>> {
+        Box::pin(async move {
+            let (mut added, mut removed) = (0, 0);
+            for space in [Space::Document, Space::Index, Space::KeyValue] {
+                let mut keys = self.written(space);
+                keys.retain(|key| !(space == Space::Index && tombstone::is_tombstone(key)));
+                for (key, stored) in keys.iter().zip(self.peek_many(space, &keys).await?) {
+                    added += self.writes.get(space, key).flatten().map_or(0, |value| key.len() + value.len());
+                    removed += stored.map_or(0, |cell| key.len() + cell.value.len());
+                }
             }
-        }
-        Ok(added > removed)
+            Ok(added > removed)
+        })
     }
 
     /// From this commit on, a node below `level` can neither join nor open the store. The commit conflicts with a

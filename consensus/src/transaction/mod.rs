@@ -27,11 +27,11 @@ use crate::conflict_check::{ReadSet, UNCOMMITTED, WriteSet, uncommitted_cell};
 use crate::running_node::RunningNode;
 use crate::{Error, Result};
 use cluster_snapshot::RoutedReader;
-use read_budget::{KEYS_AT_ONCE, ReadBudget};
+use read_budget::{KEYS_AT_ONCE, ReadBudget, StartedRead};
 use std::sync::Arc;
 use tombstone::Tombstones;
 use vivarium_storage::engine::catalog_key;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version, key};
 
 /// A transaction. Dropping it without committing leaves nothing behind.
@@ -171,34 +171,63 @@ impl Transaction {
     /// # Errors
     /// `VersionGone`, `Storage`, `ShardsUnavailable`, `Reopened` (run again); `ReadsTooMuch`, `DeadlineExceeded` where its reads have a limit.
     pub async fn get_many(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
-        self.node.progress.check_reads()?;
-        self.batches += 1;
-        let mut cells = self.stored(space, keys).await?;
+        match self.start_get(space, keys)? {
+            StartedRead::Done(cells) => Ok(cells),
+            StartedRead::Waiting(rest) => rest.await,
+        }
+    }
+
+    fn start_get<'a>(&'a mut self, space: Space, keys: &'a [Key]) -> Result<StartedRead<'a, Vec<Option<Cell>>>> {
+        self.record_get(space, keys)?;
+        if keys.is_empty() {
+            return Ok(StartedRead::Done(Vec::new()));
+        }
+        if keys.len() > KEYS_AT_ONCE || self.routed(space).is_some() {
+            return Ok(StartedRead::Waiting(Box::pin(async move {
+                let mut cells = self.stored(space, keys).await?;
+                self.apply_writes(space, keys, &mut cells);
+                Ok(cells)
+            })));
+        }
+        let mut cells = self.snapshot.get_many(space, keys, self.version).map_err(|error| self.read_error(error))?;
+        self.hide_dead_links(space, keys, &mut cells);
+        self.apply_writes(space, keys, &mut cells);
+        self.budget.charge_for(keys.len(), cells)
+    }
+
+    fn apply_writes(&self, space: Space, keys: &[Key], cells: &mut [Option<Cell>]) {
         if !self.writes.is_untouched(space) {
-            for (key, cell) in keys.iter().zip(&mut cells) {
+            for (key, cell) in keys.iter().zip(cells) {
                 if let Some(written) = self.writes.get(space, key) {
                     *cell = written.map(uncommitted_cell);
                 }
             }
         }
-        Ok(cells)
     }
 
     /// As [`Transaction::get_many`], but ignores the transaction's own writes.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub async fn get_stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
-        self.node.progress.check_reads()?;
-        self.batches += 1;
-        self.stored(space, keys).await
+    pub fn get_stored<'f>(&'f mut self, space: Space, keys: &'f [Key]) -> BoxFuture<'f, Result<Vec<Option<Cell>>>> {
+        Box::pin(async move {
+            self.record_get(space, keys)?;
+            self.stored(space, keys).await
+        })
     }
 
-    async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
+    /// Counts a batch of point reads, and adds its keys to the read set.
+    fn record_get(&mut self, space: Space, keys: &[Key]) -> Result<()> {
+        self.node.progress.check_reads()?;
+        self.batches += 1;
         self.prepare_reads(space, keys.first().map(|key| &**key))?;
         if self.recording {
             keys.iter().for_each(|key| self.read_set.key(space, key));
         }
+        Ok(())
+    }
+
+    async fn stored(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         let mut cells = Vec::new();
         // A batch costs replicas one round trip, whatever its size.
         for keys in keys.chunks(if self.routed(space).is_some() { usize::MAX } else { KEYS_AT_ONCE }) {
@@ -214,12 +243,16 @@ impl Transaction {
             }
             self.budget.charge(keys.len()).await?;
         }
+        self.hide_dead_links(space, keys, &mut cells);
+        Ok(cells)
+    }
+
+    fn hide_dead_links(&self, space: Space, keys: &[Key], cells: &mut [Option<Cell>]) {
         if let Some(tombstones) = self.tombstones.as_ref().filter(|_| space == Space::Index) {
-            for (key, cell) in keys.iter().zip(&mut cells) {
+            for (key, cell) in keys.iter().zip(cells) {
                 cell.take_if(|cell| tombstones.hides(key, cell.version));
             }
         }
-        Ok(cells)
     }
 
     /// The keys that it has written in a space so far, ascending; those that it removed too.

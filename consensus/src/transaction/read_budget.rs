@@ -6,7 +6,7 @@ use crate::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use vivarium_storage::runtime::{self, Instant, buggify};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, buggify};
 
 /// Point reads per piece. An uncached one takes about 0.1 ms.
 pub(crate) const KEYS_AT_ONCE: usize = 64;
@@ -27,6 +27,13 @@ pub struct ReadLimit {
     pub rows_max: u64,
     /// The deadline for all reads.
     pub deadline: Instant,
+}
+
+/// A read after its synchronous part. An `async fn` is compiled again wherever it is awaited, so the public reads only
+/// match on this: a small local read allocates no future, and all others are boxed.
+pub(crate) enum StartedRead<'a, T> {
+    Done(T),
+    Waiting(BoxFuture<'a, Result<T>>),
 }
 
 /// What a transaction has read so far.
@@ -80,6 +87,25 @@ impl ReadBudget {
     /// # Errors
     /// `ReadsTooMuch`, `DeadlineExceeded`.
     pub async fn charge(&mut self, rows: usize) -> Result<()> {
+        if self.count(rows)? {
+            self.yield_turn().await;
+        }
+        Ok(())
+    }
+
+    /// As [`ReadBudget::charge`], for a read that has its result.
+    pub fn charge_for<'a, T: Send + 'a>(&'a mut self, rows: usize, result: T) -> Result<StartedRead<'a, T>> {
+        if !self.count(rows)? {
+            return Ok(StartedRead::Done(result));
+        }
+        Ok(StartedRead::Waiting(Box::pin(async move {
+            self.yield_turn().await;
+            Ok(result)
+        })))
+    }
+
+    /// Counts rows against the limit. Returns whether the time slice is used up.
+    fn count(&mut self, rows: usize) -> Result<bool> {
         let rows = rows as u64;
         self.rows = rows + self.shared_rows.get().map_or(self.rows, |shared| shared.fetch_add(rows, Ordering::Relaxed));
         let now = runtime::now();
@@ -92,10 +118,11 @@ impl ReadBudget {
             }
         }
         // Simulated time stands still while a transaction works.
-        if now - self.slice_start >= TIME_SLICE || buggify("buggify: a transaction lets others have their turn") {
-            tokio::task::yield_now().await;
-            self.slice_start = runtime::now();
-        }
-        Ok(())
+        Ok(now - self.slice_start >= TIME_SLICE || buggify("buggify: a transaction lets others have their turn"))
+    }
+
+    async fn yield_turn(&mut self) {
+        tokio::task::yield_now().await;
+        self.slice_start = runtime::now();
     }
 }

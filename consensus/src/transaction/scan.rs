@@ -1,13 +1,13 @@
 //! Range reads: read in bounded pieces, merged with the transaction's writes, and added to its read set.
 
 use super::Transaction;
-use super::cluster_snapshot::RoutedReader;
-use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, VISITED_AT_ONCE};
+use super::cluster_snapshot::{RoutedReader, Rows};
+use super::read_budget::{ROWS_AT_ONCE, SCANS_AT_ONCE, StartedRead, VISITED_AT_ONCE};
 use super::tombstone::{self, Tombstones};
 use crate::{Error, Result};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::key::successor;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, DatabaseId, KeyRange, Space, Version};
 
 impl Transaction {
@@ -16,12 +16,32 @@ impl Transaction {
     /// # Errors
     /// As [`Transaction::get_many`].
     pub async fn scan_many(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>> {
+        match self.start_scans(space, scans)? {
+            StartedRead::Done(rows) => Ok(rows),
+            StartedRead::Waiting(rest) => rest.await,
+        }
+    }
+
+    fn start_scans<'a>(&'a mut self, space: Space, scans: &'a [Scan]) -> Result<StartedRead<'a, Vec<Rows>>> {
         self.node.progress.check_reads()?;
         self.batches += 1;
         self.prepare_reads(space, scans.first().map(|scan| &*scan.range.start))?;
+        let is_one_local_piece = (1..=SCANS_AT_ONCE).contains(&scans.len())
+            && self.routed(space).is_none()
+            && self.writes.is_untouched(space)
+            && scans.iter().all(|scan| scan.limit <= rows_per_piece(scans) && !self.may_hide(space, scan));
+        if !is_one_local_piece {
+            return Ok(StartedRead::Waiting(Box::pin(self.scan_in_pieces(space, scans))));
+        }
+        let all = self.snapshot.scan_many(space, scans, self.version).map_err(|error| self.read_error(error))?;
+        self.record_scans(space, scans, &all);
+        self.budget.charge_for(all.iter().map(Vec::len).sum(), all)
+    }
+
+    async fn scan_in_pieces(&mut self, space: Space, scans: &[Scan]) -> Result<Vec<Rows>> {
         let mut all = Vec::with_capacity(scans.len());
         for scans in scans.chunks(SCANS_AT_ONCE) {
-            let most = ROWS_AT_ONCE.min(SCANS_AT_ONCE * SCANS_AT_ONCE / scans.len());
+            let most = rows_per_piece(scans);
             let shortened: Vec<Scan>;
             let pieces = if scans.iter().all(|scan| scan.limit <= most) {
                 scans
@@ -37,12 +57,16 @@ impl Transaction {
                 all.push(rows);
             }
         }
+        self.record_scans(space, scans, &all);
+        Ok(all)
+    }
+
+    fn record_scans(&mut self, space: Space, scans: &[Scan], found: &[Rows]) {
         if self.recording && !mutant("txn-03") {
-            for (scan, rows) in scans.iter().zip(&all) {
+            for (scan, rows) in scans.iter().zip(found) {
                 self.read_set.range(space, scanned_range(scan, rows));
             }
         }
-        Ok(all)
     }
 
     /// As [`Transaction::scan_many`], but only the rows found join the read set, not the range. For per-row work that
@@ -50,15 +74,17 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub async fn scan_rows(&mut self, space: Space, scan: &Scan) -> Result<Vec<(Bytes, Cell)>> {
-        self.node.progress.check_reads()?;
-        self.batches += 1;
-        self.prepare_reads(space, Some(&scan.range.start))?;
-        let rows = self.scan_visible(space, scan).await?;
-        if self.recording {
-            rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
-        }
-        Ok(rows)
+    pub fn scan_rows<'f>(&'f mut self, space: Space, scan: &'f Scan) -> BoxFuture<'f, Result<Vec<(Bytes, Cell)>>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            self.prepare_reads(space, Some(&scan.range.start))?;
+            let rows = self.scan_visible(space, scan).await?;
+            if self.recording {
+                rows.iter().for_each(|(key, _)| self.read_set.key(space, &(**key).into()));
+            }
+            Ok(rows)
+        })
     }
 
     /// Calls `visit` with the key of each row of a scan, own writes included. Gives the last one when the scan ended at
@@ -102,18 +128,25 @@ impl Transaction {
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
-    pub async fn has_changed(&mut self, range: &KeyRange, since: Version, limit: usize) -> Result<Option<bool>> {
-        let scan = Scan { range: range.clone(), reverse: false, limit: limit.saturating_add(1) };
-        let rows = self.scan_many(Space::Index, std::slice::from_ref(&scan)).await?.concat();
-        if rows.len() > limit {
-            return Ok(None);
-        }
-        if rows.iter().any(|(_, cell)| cell.version > since) {
-            return Ok(Some(true));
-        }
-        // All current rows existed then, so only a deletion can make the counts differ.
-        let before = self.count_at(range, since.max(self.snapshot.watermark()), rows.len() + 1).await?;
-        Ok(Some(before != rows.len()))
+    pub fn has_changed<'f>(
+        &'f mut self,
+        range: &'f KeyRange,
+        since: Version,
+        limit: usize,
+    ) -> BoxFuture<'f, Result<Option<bool>>> {
+        Box::pin(async move {
+            let scan = Scan { range: range.clone(), reverse: false, limit: limit.saturating_add(1) };
+            let rows = self.scan_many(Space::Index, std::slice::from_ref(&scan)).await?.concat();
+            if rows.len() > limit {
+                return Ok(None);
+            }
+            if rows.iter().any(|(_, cell)| cell.version > since) {
+                return Ok(Some(true));
+            }
+            // All current rows existed then, so only a deletion can make the counts differ.
+            let before = self.count_at(range, since.max(self.snapshot.watermark()), rows.len() + 1).await?;
+            Ok(Some(before != rows.len()))
+        })
     }
 
     /// Continues a scan after its first piece.
@@ -255,6 +288,11 @@ impl Transaction {
         let rows: vivarium_storage::Result<Vec<_>> = self.writes.merge(space, scan, stored).take(scan.limit).collect();
         rows.map_err(|error| self.read_error(error))
     }
+}
+
+/// The rows that the first piece reads of each of these scans.
+fn rows_per_piece(scans: &[Scan]) -> usize {
+    ROWS_AT_ONCE.min(SCANS_AT_ONCE * SCANS_AT_ONCE / scans.len())
 }
 
 /// Narrows a scan's range to the keys after `last`, in scan order.

@@ -10,7 +10,7 @@ use crate::{Abort, Catalog, Session};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// The pause while the local store is behind the cached catalog, as it is during a rebuild.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
@@ -36,19 +36,25 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::authenticate`].
-    pub async fn identify(&self, session: &Session, consistency: Consistency) -> Result<Identity, Refusal> {
-        match self.identify_at(session, consistency).await? {
-            (Err(_), false) => self.identify_at(session, Consistency::Strong).await?.0,
-            (identified, _) => identified,
-        }
+    pub fn identify<'f>(
+        &'f self,
+        session: &'f Session,
+        consistency: Consistency,
+    ) -> BoxFuture<'f, Result<Identity, Refusal>> {
+        Box::pin(async move {
+            match self.identify_at(session, consistency).await? {
+                (Err(_), false) => self.identify_at(session, Consistency::Strong).await?.0,
+                (identified, _) => identified,
+            }
+        })
     }
 
     /// The caller as of the local store, however stale it is. Needs no leader.
     ///
     /// # Errors
     /// As [`Database::authenticate`].
-    pub async fn identify_local(&self, session: &Session) -> Result<Identity, Refusal> {
-        self.identify_at(session, Consistency::Stale).await?.0
+    pub fn identify_local<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Identity, Refusal>> {
+        Box::pin(async move { self.identify_at(session, Consistency::Stale).await?.0 })
     }
 
     /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.

@@ -19,7 +19,7 @@ use std::sync::{Arc, Weak};
 
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{Instant, mutant};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 
 /// Retries of one request after a catalog change or a reopened node.
 pub(super) const CHANGES_MAX: usize = 5;
@@ -70,9 +70,11 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED`; those of the node.
-    pub async fn api_for(&self, session: &Session) -> Result<(Arc<str>, u32), Abort> {
-        let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
-        Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
+    pub fn api_for<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(Arc<str>, u32), Abort>> {
+        Box::pin(async move {
+            let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
+            Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
+        })
     }
 
     /// The catalog that the caller's API is generated from: as of this node's store with `Consistency::Stale`, which
@@ -80,19 +82,27 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::api_for`].
-    pub async fn catalog_for(&self, session: &Session, consistency: Consistency) -> Result<Arc<Catalog>, Abort> {
-        let (caller, _) = self.authorize_at(session, consistency, self.default_deadline()).await?;
-        Ok(caller.api.catalog.clone())
+    pub fn catalog_for<'f>(
+        &'f self,
+        session: &'f Session,
+        consistency: Consistency,
+    ) -> BoxFuture<'f, Result<Arc<Catalog>, Abort>> {
+        Box::pin(async move {
+            let (caller, _) = self.authorize_at(session, consistency, self.default_deadline()).await?;
+            Ok(caller.api.catalog.clone())
+        })
     }
 
     /// All roles of the caller, including `public` and those in its record.
     ///
     /// # Errors
     /// As [`Database::api_for`].
-    pub async fn roles_of(&self, session: &Session) -> Result<BTreeSet<String>, Abort> {
-        let (caller, mut transaction) = self.authorize_newest(session, self.default_deadline()).await?;
-        let user = self.user_record(&caller.schema.catalog, &caller.principal, &mut transaction).await?;
-        Ok(all_roles(&caller.schema.catalog, &caller.principal, user.as_ref().map(Record::document)))
+    pub fn roles_of<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<BTreeSet<String>, Abort>> {
+        Box::pin(async move {
+            let (caller, mut transaction) = self.authorize_newest(session, self.default_deadline()).await?;
+            let user = self.user_record(&caller.schema.catalog, &caller.principal, &mut transaction).await?;
+            Ok(all_roles(&caller.schema.catalog, &caller.principal, user.as_ref().map(Record::document)))
+        })
     }
 
     /// Authorizes a session at the newest snapshot.

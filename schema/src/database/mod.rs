@@ -49,6 +49,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
 pub use databases::Databases;
@@ -138,36 +139,41 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn open(node: Node, database: DatabaseId, limits: Limits) -> Result<Database, Error> {
-        let opened = Database::new(node, database, limits, Arc::default());
-        opened.load().await?;
-        opened.spawn_tasks();
-        Ok(opened)
+    pub fn open(node: Node, database: DatabaseId, limits: Limits) -> BoxFuture<'static, Result<Database, Error>> {
+        Box::pin(async move {
+            let opened = Database::new(node, database, limits, Arc::default());
+            opened.load().await?;
+            opened.spawn_tasks();
+            Ok(opened)
+        })
     }
 
     /// Answers one GraphQL request. Never fails: what goes wrong is in the answer.
-    pub async fn execute(&self, request: impl Into<Arc<Request>>, session: &Session) -> Response {
-        let request = request.into();
+    pub fn execute(&self, request: Arc<Request>, session: &Session) -> impl Future<Output = Response> + Send + use<> {
+        // The work is boxed already, and starts at the first poll.
         runtime::offload(operation::preparing(&request), operation::execute(self.clone(), request, session.clone()))
-            .await
     }
 
     /// The plan of an operation without running it, as text for people.
     ///
     /// # Errors
     /// The failures that the operation would have been refused with, as a response.
-    pub async fn explain(&self, request: Request, session: &Session) -> Result<String, Response> {
-        runtime::offload(operation::preparing(&request), operation::explain(self.clone(), request, session.clone()))
-            .await
+    pub fn explain<'f>(&'f self, request: Request, session: &'f Session) -> BoxFuture<'f, Result<String, Response>> {
+        Box::pin(async move {
+            runtime::offload(operation::preparing(&request), operation::explain(self.clone(), request, session.clone()))
+                .await
+        })
     }
 
     /// The generated SDL and the schema version that it belongs to (an ETag).
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn api(&self) -> Result<(Arc<str>, u32), Error> {
-        let compiled_schema = self.newest().await?;
-        Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
+    pub fn api(&self) -> BoxFuture<'_, Result<(Arc<str>, u32), Error>> {
+        Box::pin(async move {
+            let compiled_schema = self.newest().await?;
+            Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
+        })
     }
 
     /// The version of the schema that it served last; 0 before any.

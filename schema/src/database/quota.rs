@@ -5,6 +5,7 @@ use super::{Database, Quotas, registry};
 use crate::{Abort, Code, Failure};
 use std::sync::atomic::Ordering;
 use vivarium_consensus::Transaction;
+use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
     /// The database's quotas, as this node knows them.
@@ -17,19 +18,21 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn measure(&self) -> Result<u64, Abort> {
-        let mut bytes = 0;
-        for (space, range) in registry::data_ranges(self.id()) {
-            bytes += self.node().measure(space, range).await?;
-        }
-        self.inner.measured_bytes.store(bytes, Ordering::Relaxed);
-        Ok(bytes)
+    pub fn measure(&self) -> BoxFuture<'_, Result<u64, Abort>> {
+        Box::pin(async move {
+            let mut bytes = 0;
+            for (space, range) in registry::data_ranges(self.id()) {
+                bytes += self.node().measure(space, range).await?;
+            }
+            self.inner.measured_bytes.store(bytes, Ordering::Relaxed);
+            Ok(bytes)
+        })
     }
 
     /// Refuses a transaction's writes if they enlarge a database that has reached its byte quota.
     pub(super) async fn check_quota(&self, transaction: &Transaction) -> Result<(), Abort> {
         let Some(limit) = self.inner.registration.quotas_in(transaction)?.bytes else { return Ok(()) };
-        if self.inner.measured_bytes.load(Ordering::Relaxed) < limit || !Box::pin(transaction.grows_data()).await? {
+        if self.inner.measured_bytes.load(Ordering::Relaxed) < limit || !transaction.grows_data().await? {
             return Ok(());
         }
         let message = "The database has reached its storage quota. Nothing was written: delete records, or have the quota raised.";

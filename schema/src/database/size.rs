@@ -5,6 +5,7 @@ use crate::plan::{Plan, Sizes};
 use crate::view::Policy;
 use vivarium_consensus::Node;
 use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, Space, key};
 
 /// Rows that are counted: some tens of milliseconds.
@@ -29,16 +30,16 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn index_size(&self, index: IndexId) -> Result<Size, Error> {
-        Ok(entries(self.node(), self.id(), index).await?)
+    pub fn index_size(&self, index: IndexId) -> BoxFuture<'_, Result<Size, Error>> {
+        Box::pin(async move { Ok(entries(self.node(), self.id(), index).await?) })
     }
 
     /// How many records a collection has.
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn collection_size(&self, collection: CollectionId) -> Result<Size, Error> {
-        Ok(records(self.node(), self.id(), collection).await?)
+    pub fn collection_size(&self, collection: CollectionId) -> BoxFuture<'_, Result<Size, Error>> {
+        Box::pin(async move { Ok(records(self.node(), self.id(), collection).await?) })
     }
 }
 

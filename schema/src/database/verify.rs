@@ -65,45 +65,50 @@ impl Database {
     ///
     /// # Errors
     /// Node errors.
-    pub async fn verify(&self) -> Result<VerifyReport, Error> {
-        verify(self.node(), self.id()).await
+    pub fn verify(&self) -> BoxFuture<'_, Result<VerifyReport, Error>> {
+        Box::pin(async move { verify(self.node(), self.id()).await })
     }
     /// All indexes.
     ///
     /// # Errors
     /// Node errors.
-    pub async fn indexes(&self) -> Result<Vec<IndexInfo>, Error> {
-        let mut transaction = begin(self.node(), Consistency::Strong).await?;
-        let catalog = catalog(&mut transaction, self.id()).await?;
-        let of = |catalog: &Catalog, collection: &Collection, index: &Index| IndexInfo {
-            id: index.id,
-            collection: collection.name.clone(),
-            name: index.name.clone(),
-            fields: fields(catalog, collection, index),
-            unique: index.unique,
-            ready: index.ready,
-            relation: index.relation,
-        };
-        let all = |catalog: &'_ Catalog, wanted: fn(&Index) -> bool| -> Vec<IndexInfo> {
-            let each = catalog.collections.iter().flat_map(|each| each.indexes.iter().map(move |index| (each, index)));
-            each.filter(|(_, index)| wanted(index)).map(|(each, index)| of(catalog, each, index)).collect()
-        };
-        let mut found = all(&catalog, |_| true);
-        // Add the indexes being built. Under the legacy protocol they are in the served catalog already.
-        let building = catalog.pending.iter().flat_map(|pending| all(&pending.target, |index| !index.ready));
-        let building: Vec<_> = building.filter(|index| found.iter().all(|known| known.id != index.id)).collect();
-        found.extend(building);
-        Ok(found)
+    pub fn indexes(&self) -> BoxFuture<'_, Result<Vec<IndexInfo>, Error>> {
+        Box::pin(async move {
+            let mut transaction = begin(self.node(), Consistency::Strong).await?;
+            let catalog = catalog(&mut transaction, self.id()).await?;
+            let of = |catalog: &Catalog, collection: &Collection, index: &Index| IndexInfo {
+                id: index.id,
+                collection: collection.name.clone(),
+                name: index.name.clone(),
+                fields: fields(catalog, collection, index),
+                unique: index.unique,
+                ready: index.ready,
+                relation: index.relation,
+            };
+            let all = |catalog: &'_ Catalog, wanted: fn(&Index) -> bool| -> Vec<IndexInfo> {
+                let each =
+                    catalog.collections.iter().flat_map(|each| each.indexes.iter().map(move |index| (each, index)));
+                each.filter(|(_, index)| wanted(index)).map(|(each, index)| of(catalog, each, index)).collect()
+            };
+            let mut found = all(&catalog, |_| true);
+            // Add the indexes being built. Under the legacy protocol they are in the served catalog already.
+            let building = catalog.pending.iter().flat_map(|pending| all(&pending.target, |index| !index.ready));
+            let building: Vec<_> = building.filter(|index| found.iter().all(|known| known.id != index.id)).collect();
+            found.extend(building);
+            Ok(found)
+        })
     }
 
     /// All collections, by number, with their type names.
     ///
     /// # Errors
     /// Node errors.
-    pub async fn collections(&self) -> Result<Vec<(CollectionId, String)>, Error> {
-        let mut transaction = begin(self.node(), Consistency::Strong).await?;
-        let catalog = catalog(&mut transaction, self.id()).await?;
-        Ok(catalog.collections.into_iter().map(|collection| (collection.id, collection.name)).collect())
+    pub fn collections(&self) -> BoxFuture<'_, Result<Vec<(CollectionId, String)>, Error>> {
+        Box::pin(async move {
+            let mut transaction = begin(self.node(), Consistency::Strong).await?;
+            let catalog = catalog(&mut transaction, self.id()).await?;
+            Ok(catalog.collections.into_iter().map(|collection| (collection.id, collection.name)).collect())
+        })
     }
 }
 

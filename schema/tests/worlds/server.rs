@@ -76,7 +76,7 @@ impl Server {
     }
 
     pub async fn send(&self, text: &RequestText) -> Response {
-        self.database.execute(Self::request(text), &self.session).await
+        self.database.execute(Self::request(text).into(), &self.session).await
     }
 
     /// The whole answer.

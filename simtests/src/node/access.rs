@@ -120,7 +120,7 @@ async fn mutate(database: &Database, field: &str) -> Result<Version, TaskError> 
 }
 
 async fn execute(database: &Database, request: Request, session: &Session) -> Result<Reply, TaskError> {
-    let response = database.execute(request, session).await;
+    let response = database.execute(request.into(), session).await;
     let mut reply =
         Reply::parse(&response.body, response.version.map(|version| version.0)).expect("a response is JSON");
     reply.errors.pop().map_or(Ok(reply), |(code, message)| Err(TaskError(code, message)))

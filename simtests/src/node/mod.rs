@@ -226,7 +226,7 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
 async fn respond(database: Database, number: u64, workload: Workload, ask: NodeRequest) {
     match ask {
         NodeRequest::Execute(request, answer) => {
-            let response = database.execute(*request, &Session::admin()).await;
+            let response = database.execute((*request).into(), &Session::admin()).await;
             timeline::schema(number, database.served());
             let _ = answer.send(response);
         }

@@ -26,7 +26,9 @@ pub type Pull = oneshot::Sender<Reply>;
 
 /// `request` is the task's GraphQL operation, if it has one.
 pub(super) async fn run(database: &Database, task: &Task, request: Request) -> Reply {
-    let Task::Revise(revision) = task else { return reply(&database.execute(request, &session(task.viewer())).await) };
+    let Task::Revise(revision) = task else {
+        return reply(&database.execute(request.into(), &session(task.viewer())).await);
+    };
     match timeout(REVISE_TIME_MAX, revise(database, *revision)).await.unwrap_or_else(|elapsed| Err(elapsed.to_string()))
     {
         Ok(version) => Reply { data: Value::Null, errors: Vec::new(), version: Some(version) },

@@ -14,7 +14,7 @@ use crate::{Abort, Code, Failure, GlobalId, Input, kv};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, key};
 
 type Fields = Map<String, Value>;
@@ -24,11 +24,13 @@ impl Database {
     ///
     /// # Errors
     /// The first step that does not fit, or an error of the node. A batch with a position can be sent again.
-    pub async fn bulk_change(&self, batch: &ChangeBatch) -> Result<ChangesWritten, Failure> {
-        let options = TransactOptions::until(self.default_deadline());
-        self.transact(options, |attempt| Box::pin(self.try_bulk_change(attempt, batch)))
-            .await
-            .map_err(response::failure)
+    pub fn bulk_change<'f>(&'f self, batch: &'f ChangeBatch) -> BoxFuture<'f, Result<ChangesWritten, Failure>> {
+        Box::pin(async move {
+            let options = TransactOptions::until(self.default_deadline());
+            self.transact(options, |attempt| Box::pin(self.try_bulk_change(attempt, batch)))
+                .await
+                .map_err(response::failure)
+        })
     }
 
     async fn try_bulk_change(&self, attempt: &mut Attempt<'_>, batch: &ChangeBatch) -> Result<ChangesWritten, Abort> {

@@ -17,6 +17,7 @@ use std::time::Duration;
 use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
 };
@@ -87,21 +88,27 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
-        let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
-        let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
-        transaction.read_only();
-        let compiled_schema =
-            self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
-        Ok(compiled_schema.catalog.clone())
+    pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, Failure>> {
+        Box::pin(async move {
+            let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
+            let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
+            transaction.read_only();
+            let compiled_schema =
+                self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
+            Ok(compiled_schema.catalog.clone())
+        })
     }
 
     /// Begins to read a collection.
     ///
     /// # Errors
     /// An unknown collection, a version that is too old, or an error of the node.
-    pub async fn bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Failure> {
-        self.try_bulk_read(collection, options).await.map_err(response::failure)
+    pub fn bulk_read<'f>(
+        &'f self,
+        collection: &'f str,
+        options: BulkReadOptions,
+    ) -> BoxFuture<'f, Result<BulkRead, Failure>> {
+        Box::pin(async move { self.try_bulk_read(collection, options).await.map_err(response::failure) })
     }
 
     async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Abort> {
@@ -143,8 +150,8 @@ impl BulkRead {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn next(&mut self, out: &mut Vec<u8>) -> Result<bool, Failure> {
-        self.try_next(out).await.map_err(response::failure)
+    pub fn next<'f>(&'f mut self, out: &'f mut Vec<u8>) -> BoxFuture<'f, Result<bool, Failure>> {
+        Box::pin(async move { self.try_next(out).await.map_err(response::failure) })
     }
 
     async fn try_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Abort> {

@@ -2,6 +2,7 @@
 
 use crate::database::Database;
 use crate::{Code, Failure, Session};
+use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
     /// Checks that a session is still an admin, between the parts of an import, export or backup. It reads the local
@@ -9,11 +10,13 @@ impl Database {
     ///
     /// # Errors
     /// The credential was revoked or has expired; errors of the node.
-    pub async fn recheck_admin(&self, session: &Session) -> Result<(), Failure> {
-        let identity = self.identify_local(session).await.map_err(|refusal| refusal.abort.into_failure())?;
-        if identity.is_admin() {
-            return Ok(());
-        }
-        Err(Failure::new(Code::Forbidden, "The caller is no longer an admin. Start again with an admin key."))
+    pub fn recheck_admin<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), Failure>> {
+        Box::pin(async move {
+            let identity = self.identify_local(session).await.map_err(|refusal| refusal.abort.into_failure())?;
+            if identity.is_admin() {
+                return Ok(());
+            }
+            Err(Failure::new(Code::Forbidden, "The caller is no longer an admin. Start again with an admin key."))
+        })
     }
 }

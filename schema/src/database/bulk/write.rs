@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::engine::Scan;
-use vivarium_storage::runtime::{self, sometimes};
+use vivarium_storage::runtime::{self, BoxFuture, sometimes};
 use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
 
 impl Database {
@@ -29,17 +29,21 @@ impl Database {
     /// # Errors
     /// An unknown collection, or an error of the node. Either nothing was written or the outcome is unknown; the batch
     /// can be sent again.
-    pub async fn bulk_write(&self, batch: &BulkBatch) -> Result<BulkWritten, Failure> {
-        let is_unfit = &AtomicBool::new(false);
-        let written = self.transact(TransactOptions::until(self.default_deadline()), |attempt| {
-            attempt.has_diagnostics = true;
-            attempt.dual_write_refused = Some(is_unfit);
-            Box::pin(self.try_bulk_write(attempt, batch))
-        });
-        match written.await {
-            Err(Abort::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => self.bisect_batch(batch, &failure).await,
-            written => written.map_err(response::failure),
-        }
+    pub fn bulk_write<'f>(&'f self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, Failure>> {
+        Box::pin(async move {
+            let is_unfit = &AtomicBool::new(false);
+            let written = self.transact(TransactOptions::until(self.default_deadline()), |attempt| {
+                attempt.has_diagnostics = true;
+                attempt.dual_write_refused = Some(is_unfit);
+                Box::pin(self.try_bulk_write(attempt, batch))
+            });
+            match written.await {
+                Err(Abort::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
+                    self.bisect_batch(batch, &failure).await
+                }
+                written => written.map_err(response::failure),
+            }
+        })
     }
 
     /// Bisects a batch to find the rows that violate the schema that is being applied.

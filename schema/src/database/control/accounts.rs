@@ -7,110 +7,131 @@ use crate::auth::{
 };
 use crate::database::transact::Attempt;
 use crate::{Abort, Code, Database, Failure, GlobalId, Session};
+use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
     /// The password hash of a login, if there is such a user and it has a password.
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
-    pub async fn password_of_login(&self, login: &str) -> Result<Option<StoredPassword>, Abort> {
-        Ok(self.begin_read().await?.account_by_login(login).await?.and_then(Account::stored_password))
+    pub fn password_of_login<'f>(&'f self, login: &'f str) -> BoxFuture<'f, Result<Option<StoredPassword>, Abort>> {
+        Box::pin(async move {
+            Ok(self.begin_read().await?.account_by_login(login).await?.and_then(Account::stored_password))
+        })
     }
 
     /// The password hash of a signed-in user.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` without a valid session token; those of the node.
-    pub async fn password_of_session(&self, session: &Session) -> Result<Option<StoredPassword>, Abort> {
-        Ok(self.begin_read().await?.own_session(session).await?.1.stored_password())
+    pub fn password_of_session<'f>(
+        &'f self,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<Option<StoredPassword>, Abort>> {
+        Box::pin(async move { Ok(self.begin_read().await?.own_session(session).await?.1.stored_password()) })
     }
 
     /// Starts a session, after the server has found the password to match.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; those of the node.
-    pub async fn sign_in(&self, matched: &StoredPassword) -> Result<SignedIn, Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                let account = attempt.account_by_id(matched.user).await?;
-                let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
-                if account.state.blocked {
-                    return Err(
-                        Failure::new(Code::Forbidden, "This account is blocked: contact the administrator.").into()
-                    );
-                }
-                if account.user.verified(&attempt.catalog) == Some(false) {
-                    let message =
-                        "This address is not verified yet: follow the link in the mail, or request a new one.";
-                    return Err(Failure::new(Code::Forbidden, message).into());
-                }
-                attempt.start_session(account)
+    pub fn sign_in<'f>(&'f self, matched: &'f StoredPassword) -> BoxFuture<'f, Result<SignedIn, Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    let account = attempt.account_by_id(matched.user).await?;
+                    let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
+                    if account.state.blocked {
+                        return Err(Failure::new(
+                            Code::Forbidden,
+                            "This account is blocked: contact the administrator.",
+                        )
+                        .into());
+                    }
+                    if account.user.verified(&attempt.catalog) == Some(false) {
+                        let message =
+                            "This address is not verified yet: follow the link in the mail, or request a new one.";
+                        return Err(Failure::new(Code::Forbidden, message).into());
+                    }
+                    attempt.start_session(account)
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Replaces a session's token. The old one works for another 30 seconds; any later use of it ends the session.
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub async fn refresh(&self, session: &Session) -> Result<SignedIn, Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                let (id, mut account) = attempt.own_session(session).await?;
-                let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
-                account.save(&mut attempt.transaction);
-                Ok(refreshed)
+    pub fn refresh<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<SignedIn, Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    let (id, mut account) = attempt.own_session(session).await?;
+                    let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
+                    account.save(&mut attempt.transaction);
+                    Ok(refreshed)
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Ends a session. With a JWT, invalidates all tokens that its subject was issued so far.
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub async fn sign_out(&self, session: &Session) -> Result<(), Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                if let Claim::Jwt(jwt) = &session.claim {
-                    attempt.identify(session).await?;
-                    // The issuer's clock may be ahead.
-                    let time = attempt.now.max(jwt.issued_at.unwrap_or(0));
-                    return Ok(credential::sign_out_subject(&mut attempt.transaction, self.id(), &jwt.subject, time)?);
-                }
-                let (own, mut account) = attempt.own_session(session).await?;
-                account.end_sessions(&mut attempt.transaction, |id| id == own);
-                account.save(&mut attempt.transaction);
-                Ok(())
+    pub fn sign_out<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    if let Claim::Jwt(jwt) = &session.claim {
+                        attempt.identify(session).await?;
+                        // The issuer's clock may be ahead.
+                        let time = attempt.now.max(jwt.issued_at.unwrap_or(0));
+                        return Ok(credential::sign_out_subject(
+                            &mut attempt.transaction,
+                            self.id(),
+                            &jwt.subject,
+                            time,
+                        )?);
+                    }
+                    let (own, mut account) = attempt.own_session(session).await?;
+                    account.end_sessions(&mut attempt.transaction, |id| id == own);
+                    account.save(&mut attempt.transaction);
+                    Ok(())
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Sets the password, after the server has found the old one to match. Ends the user's other sessions.
     ///
     /// # Errors
     /// As [`Database::password_of_session`]; `UNAUTHENTICATED` if the password has changed meanwhile.
-    pub async fn change_password(
-        &self,
-        session: &Session,
-        old: &StoredPassword,
-        new_hash: &Secret,
-    ) -> Result<(), Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                let (own, mut account) = attempt.own_session(session).await?;
-                if !account.has_password(old) {
-                    return Err(wrong_password().into());
-                }
-                account.set_password(new_hash);
-                account.end_sessions(&mut attempt.transaction, |id| id != own);
-                account.save(&mut attempt.transaction);
-                Ok(())
+    pub fn change_password<'f>(
+        &'f self,
+        session: &'f Session,
+        old: &'f StoredPassword,
+        new_hash: &'f Secret,
+    ) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    let (own, mut account) = attempt.own_session(session).await?;
+                    if !account.has_password(old) {
+                        return Err(wrong_password().into());
+                    }
+                    account.set_password(new_hash);
+                    account.end_sessions(&mut attempt.transaction, |id| id != own);
+                    account.save(&mut attempt.transaction);
+                    Ok(())
+                })
             })
+            .await
         })
-        .await
     }
 }
 

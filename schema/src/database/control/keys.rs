@@ -14,15 +14,18 @@ use crate::{Abort, Code, Database, Failure, Session};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_storage::Space;
+use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
     /// The keys of a scope, by name.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
-    pub async fn keys(&self, session: &Session, scope: Scope) -> Result<Vec<KeyInfo>, Abort> {
-        let mut attempt = self.begin_admin_read(session, scope).await?;
-        Ok(attempt.key_ring().await?.describe(&attempt.transaction)?)
+    pub fn keys<'f>(&'f self, session: &'f Session, scope: Scope) -> BoxFuture<'f, Result<Vec<KeyInfo>, Abort>> {
+        Box::pin(async move {
+            let mut attempt = self.begin_admin_read(session, scope).await?;
+            Ok(attempt.key_ring().await?.describe(&attempt.transaction)?)
+        })
     }
 
     /// Creates a key.
@@ -30,26 +33,33 @@ impl Database {
     /// # Errors
     /// As [`Database::keys`]; `BAD_USER_INPUT`; `UNIQUE_VIOLATION` if the name is taken; `PRECONDITION_FAILED` during an
     /// upgrade, at the limit of keys, and for a first key that is not a cluster admin's.
-    pub async fn create_key(&self, session: &Session, scope: Scope, new: NewKey) -> Result<IssuedKey, Abort> {
-        let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
-        let (verifiers, new, token) = (Verifiers::of(&new.name, &token), &new, &token);
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                attempt.require_admin(session, scope).await?;
-                attempt.refuse_rotated_token(session)?;
-                let key = ApiKey::new(attempt.owner, verifiers, new.clone(), attempt.now)?;
-                let ring = attempt.key_ring().await?;
-                if ring.named(&key.name).is_ok() {
-                    let message =
-                        format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
-                    return Err(Failure::new(Code::UniqueViolation, message).into());
-                }
-                ring.check_room()?;
-                let first = attempt.add_key(&key, "key.create").await?;
-                Ok(IssuedKey { token: token.clone(), info: key.info(), first })
+    pub fn create_key<'f>(
+        &'f self,
+        session: &'f Session,
+        scope: Scope,
+        new: NewKey,
+    ) -> BoxFuture<'f, Result<IssuedKey, Abort>> {
+        Box::pin(async move {
+            let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
+            let (verifiers, new, token) = (Verifiers::of(&new.name, &token), &new, &token);
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, scope).await?;
+                    attempt.refuse_rotated_token(session)?;
+                    let key = ApiKey::new(attempt.owner, verifiers, new.clone(), attempt.now)?;
+                    let ring = attempt.key_ring().await?;
+                    if ring.named(&key.name).is_ok() {
+                        let message =
+                            format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
+                        return Err(Failure::new(Code::UniqueViolation, message).into());
+                    }
+                    ring.check_room()?;
+                    let first = attempt.add_key(&key, "key.create").await?;
+                    Ok(IssuedKey { token: token.clone(), info: key.info(), first })
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Gives a key a new token and restarts its lifetime. The old token stays valid for `grace`; zero also
@@ -57,64 +67,75 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` at the limit of keys.
-    pub async fn rotate_key(
-        &self,
-        session: &Session,
+    pub fn rotate_key<'f>(
+        &'f self,
+        session: &'f Session,
         scope: Scope,
-        name: &str,
+        name: &'f str,
         grace: Duration,
-    ) -> Result<IssuedKey, Abort> {
-        let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
-        let (verifiers, token) = (Verifiers::of(name, &token), &token);
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                attempt.require_admin(session, scope).await?;
-                attempt.refuse_rotated_token(session)?;
-                let ring = attempt.key_ring().await?;
-                if grace.is_zero() {
-                    ring.revoke(&mut attempt.transaction, name, attempt.now);
-                } else {
-                    ring.check_room()?;
-                }
-                let key = ring.named(name)?.rotate(&mut attempt.transaction, verifiers, grace, attempt.now);
-                attempt.audit("key.rotate", name)?;
-                Ok(IssuedKey { token: token.clone(), info: key.info(), first: false })
+    ) -> BoxFuture<'f, Result<IssuedKey, Abort>> {
+        Box::pin(async move {
+            let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
+            let (verifiers, token) = (Verifiers::of(name, &token), &token);
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, scope).await?;
+                    attempt.refuse_rotated_token(session)?;
+                    let ring = attempt.key_ring().await?;
+                    if grace.is_zero() {
+                        ring.revoke(&mut attempt.transaction, name, attempt.now);
+                    } else {
+                        ring.check_room()?;
+                    }
+                    let key = ring.named(name)?.rotate(&mut attempt.transaction, verifiers, grace, attempt.now);
+                    attempt.audit("key.rotate", name)?;
+                    Ok(IssuedKey { token: token.clone(), info: key.info(), first: false })
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Revokes a key, with its rotated tokens.
     ///
     /// # Errors
     /// As [`Database::keys`]; `NOT_FOUND`; `PRECONDITION_FAILED` for a cluster admin key that outlives all others.
-    pub async fn revoke_key(&self, session: &Session, scope: Scope, name: &str) -> Result<(), Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                attempt.require_admin(session, scope).await?;
-                attempt.refuse_rotated_token(session)?;
-                let (ring, now) = (attempt.key_ring().await?, attempt.now);
-                ring.check_revocable(name, now)?;
-                ring.revoke(&mut attempt.transaction, name, now);
-                attempt.audit("key.revoke", name)?;
-                Ok(())
+    pub fn revoke_key<'f>(
+        &'f self,
+        session: &'f Session,
+        scope: Scope,
+        name: &'f str,
+    ) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, scope).await?;
+                    attempt.refuse_rotated_token(session)?;
+                    let (ring, now) = (attempt.key_ring().await?, attempt.now);
+                    ring.check_revocable(name, now)?;
+                    ring.revoke(&mut attempt.transaction, name, now);
+                    attempt.audit("key.revoke", name)?;
+                    Ok(())
+                })
             })
+            .await
         })
-        .await
     }
 
     /// How a client proves that it has the token of the key `name`, of this database or of the cluster.
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn challenge(&self, name: &str, consistency: Consistency) -> Result<Challenge, Abort> {
-        let mut transaction = transact::begin(self.node(), consistency, self.default_deadline()).await?;
-        transaction.read_only();
-        let mut keys = KeyRing::read(&mut transaction, self.id()).await?.0;
-        keys.extend(KeyRing::read(&mut transaction, CLUSTER).await?.0);
-        let now = self.node().runtime().now_micros();
-        keys.retain(|key| key.name == name && !key.has_expired(now));
-        Ok(Challenge::of(name, &keys))
+    pub fn challenge<'f>(&'f self, name: &'f str, consistency: Consistency) -> BoxFuture<'f, Result<Challenge, Abort>> {
+        Box::pin(async move {
+            let mut transaction = transact::begin(self.node(), consistency, self.default_deadline()).await?;
+            transaction.read_only();
+            let mut keys = KeyRing::read(&mut transaction, self.id()).await?.0;
+            keys.extend(KeyRing::read(&mut transaction, CLUSTER).await?.0);
+            let now = self.node().runtime().now_micros();
+            keys.retain(|key| key.name == name && !key.has_expired(now));
+            Ok(Challenge::of(name, &keys))
+        })
     }
 
     /// See [`crate::database::Databases::install_key`].

@@ -8,6 +8,7 @@ use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_l
 use crate::database::transact::Attempt;
 use crate::{Abort, Code, Database, Failure, GlobalId};
 use vivarium_storage::Space;
+use vivarium_storage::runtime::BoxFuture;
 
 /// The longest mail address.
 const LOGIN_BYTES_MAX: usize = 254;
@@ -18,46 +19,55 @@ impl Database {
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; `UNIQUE_VIOLATION` for a taken login, unless the schema
     /// verifies logins; those of creating a record.
-    pub async fn sign_up(&self, login: &str, hash: &Secret, data_json: Option<&str>) -> Result<SignedUp, Abort> {
-        let normalized = &normalize_login(login);
-        if !(1..=LOGIN_BYTES_MAX).contains(&normalized.len()) || normalized.contains(char::is_control) {
-            let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
-            return Err(Failure::new(Code::BadUserInput, message).into());
-        }
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                let signed_up = match attempt.account_by_login(login).await? {
-                    None => {
-                        let mut account = attempt.create_user(normalized, data_json).await?;
-                        account.set_password(hash);
-                        attempt.welcome(account)?
-                    }
-                    Some(account) => {
-                        // Rehearse the sign-up as if the login were free, so that its errors reveal nothing about the login.
-                        self.rehearse_sign_up(normalized, data_json).await?;
-                        attempt.offer_reset(account)?
-                    }
-                };
-                Ok(signed_up)
+    pub fn sign_up<'f>(
+        &'f self,
+        login: &'f str,
+        hash: &'f Secret,
+        data_json: Option<&'f str>,
+    ) -> BoxFuture<'f, Result<SignedUp, Abort>> {
+        Box::pin(async move {
+            let normalized = &normalize_login(login);
+            if !(1..=LOGIN_BYTES_MAX).contains(&normalized.len()) || normalized.contains(char::is_control) {
+                let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
+                return Err(Failure::new(Code::BadUserInput, message).into());
+            }
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    let signed_up = match attempt.account_by_login(login).await? {
+                        None => {
+                            let mut account = attempt.create_user(normalized, data_json).await?;
+                            account.set_password(hash);
+                            attempt.welcome(account)?
+                        }
+                        Some(account) => {
+                            // Rehearse the sign-up as if the login were free, so that its errors reveal nothing about the login.
+                            self.rehearse_sign_up(normalized, data_json).await?;
+                            attempt.offer_reset(account)?
+                        }
+                    };
+                    Ok(signed_up)
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Issues a token to mail to a user. `None` if there is nothing to send, which the client must not learn.
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
-    pub async fn request_mail(&self, login: &str, kind: MailKind) -> Result<Option<Mail>, Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                Ok(attempt
-                    .account_by_login(login)
-                    .await?
-                    .and_then(|mut account| attempt.issue_mail(&mut account, kind)))
+    pub fn request_mail<'f>(&'f self, login: &'f str, kind: MailKind) -> BoxFuture<'f, Result<Option<Mail>, Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    Ok(attempt
+                        .account_by_login(login)
+                        .await?
+                        .and_then(|mut account| attempt.issue_mail(&mut account, kind)))
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Marks a login as verified.
@@ -65,34 +75,38 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address; as
     /// [`Database::request_mail`].
-    pub async fn verify_login(&self, token: Token) -> Result<GlobalId, Abort> {
-        // Marking the login enlarges the record, but a full database must not lock its users out.
-        self.transact(self.control_options().without_quota(), |attempt| {
-            Box::pin(async move {
-                let account = attempt.redeem(token, MailKind::Verify).await?;
-                account.save(&mut attempt.transaction);
-                Ok(account.user.id)
+    pub fn verify_login(&self, token: Token) -> BoxFuture<'_, Result<GlobalId, Abort>> {
+        Box::pin(async move {
+            // Marking the login enlarges the record, but a full database must not lock its users out.
+            self.transact(self.control_options().without_quota(), |attempt| {
+                Box::pin(async move {
+                    let account = attempt.redeem(token, MailKind::Verify).await?;
+                    account.save(&mut attempt.transaction);
+                    Ok(account.user.id)
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Sets the password, marks the login as verified, and replaces all of the user's sessions by a new one.
     ///
     /// # Errors
     /// As [`Database::verify_login`].
-    pub async fn reset_password(&self, token: Token, new_hash: &Secret) -> Result<SignedIn, Abort> {
-        // Marking the login enlarges the record, but a full database must not lock its users out.
-        self.transact(self.control_options().without_quota(), |attempt| {
-            Box::pin(async move {
-                let mut account = attempt.redeem(token, MailKind::Reset).await?;
-                account.set_password(new_hash);
-                account.end_sessions(&mut attempt.transaction, |_| true);
-                let signed_in = attempt.start_session(account)?;
-                Ok(signed_in)
+    pub fn reset_password<'f>(&'f self, token: Token, new_hash: &'f Secret) -> BoxFuture<'f, Result<SignedIn, Abort>> {
+        Box::pin(async move {
+            // Marking the login enlarges the record, but a full database must not lock its users out.
+            self.transact(self.control_options().without_quota(), |attempt| {
+                Box::pin(async move {
+                    let mut account = attempt.redeem(token, MailKind::Reset).await?;
+                    account.set_password(new_hash);
+                    account.end_sessions(&mut attempt.transaction, |_| true);
+                    let signed_in = attempt.start_session(account)?;
+                    Ok(signed_in)
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Fails if a sign-up would fail even with a free login. Writes nothing.

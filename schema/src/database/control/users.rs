@@ -6,6 +6,7 @@ use crate::auth::{self, MailKind, Scope, UserInfo, credential};
 use crate::database::transact::Attempt;
 use crate::{Abort, Database, GlobalId, Session};
 use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Document, Space, key};
 
 const PAGE_MAX: usize = 1_000;
@@ -22,68 +23,74 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin; those of the node.
-    pub async fn users(
-        &self,
-        session: &Session,
+    pub fn users<'f>(
+        &'f self,
+        session: &'f Session,
         after: Option<GlobalId>,
         limit: usize,
-    ) -> Result<Vec<UserInfo>, Abort> {
-        let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
-        attempt.transaction.read_only();
-        let Some(collection) = attempt.catalog.account.map(|account| account.collection) else { return Ok(Vec::new()) };
-        let mut range = key::documents(self.id(), collection);
-        if let Some(after) = after {
-            range.start = key::successor(&key::document(self.id(), collection, after.document));
-        }
-        let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
-        let mut users = Vec::new();
-        for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
-            Document::open(&cell.value)?;
-            let id = GlobalId { collection, document: key::document_id(&row)? };
-            users.push(attempt.describe(User { database: self.id(), id, cell })?);
-        }
-        Ok(users)
+    ) -> BoxFuture<'f, Result<Vec<UserInfo>, Abort>> {
+        Box::pin(async move {
+            let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
+            attempt.transaction.read_only();
+            let Some(collection) = attempt.catalog.account.map(|account| account.collection) else {
+                return Ok(Vec::new());
+            };
+            let mut range = key::documents(self.id(), collection);
+            if let Some(after) = after {
+                range.start = key::successor(&key::document(self.id(), collection, after.document));
+            }
+            let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
+            let mut users = Vec::new();
+            for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
+                Document::open(&cell.value)?;
+                let id = GlobalId { collection, document: key::document_id(&row)? };
+                users.push(attempt.describe(User { database: self.id(), id, cell })?);
+            }
+            Ok(users)
+        })
     }
 
     /// Signs a user out, and refuses its sign-ins and JWTs. `user` is a global id, a login or a JWT subject.
     ///
     /// # Errors
     /// As [`Database::users`]; `NOT_FOUND`.
-    pub async fn block_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
-        self.manage_user(session, user, UserAction::Block).await
+    pub fn block_user<'f>(&'f self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::Block).await })
     }
 
     /// Lets a blocked user sign in again.
     ///
     /// # Errors
     /// As [`Database::block_user`].
-    pub async fn unblock_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
-        self.manage_user(session, user, UserAction::Unblock).await
+    pub fn unblock_user<'f>(&'f self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::Unblock).await })
     }
 
     /// Invalidates all of a user's sessions, JWTs and reset tokens.
     ///
     /// # Errors
     /// As [`Database::block_user`].
-    pub async fn sign_out_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
-        self.manage_user(session, user, UserAction::SignOut).await
+    pub fn sign_out_user<'f>(&'f self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::SignOut).await })
     }
 
     /// Invalidates the JWTs that a subject was issued so far. It needs no record.
     ///
     /// # Errors
     /// As [`Database::users`]; `PRECONDITION_FAILED` during an upgrade.
-    pub async fn sign_out_subject(&self, session: &Session, subject: &str) -> Result<(), Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                attempt.require_admin(session, Scope::Database).await?;
-                auth::require_level(self.node(), &mut attempt.transaction).await?;
-                credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
-                attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
-                Ok(())
+    pub fn sign_out_subject<'f>(&'f self, session: &'f Session, subject: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    auth::require_level(self.node(), &mut attempt.transaction).await?;
+                    credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
+                    attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
+                    Ok(())
+                })
             })
+            .await
         })
-        .await
     }
 
     async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), Abort> {

@@ -6,6 +6,7 @@ use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
 use crate::database::transact::Attempt;
 use crate::meta::{DATABASE_ID_END, Marker};
 use crate::{Abort, Code, Failure, Session};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space};
 
 /// Databases per cluster, dropped ones included. Each has its own caches and background polls.
@@ -18,74 +19,96 @@ impl Databases {
     /// # Errors
     /// As [`Databases::list`]; `BAD_USER_INPUT`; `UNIQUE_VIOLATION` if the name is taken; `PRECONDITION_FAILED` during
     /// an upgrade, and at the limit of databases.
-    pub async fn create(&self, session: &Session, name: &str, quotas: Quotas) -> Result<DatabaseInfo, Abort> {
-        let create = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| {
-            check_name(all, name)?;
-            let transaction = &mut attempt.transaction;
-            let id = DatabaseId(all.iter().map(|info| info.id).fold(registry::last_id(transaction)?, Ord::max).0 + 1);
-            if all.len() >= DATABASES_MAX || id.0 >= DATABASE_ID_END {
-                let message = format!("The limit of {DATABASES_MAX} databases is reached: drop and purge one first.");
-                return Err(Failure::new(Code::PreconditionFailed, message).into());
-            }
-            transaction.depend_on(Space::Meta, &Marker::Closed.key());
-            if Marker::Closed.is_set(transaction) {
-                auth::create_cursor_key(transaction, id, self.main().node().runtime())?;
-            }
-            Ok(DatabaseInfo::new(id, name, attempt.now, checked(quotas)?))
-        };
-        self.change(session, "database.create", create).await
+    pub fn create<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+        quotas: Quotas,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+        Box::pin(async move {
+            let create = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| {
+                check_name(all, name)?;
+                let transaction = &mut attempt.transaction;
+                let id =
+                    DatabaseId(all.iter().map(|info| info.id).fold(registry::last_id(transaction)?, Ord::max).0 + 1);
+                if all.len() >= DATABASES_MAX || id.0 >= DATABASE_ID_END {
+                    let message =
+                        format!("The limit of {DATABASES_MAX} databases is reached: drop and purge one first.");
+                    return Err(Failure::new(Code::PreconditionFailed, message).into());
+                }
+                transaction.depend_on(Space::Meta, &Marker::Closed.key());
+                if Marker::Closed.is_set(transaction) {
+                    auth::create_cursor_key(transaction, id, self.main().node().runtime())?;
+                }
+                Ok(DatabaseInfo::new(id, name, attempt.now, checked(quotas)?))
+            };
+            self.change(session, "database.create", create).await
+        })
     }
 
     /// Replaces a database's quotas with what `update` makes of the current ones, atomically.
     ///
     /// # Errors
     /// As [`Databases::list`]; `NOT_FOUND`; `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade.
-    pub async fn set_quotas(
-        &self,
-        session: &Session,
-        name: &str,
-        update: impl Fn(Quotas) -> Quotas + Send + Sync,
-    ) -> Result<DatabaseInfo, Abort> {
-        self.change(session, "database.quotas", |_, all| {
-            let info = live(all, name)?;
-            Ok(DatabaseInfo { quotas: checked(update(info.quotas))?, ..info })
+    pub fn set_quotas<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+        update: impl Fn(Quotas) -> Quotas + Send + Sync + 'f,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+        Box::pin(async move {
+            self.change(session, "database.quotas", |_, all| {
+                let info = live(all, name)?;
+                Ok(DatabaseInfo { quotas: checked(update(info.quotas))?, ..info })
+            })
+            .await
         })
-        .await
     }
 
     /// Hides a database and frees its name. Its cells are deleted after 7 days.
     ///
     /// # Errors
     /// As [`Databases::set_quotas`].
-    pub async fn drop_database(&self, session: &Session, name: &str) -> Result<DatabaseInfo, Abort> {
-        let hide = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| match live(all, name)? {
-            DatabaseInfo { id: MAIN, .. } => {
-                Err(Failure::new(Code::BadUserInput, "The database main cannot be dropped.").into())
-            }
-            info => Ok(DatabaseInfo { dropped_at: Some(attempt.now), ..info }),
-        };
-        self.change(session, "database.drop", hide).await
+    pub fn drop_database<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+        Box::pin(async move {
+            let hide = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| match live(all, name)? {
+                DatabaseInfo { id: MAIN, .. } => {
+                    Err(Failure::new(Code::BadUserInput, "The database main cannot be dropped.").into())
+                }
+                info => Ok(DatabaseInfo { dropped_at: Some(attempt.now), ..info }),
+            };
+            self.change(session, "database.drop", hide).await
+        })
     }
 
     /// Brings back the database that was last dropped under this name, with its keys and users.
     ///
     /// # Errors
     /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again.
-    pub async fn undrop(&self, session: &Session, name: &str) -> Result<DatabaseInfo, Abort> {
-        let undrop = |_: &mut Attempt<'_>, all: &[DatabaseInfo]| {
-            let info = dropped(all, name)?;
-            check_name(all, name)?;
-            Ok(DatabaseInfo { dropped_at: None, ..info })
-        };
-        self.change(session, "database.undrop", undrop).await
+    pub fn undrop<'f>(&'f self, session: &'f Session, name: &'f str) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+        Box::pin(async move {
+            let undrop = |_: &mut Attempt<'_>, all: &[DatabaseInfo]| {
+                let info = dropped(all, name)?;
+                check_name(all, name)?;
+                Ok(DatabaseInfo { dropped_at: None, ..info })
+            };
+            self.change(session, "database.undrop", undrop).await
+        })
     }
 
     /// Starts to delete the cells of the database that was last dropped under this name. This cannot be undone.
     ///
     /// # Errors
     /// As [`Databases::set_quotas`].
-    pub async fn purge(&self, session: &Session, name: &str) -> Result<DatabaseInfo, Abort> {
-        self.change(session, "database.purge", |_, all| Ok(DatabaseInfo { purging: true, ..dropped(all, name)? })).await
+    pub fn purge<'f>(&'f self, session: &'f Session, name: &'f str) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+        Box::pin(async move {
+            self.change(session, "database.purge", |_, all| Ok(DatabaseInfo { purging: true, ..dropped(all, name)? }))
+                .await
+        })
     }
 
     /// Writes the entry that `decide` returns, and its audit entry.

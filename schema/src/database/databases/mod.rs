@@ -17,7 +17,7 @@ use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use vivarium_consensus::{Consistency, Node};
-use vivarium_storage::runtime::Task;
+use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{DatabaseId, Version};
 
 /// How long before its expiry a key counts as expiring.
@@ -63,13 +63,15 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn open_main(&self) -> Result<Database, Error> {
-        self.main().load().await?;
-        self.maintenance.get_or_init(|| {
-            self.main().spawn_tasks();
-            maintenance::spawn(&self.hosted)
-        });
-        Ok(self.main().clone())
+    pub fn open_main(&self) -> BoxFuture<'_, Result<Database, Error>> {
+        Box::pin(async move {
+            self.main().load().await?;
+            self.maintenance.get_or_init(|| {
+                self.main().spawn_tasks();
+                maintenance::spawn(&self.hosted)
+            });
+            Ok(self.main().clone())
+        })
     }
 
     /// The database of this name. A miss is confirmed at the newest version. A database that was just dropped may still
@@ -77,16 +79,18 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn get(&self, name: &str) -> Result<Option<Database>, Abort> {
-        if name == MAIN_NAME {
-            return Ok(Some(self.main().clone()));
-        }
-        for consistency in [Consistency::Stale, Consistency::Strong] {
-            if let Some(slot) = self.hosted.name_table(consistency).await?.slots.get(name) {
-                return Ok(Some(self.hosted.open(slot)));
+    pub fn get<'f>(&'f self, name: &'f str) -> BoxFuture<'f, Result<Option<Database>, Abort>> {
+        Box::pin(async move {
+            if name == MAIN_NAME {
+                return Ok(Some(self.main().clone()));
             }
-        }
-        Ok(None)
+            for consistency in [Consistency::Stale, Consistency::Strong] {
+                if let Some(slot) = self.hosted.name_table(consistency).await?.slots.get(name) {
+                    return Ok(Some(self.hosted.open(slot)));
+                }
+            }
+            Ok(None)
+        })
     }
 
     /// Whether the local store has seen the first key.
@@ -101,9 +105,11 @@ impl Databases {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is a cluster admin; those of the node.
-    pub async fn list(&self, session: &Session) -> Result<Vec<DatabaseInfo>, Abort> {
-        let mut attempt = self.main().begin_admin_read(session, Scope::Cluster).await?;
-        Ok(registry::all(&mut attempt.transaction).await?)
+    pub fn list<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, Abort>> {
+        Box::pin(async move {
+            let mut attempt = self.main().begin_admin_read(session, Scope::Cluster).await?;
+            Ok(registry::all(&mut attempt.transaction).await?)
+        })
     }
 
     /// As [`Databases::list`], from the local store and for the process itself.
@@ -119,16 +125,16 @@ impl Databases {
     ///
     /// # Errors
     /// `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade; those of the node.
-    pub async fn install_key(&self, name: &str, token: &Secret) -> Result<Installed, Abort> {
-        self.main().install_key(name, token).await
+    pub fn install_key<'f>(&'f self, name: &'f str, token: &'f Secret) -> BoxFuture<'f, Result<Installed, Abort>> {
+        Box::pin(async move { self.main().install_key(name, token).await })
     }
 
     /// The keys of all scopes that expire within 14 days and have no successor.
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn expiring_keys(&self) -> Result<Vec<KeyInfo>, Abort> {
-        self.hosted.expiring_keys().await
+    pub fn expiring_keys(&self) -> BoxFuture<'_, Result<Vec<KeyInfo>, Abort>> {
+        Box::pin(async move { self.hosted.expiring_keys().await })
     }
 
     /// Does now what background work does periodically: records the use of tokens, removes obsolete credentials and
@@ -136,10 +142,12 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn clean_up(&self) -> Result<(), Abort> {
-        self.hosted.flush_activity().await?;
-        self.hosted.expire(self.hosted.now()).await?;
-        self.hosted.purge().await
+    pub fn clean_up(&self) -> BoxFuture<'_, Result<(), Abort>> {
+        Box::pin(async move {
+            self.hosted.flush_activity().await?;
+            self.hosted.expire(self.hosted.now()).await?;
+            self.hosted.purge().await
+        })
     }
 }
 

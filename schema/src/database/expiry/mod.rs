@@ -53,46 +53,52 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
-    pub async fn expiry_status(&self) -> Result<ExpiryStatus, Abort> {
-        let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
-        transaction.read_only();
-        let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
-        let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
-        let schema = self.compiled_schema(&mut transaction).await?;
-        Sweeper::default()
-            .read_heads(&mut View::new(self.node(), self.id(), &schema.catalog, &mut transaction))
-            .await?;
-        Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.expiry.deleted.load(Ordering::Relaxed) })
+    pub fn expiry_status(&self) -> BoxFuture<'_, Result<ExpiryStatus, Abort>> {
+        Box::pin(async move {
+            let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
+            transaction.read_only();
+            let has_backlog = Horizons::read(&mut transaction, self.id()).await?.backlogs().next().is_some();
+            let clock_jump = Clock::read(&mut transaction, self.id())?.and_then(Clock::jump);
+            let schema = self.compiled_schema(&mut transaction).await?;
+            Sweeper::default()
+                .read_heads(&mut View::new(self.node(), self.id(), &schema.catalog, &mut transaction))
+                .await?;
+            Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.expiry.deleted.load(Ordering::Relaxed) })
+        })
     }
 
     /// Accepts the time after a clock jump, so that deletion resumes. Returns false if there was no jump.
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller is an admin; those of the node.
-    pub async fn confirm_clock(&self, session: &Session) -> Result<bool, Abort> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                attempt.require_admin(session, Scope::Database).await?;
-                let Some(jump) = Clock::read(&mut attempt.transaction, self.id())?.and_then(Clock::jump) else {
-                    return Ok(false);
-                };
-                Clock::write(Some(Clock::trusted(jump.to)), &mut attempt.transaction, self.id());
-                attempt.audit("clock.confirm", &format!("a jump from {} to {}", jump.from, jump.to))?;
-                Ok(true)
+    pub fn confirm_clock<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<bool, Abort>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    let Some(jump) = Clock::read(&mut attempt.transaction, self.id())?.and_then(Clock::jump) else {
+                        return Ok(false);
+                    };
+                    Clock::write(Some(Clock::trusted(jump.to)), &mut attempt.transaction, self.id());
+                    attempt.audit("clock.confirm", &format!("a jump from {} to {}", jump.from, jump.to))?;
+                    Ok(true)
+                })
             })
+            .await
         })
-        .await
     }
 
     /// Sweeps until nothing that is due can be deleted. The leader also does this by itself.
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn expire(&self) -> Result<(), Abort> {
-        let mut sweeper = self.inner.expiry.sweeper.lock().await;
-        *sweeper = Sweeper::default();
-        while Box::pin(sweeper.round(self)).await?.is_zero() {}
-        Ok(())
+    pub fn expire(&self) -> BoxFuture<'_, Result<(), Abort>> {
+        Box::pin(async move {
+            let mut sweeper = self.inner.expiry.sweeper.lock().await;
+            *sweeper = Sweeper::default();
+            while Box::pin(sweeper.round(self)).await?.is_zero() {}
+            Ok(())
+        })
     }
 
     /// Hides what expired while the node was down, before it serves a request.

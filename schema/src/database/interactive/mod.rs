@@ -20,7 +20,7 @@ use crate::view::View;
 use crate::{Abort, Catalog, Code, Failure, Session};
 use std::sync::Arc;
 use vivarium_consensus::{Consistency, Error, ReadLimit, Savepoint};
-use vivarium_storage::runtime::{Instant, mutant};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{CollectionId, Version};
 
 /// What a transaction may do.
@@ -51,22 +51,29 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::authenticate`]; those of the node.
-    pub async fn begin(&self, session: &Session, mode: Mode, deadline: Instant) -> Result<Interactive, Abort> {
-        let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
-        if mode == Mode::ReadOnly {
-            transaction.read_only();
-        }
-        transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
-        Ok(Interactive {
-            database: self.clone(),
-            session: session.clone(),
-            caller,
-            transaction,
-            mode,
-            now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
-            deadline,
-            savepoints: Vec::new(),
-            checked: Savepoint::default(),
+    pub fn begin<'f>(
+        &'f self,
+        session: &'f Session,
+        mode: Mode,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<Interactive, Abort>> {
+        Box::pin(async move {
+            let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
+            if mode == Mode::ReadOnly {
+                transaction.read_only();
+            }
+            transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
+            Ok(Interactive {
+                database: self.clone(),
+                session: session.clone(),
+                caller,
+                transaction,
+                mode,
+                now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
+                deadline,
+                savepoints: Vec::new(),
+                checked: Savepoint::default(),
+            })
         })
     }
 
@@ -111,15 +118,17 @@ impl Interactive {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` if the credential has been revoked or has expired; `Conflict` if the caller's rules have changed.
-    pub async fn resume(&mut self, deadline: Instant) -> Result<(), Abort> {
-        let recent = Consistency::Within(REVOCATION_LAG_MAX);
-        let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
-        if (now.policy().is_some() || self.caller.policy().is_some()) && !now.is_equivalent(&self.caller) {
-            return Err(Error::Conflict.into());
-        }
-        self.deadline = deadline;
-        self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
-        Ok(())
+    pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), Abort>> {
+        Box::pin(async move {
+            let recent = Consistency::Within(REVOCATION_LAG_MAX);
+            let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
+            if (now.policy().is_some() || self.caller.policy().is_some()) && !now.is_equivalent(&self.caller) {
+                return Err(Error::Conflict.into());
+            }
+            self.deadline = deadline;
+            self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
+            Ok(())
+        })
     }
 
     /// Sets a savepoint, and returns its depth: the number of those before it.
@@ -155,19 +164,21 @@ impl Interactive {
     /// # Errors
     /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
     /// [`vivarium_consensus::Transaction::commit`].
-    pub async fn commit(self, attempts: Option<&mut Attempts>, deadline: Instant) -> Result<Version, Abort> {
-        let Interactive { database, caller, mut transaction, .. } = self;
-        if transaction.is_read_only() {
-            return Ok(transaction.version());
-        }
-        transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
-        let checks = WriteChecks {
-            catalog: &caller.schema.catalog,
-            has_diagnostics: caller.has_diagnostics(),
-            has_quota: true,
-            dual_write_refused: None,
-        };
-        database.commit(transaction, checks, attempts, deadline).await
+    pub fn commit(self, attempts: Option<&mut Attempts>, deadline: Instant) -> BoxFuture<'_, Result<Version, Abort>> {
+        Box::pin(async move {
+            let Interactive { database, caller, mut transaction, .. } = self;
+            if transaction.is_read_only() {
+                return Ok(transaction.version());
+            }
+            transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+            let checks = WriteChecks {
+                catalog: &caller.schema.catalog,
+                has_diagnostics: caller.has_diagnostics(),
+                has_quota: true,
+                dual_write_refused: None,
+            };
+            database.commit(transaction, checks, attempts, deadline).await
+        })
     }
 
     fn view(&mut self) -> View<'_> {

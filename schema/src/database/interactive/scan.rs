@@ -14,7 +14,7 @@ use crate::view::{EntryCount, IndexRef, Record, Statistics};
 use crate::{Abort, Code, Failure};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// The largest limit that a top-k sort serves. Beyond it the caller sorts.
@@ -114,31 +114,37 @@ impl Interactive {
     ///
     /// # Errors
     /// Those of [`Reader::read`].
-    pub async fn next(&mut self, scan: &mut Scan) -> Result<Vec<Record>, Abort> {
-        while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
-            let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
-            if part.is_new() {
-                self.database.note_use(&part.plan.indexes());
-            }
-            match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
-                None => drop(scan.parts.pop_front()),
-                Some(records) if records.is_empty() => {}
-                Some(mut records) => {
-                    records.truncate(scan.left);
-                    scan.left -= records.len();
-                    return Ok(records);
+    pub fn next<'f>(&'f mut self, scan: &'f mut Scan) -> BoxFuture<'f, Result<Vec<Record>, Abort>> {
+        Box::pin(async move {
+            while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
+                let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
+                if part.is_new() {
+                    self.database.note_use(&part.plan.indexes());
+                }
+                match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
+                    None => drop(scan.parts.pop_front()),
+                    Some(records) if records.is_empty() => {}
+                    Some(mut records) => {
+                        records.truncate(scan.left);
+                        scan.left -= records.len();
+                        return Ok(records);
+                    }
                 }
             }
-        }
-        Ok(Vec::new())
+            Ok(Vec::new())
+        })
     }
 
     /// The record of each id that a reference or a write has led to; `None` if it is absent or hidden.
     ///
     /// # Errors
     /// Those of the transaction.
-    pub async fn get(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Option<Record>>, Abort> {
-        self.view().records(collection, ids).await
+    pub fn get<'f>(
+        &'f mut self,
+        collection: CollectionId,
+        ids: &'f [DocumentId],
+    ) -> BoxFuture<'f, Result<Vec<Option<Record>>, Abort>> {
+        Box::pin(async move { self.view().records(collection, ids).await })
     }
 
     /// Whether a stored reference to the collection may lead to a record that the caller does not see.
@@ -150,19 +156,21 @@ impl Interactive {
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller may read the field on all records; those of the transaction.
-    pub async fn links(
-        &mut self,
+    pub fn links<'f>(
+        &'f mut self,
         (collection, field): (CollectionId, FieldId),
-        records: &[Record],
-    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
-        let field = self.catalog().collection(collection).and_then(|collection| collection.field(field));
-        let Some(FieldKind::ManyToMany { target, links, .. }) =
-            field.filter(|field| field.is_queryable()).map(|field| field.kind)
-        else {
-            return Err(Failure::new(Code::Forbidden, "You may not list these links.").into());
-        };
-        let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        self.view().relatives(IndexRef::new(links, target), &parents, usize::MAX).await
+        records: &'f [Record],
+    ) -> BoxFuture<'f, Result<Vec<Vec<DocumentId>>, Abort>> {
+        Box::pin(async move {
+            let field = self.catalog().collection(collection).and_then(|collection| collection.field(field));
+            let Some(FieldKind::ManyToMany { target, links, .. }) =
+                field.filter(|field| field.is_queryable()).map(|field| field.kind)
+            else {
+                return Err(Failure::new(Code::Forbidden, "You may not list these links.").into());
+            };
+            let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
+            self.view().relatives(IndexRef::new(links, target), &parents, usize::MAX).await
+        })
     }
 }
 

@@ -7,7 +7,7 @@ use crate::catalog::AccessOperation;
 use crate::write::{CASCADE_MAX, Conflict, Deferred, Edit, Origin, Writer};
 use crate::{Abort, Code, Failure, Input};
 use vivarium_consensus::Error;
-use vivarium_storage::runtime;
+use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DocumentId, IndexId};
 
 /// Records that are prepared at once. Between them the transaction's size and deadline are checked.
@@ -27,41 +27,49 @@ impl Interactive {
     ///
     /// # Errors
     /// `FORBIDDEN`; `TooLarge`; those of [`Writer::create`].
-    pub async fn create(&mut self, collection: CollectionId, data: &[Input]) -> Result<Vec<DocumentId>, Abort> {
-        self.offering(collection, "create", |collection| collection.operations.create)?;
-        let (mut deferred, mut ids) = (Deferred::default(), Vec::with_capacity(data.len()));
-        for data in data.chunks(CREATED_AT_ONCE) {
-            let mut writer = self.writer(&mut deferred)?;
-            ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
-            writer.check_deferred().await?;
-            self.check_bounds()?;
-        }
-        Ok(ids)
+    pub fn create<'f>(
+        &'f mut self,
+        collection: CollectionId,
+        data: &'f [Input],
+    ) -> BoxFuture<'f, Result<Vec<DocumentId>, Abort>> {
+        Box::pin(async move {
+            self.offering(collection, "create", |collection| collection.operations.create)?;
+            let (mut deferred, mut ids) = (Deferred::default(), Vec::with_capacity(data.len()));
+            for data in data.chunks(CREATED_AT_ONCE) {
+                let mut writer = self.writer(&mut deferred)?;
+                ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
+                writer.check_deferred().await?;
+                self.check_bounds()?;
+            }
+            Ok(ids)
+        })
     }
 
     /// Creates a record unless one has its value of the unique index `key`, or its id if that is `None`.
     ///
     /// # Errors
     /// As [`Interactive::create`].
-    pub async fn create_unless(
-        &mut self,
+    pub fn create_unless<'f>(
+        &'f mut self,
         collection: CollectionId,
-        data: &Input,
+        data: &'f Input,
         key: Option<IndexId>,
-    ) -> Result<Inserted, Abort> {
-        let offered = self.offering(collection, "create", |collection| collection.operations.create)?;
-        if key.is_some_and(|key| !offered.index(key).is_some_and(|index| index.unique && index.ready)) {
-            return Err(
-                Failure::new(Code::Forbidden, format!("You may not find {} by this key.", offered.plural)).into()
-            );
-        }
-        let (mut deferred, conflict) = (Deferred::default(), Conflict { key, overwrite: None });
-        let mut writer = self.writer(&mut deferred)?;
-        let collection = writer.view.collection(collection);
-        let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;
-        writer.check_deferred().await?;
-        self.check_bounds()?;
-        Ok(if created.affected == 0 { Inserted::Existing(created.ids[0]) } else { Inserted::New(created.ids[0]) })
+    ) -> BoxFuture<'f, Result<Inserted, Abort>> {
+        Box::pin(async move {
+            let offered = self.offering(collection, "create", |collection| collection.operations.create)?;
+            if key.is_some_and(|key| !offered.index(key).is_some_and(|index| index.unique && index.ready)) {
+                return Err(
+                    Failure::new(Code::Forbidden, format!("You may not find {} by this key.", offered.plural)).into()
+                );
+            }
+            let (mut deferred, conflict) = (Deferred::default(), Conflict { key, overwrite: None });
+            let mut writer = self.writer(&mut deferred)?;
+            let collection = writer.view.collection(collection);
+            let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;
+            writer.check_deferred().await?;
+            self.check_bounds()?;
+            Ok(if created.affected == 0 { Inserted::Existing(created.ids[0]) } else { Inserted::New(created.ids[0]) })
+        })
     }
 
     /// Changes each record in its own way, and returns those that were changed: as in a write of several in GraphQL, the
@@ -69,57 +77,67 @@ impl Interactive {
     ///
     /// # Errors
     /// `FORBIDDEN`; `TooLarge`; those of [`Writer::update`].
-    pub async fn update(
-        &mut self,
+    pub fn update<'f>(
+        &'f mut self,
         collection: CollectionId,
-        edits: &[(DocumentId, Edit<'_>)],
-    ) -> Result<Vec<DocumentId>, Abort> {
-        self.offering(collection, "update", |collection| collection.operations.update)?;
-        let ids = edits.iter().map(|(id, _)| *id).collect();
-        let permitted = self.view().permitted(collection, AccessOperation::Update, ids).await?;
-        let (mut deferred, mut updated) = (Deferred::default(), Vec::with_capacity(permitted.len()));
-        for (id, edit) in edits.iter().filter(|(id, _)| permitted.binary_search(id).is_ok()) {
-            // The writer relies on the record being visible, which an earlier edit may have changed.
-            let Some(record) = self.get(collection, &[*id]).await?.pop().flatten() else { continue };
-            let mut writer = self.writer(&mut deferred)?;
-            writer.update_read(writer.view.collection(collection), vec![record], edit).await?;
-            if deferred.is_broken() {
-                break;
+        edits: &'f [(DocumentId, Edit<'_>)],
+    ) -> BoxFuture<'f, Result<Vec<DocumentId>, Abort>> {
+        Box::pin(async move {
+            self.offering(collection, "update", |collection| collection.operations.update)?;
+            let ids = edits.iter().map(|(id, _)| *id).collect();
+            let permitted = self.view().permitted(collection, AccessOperation::Update, ids).await?;
+            let (mut deferred, mut updated) = (Deferred::default(), Vec::with_capacity(permitted.len()));
+            for (id, edit) in edits.iter().filter(|(id, _)| permitted.binary_search(id).is_ok()) {
+                // The writer relies on the record being visible, which an earlier edit may have changed.
+                let Some(record) = self.get(collection, &[*id]).await?.pop().flatten() else { continue };
+                let mut writer = self.writer(&mut deferred)?;
+                writer.update_read(writer.view.collection(collection), vec![record], edit).await?;
+                if deferred.is_broken() {
+                    break;
+                }
+                self.check_bounds()?;
+                updated.push(*id);
             }
-            self.check_bounds()?;
-            updated.push(*id);
-        }
-        self.writer(&mut deferred)?.check_deferred().await?;
-        Ok(updated)
+            self.writer(&mut deferred)?.check_deferred().await?;
+            Ok(updated)
+        })
     }
 
     /// Those of these visible records that a rule lets the caller delete, ascending.
     ///
     /// # Errors
     /// `FORBIDDEN` if it may delete none of the collection; those of the transaction.
-    pub async fn deletable(
+    pub fn deletable(
         &mut self,
         collection: CollectionId,
         ids: Vec<DocumentId>,
-    ) -> Result<Vec<DocumentId>, Abort> {
-        self.offering(collection, "delete", |collection| collection.operations.delete)?;
-        self.view().permitted(collection, AccessOperation::Delete, ids).await
+    ) -> BoxFuture<'_, Result<Vec<DocumentId>, Abort>> {
+        Box::pin(async move {
+            self.offering(collection, "delete", |collection| collection.operations.delete)?;
+            self.view().permitted(collection, AccessOperation::Delete, ids).await
+        })
     }
 
     /// Deletes records, and applies `onDelete` to those that refer to them. Absent and hidden records are skipped.
     ///
     /// # Errors
     /// `FORBIDDEN`; `TooLarge`; those of [`Writer::delete`].
-    pub async fn delete(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<(), Abort> {
-        self.offering(collection, "delete", |collection| collection.operations.delete)?;
-        for ids in ids.chunks(CASCADE_MAX) {
-            let (records, mut deferred) = (self.view().visible(collection, ids).await?, Deferred::default());
-            let mut writer = self.writer(&mut deferred)?;
-            writer.delete_read(writer.view.collection(collection), records, &[]).await?;
-            writer.check_deferred().await?;
-            self.check_bounds()?;
-        }
-        Ok(())
+    pub fn delete<'f>(
+        &'f mut self,
+        collection: CollectionId,
+        ids: &'f [DocumentId],
+    ) -> BoxFuture<'f, Result<(), Abort>> {
+        Box::pin(async move {
+            self.offering(collection, "delete", |collection| collection.operations.delete)?;
+            for ids in ids.chunks(CASCADE_MAX) {
+                let (records, mut deferred) = (self.view().visible(collection, ids).await?, Deferred::default());
+                let mut writer = self.writer(&mut deferred)?;
+                writer.delete_read(writer.view.collection(collection), records, &[]).await?;
+                writer.check_deferred().await?;
+                self.check_bounds()?;
+            }
+            Ok(())
+        })
     }
 
     fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, Failure> {

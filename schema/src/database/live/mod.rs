@@ -59,21 +59,29 @@ impl Database {
     ///
     /// # Errors
     /// The refusal, as [`Database::execute`] gives it; `RATE_LIMITED` if the node is at a limit of subscriptions.
-    pub async fn subscribe(&self, request: Request, session: &Session) -> Result<Subscription, Response> {
-        let preparing = operation::preparing(&request);
-        let subscriber = Arc::new(Subscriber::new(self, request, session));
-        runtime::offload(preparing, start_or_refuse(subscriber, session.clone())).await
+    pub fn subscribe<'f>(
+        &'f self,
+        request: Request,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<Subscription, Response>> {
+        Box::pin(async move {
+            let preparing = operation::preparing(&request);
+            let subscriber = Arc::new(Subscriber::new(self, request, session));
+            runtime::offload(preparing, start_or_refuse(subscriber, session.clone())).await
+        })
     }
 
     /// Resolves when the session's credential is revoked or expires, the database is dropped, or the node stops.
-    pub async fn session_ended(&self, session: &Session) -> SubscriptionEnd {
-        let subscriber = Subscriber::new(self, Request::default(), session);
-        loop {
-            match subscriber.watch_rights(Version(0)).await {
-                Ok((_, changed)) => changed.await,
-                Err(interruption) => return interruption.into_end(&subscriber.request),
+    pub fn session_ended<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, SubscriptionEnd> {
+        Box::pin(async move {
+            let subscriber = Subscriber::new(self, Request::default(), session);
+            loop {
+                match subscriber.watch_rights(Version(0)).await {
+                    Ok((_, changed)) => changed.await,
+                    Err(interruption) => return interruption.into_end(&subscriber.request),
+                }
             }
-        }
+        })
     }
 
     /// The counters of the subscriptions of all databases of this node.
@@ -87,18 +95,21 @@ impl Subscription {
     ///
     /// # Errors
     /// Why the subscription has ended. Later calls return the same.
-    pub async fn next(&mut self) -> Result<Message, SubscriptionEnd> {
-        match self.next.as_mut().map_err(|end| end.clone())?.await {
-            Ok((active, message)) => {
-                active.subscriber.database.inner.hub.messages.increment();
-                self.next = Ok(active.step());
-                Ok(message)
+    #[expect(clippy::should_implement_trait, reason = "it returns a future")]
+    pub fn next(&mut self) -> BoxFuture<'_, Result<Message, SubscriptionEnd>> {
+        Box::pin(async move {
+            match self.next.as_mut().map_err(|end| end.clone())?.await {
+                Ok((active, message)) => {
+                    active.subscriber.database.inner.hub.messages.increment();
+                    self.next = Ok(active.step());
+                    Ok(message)
+                }
+                Err(end) => {
+                    self.next = Err(end.clone());
+                    Err(end)
+                }
             }
-            Err(end) => {
-                self.next = Err(end.clone());
-                Err(end)
-            }
-        }
+        })
     }
 
     /// Whether it is a change stream, which can be resumed after the version of any message.

@@ -30,6 +30,7 @@ use crate::{Catalog, sdl};
 use serde::Serialize;
 use std::fmt;
 use vivarium_consensus::{Consistency, Node};
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId};
 
 pub(super) use dual_write::dual_write;
@@ -115,29 +116,35 @@ impl Database {
     ///
     /// # Errors
     /// Node errors.
-    pub async fn schema(&self) -> Result<(String, u32), Error> {
-        let catalog = applied(self.node(), self.id()).await?;
-        Ok((catalog.sdl, catalog.version))
+    pub fn schema(&self) -> BoxFuture<'_, Result<(String, u32), Error>> {
+        Box::pin(async move {
+            let catalog = applied(self.node(), self.id()).await?;
+            Ok((catalog.sdl, catalog.version))
+        })
     }
 
     /// What applying `sdl` would change.
     ///
     /// # Errors
     /// `Schema`, and node errors.
-    pub async fn diff_schema(&self, sdl: &str) -> Result<Vec<Change>, Error> {
-        let previous = applied(self.node(), self.id()).await?;
-        let next = sdl::declare(sdl, Some(&previous)).map_err(Error::Schema)?;
-        let differences = diff::between(&previous, &next);
-        Ok(diff::describe(self.node(), self.id(), &previous, &differences, None).await?)
+    pub fn diff_schema<'f>(&'f self, sdl: &'f str) -> BoxFuture<'f, Result<Vec<Change>, Error>> {
+        Box::pin(async move {
+            let previous = applied(self.node(), self.id()).await?;
+            let next = sdl::declare(sdl, Some(&previous)).map_err(Error::Schema)?;
+            let differences = diff::between(&previous, &next);
+            Ok(diff::describe(self.node(), self.id(), &previous, &differences, None).await?)
+        })
     }
 
     /// Applies a schema: catalog, then index entries of existing documents, then the indexes may be read.
     ///
     /// # Errors
     /// `Schema`, `Breaking`, `VersionMismatch`, and `Refused`, which names the invalid records or the outdated members.
-    pub async fn apply_schema(&self, sdl: &str, options: ApplyOptions) -> Result<Applied, Error> {
-        let guard = self.inner.active_changes.begin().await;
-        apply::apply(self.node(), self.id(), guard.report(), sdl, options).await
+    pub fn apply_schema<'f>(&'f self, sdl: &'f str, options: ApplyOptions) -> BoxFuture<'f, Result<Applied, Error>> {
+        Box::pin(async move {
+            let guard = self.inner.active_changes.begin().await;
+            apply::apply(self.node(), self.id(), guard.report(), sdl, options).await
+        })
     }
 
     /// The progress of this node's schema change; `None` if there is none, or it has not reached any records yet.
@@ -149,10 +156,12 @@ impl Database {
     ///
     /// # Errors
     /// Node errors.
-    pub async fn schema_history(&self, limit: usize) -> Result<Vec<SchemaVersion>, Error> {
-        let mut transaction = transact::begin(self.node(), Consistency::Strong, backfill::deadline()).await?;
-        transaction.read_only();
-        Ok(catalog_store::history(&mut transaction, self.id(), limit).await?)
+    pub fn schema_history(&self, limit: usize) -> BoxFuture<'_, Result<Vec<SchemaVersion>, Error>> {
+        Box::pin(async move {
+            let mut transaction = transact::begin(self.node(), Consistency::Strong, backfill::deadline()).await?;
+            transaction.read_only();
+            Ok(catalog_store::history(&mut transaction, self.id(), limit).await?)
+        })
     }
 }
 

@@ -30,14 +30,20 @@ pub(super) enum Finished {
 ///
 /// # Errors
 /// Node errors, and `Refused` if a rollback has to wait for outdated members.
-pub async fn resume(node: &Node, database: DatabaseId, report: &ProgressReport) -> Result<(), Error> {
-    match finish(node, database, report).await? {
-        Finished::Built(_) => {}
-        Finished::RolledBack(sentence) => {
-            tracing::error!(%database, %sentence, "schema change taken back")
+pub fn resume<'f>(
+    node: &'f Node,
+    database: DatabaseId,
+    report: &'f ProgressReport,
+) -> BoxFuture<'f, Result<(), Error>> {
+    Box::pin(async move {
+        match finish(node, database, report).await? {
+            Finished::Built(_) => {}
+            Finished::RolledBack(sentence) => {
+                tracing::error!(%database, %sentence, "schema change taken back")
+            }
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// Runs the pending change until none is left.

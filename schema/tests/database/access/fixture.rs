@@ -108,7 +108,7 @@ impl Client<'_> {
     }
 
     pub fn send(&self, request: Request) -> Response {
-        self.app.runtime.block_on(self.app.server.database.execute(request, &self.session))
+        self.app.runtime.block_on(self.app.server.database.execute(request.into(), &self.session))
     }
 
     /// The whole response.

@@ -140,7 +140,7 @@ pub fn code<T>(result: Result<T, impl Into<Abort>>) -> Code {
 
 /// The whole response to an admin's operation.
 pub async fn ask(database: &Database, query: &str) -> Value {
-    json(&database.execute(request(query, serde_json::json!({})), &Session::admin()).await)
+    json(&database.execute(request(query, serde_json::json!({})).into(), &Session::admin()).await)
 }
 
 pub async fn mutate(database: &Database, field: &str) {

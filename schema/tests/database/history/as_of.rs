@@ -41,7 +41,7 @@ async fn a_time_is_a_version_and_null_is_now() {
         (json!({ "time": time(now) }), "2", now),
     ];
     for (variables, rank, version) in cases {
-        let response = db.execute(request(&query, variables), admin).await;
+        let response = db.execute(request(&query, variables).into(), admin).await;
         assert_eq!((values(&json(&response)).as_str(), response.version), (rank, Some(Version(version))));
     }
 }

@@ -111,7 +111,7 @@ pub fn assert_error(response: &Json, code: &str, words: &str) -> Json {
 }
 
 pub async fn ask(database: &Database, session: &Session, operation: &str) -> Json {
-    json(&database.execute(request(operation, Json::Null), session).await)
+    json(&database.execute(request(operation, Json::Null).into(), session).await)
 }
 
 /// Commits a mutation field, given without selections.

@@ -134,7 +134,7 @@ async fn subscriptions_and_other_operations_have_their_own_entry_points() {
     assert!(named("Live").is_subscription() && subscription(NAMES).is_subscription());
     assert!(!named("subscription").is_subscription());
     assert!(db.subscribe(named("Live"), admin).await.is_ok_and(|live| !live.is_change_stream()));
-    assert_eq!(db.execute(named("Live"), admin).await.refused, Some(Code::OperationNotAllowed));
+    assert_eq!(db.execute(named("Live").into(), admin).await.refused, Some(Code::OperationNotAllowed));
     assert_eq!(
         db.subscribe(named("subscription"), admin).await.err().unwrap().refused,
         Some(Code::OperationNotAllowed)

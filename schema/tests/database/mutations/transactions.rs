@@ -231,8 +231,9 @@ fn a_busy_record_loses_no_increment_and_refuses_none() {
             clients.spawn(async move {
                 let mut refused = Vec::new();
                 for _ in 0..EACH {
-                    let answer =
-                        body(&database.execute(request(count, json!({})), &vivarium_schema::Session::admin()).await);
+                    let answer = body(
+                        &database.execute(request(count, json!({})).into(), &vivarium_schema::Session::admin()).await,
+                    );
                     refused.extend(answer.get("errors").cloned());
                 }
                 refused

@@ -86,6 +86,6 @@ pub async fn node(dir: &Path, seed: u64, cluster: Option<ClusterOptions>) -> Nod
 
 pub async fn answer(database: &Database, query: &str, variables: Json) -> Json {
     let request = Request { query: query.to_owned(), variables: Some(variables.to_string()), ..Request::default() };
-    let response = database.execute(request, &Session::admin()).await;
+    let response = database.execute(request.into(), &Session::admin()).await;
     serde_json::from_slice(&response.body).unwrap()
 }

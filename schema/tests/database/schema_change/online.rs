@@ -21,7 +21,7 @@ async fn open() -> (TestNode, Database) {
 
 async fn answer(database: &Database, query: &str) -> Json {
     let request = Request { query: query.to_owned(), ..Request::default() };
-    let response = database.execute(request, &Session::admin()).await;
+    let response = database.execute(request.into(), &Session::admin()).await;
     serde_json::from_slice(&response.body).unwrap()
 }
 

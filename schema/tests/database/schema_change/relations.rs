@@ -118,7 +118,7 @@ type Pairs = BTreeSet<(u8, u8)>;
 
 async fn ask(database: &Database, query: &str) -> Json {
     let request = Request { query: query.to_owned(), ..Request::default() };
-    let response = database.execute(request, &Session::admin()).await;
+    let response = database.execute(request.into(), &Session::admin()).await;
     let answer: Json = serde_json::from_slice(&response.body).unwrap();
     assert!(answer["errors"].is_null(), "{query}: {answer}");
     answer["data"].clone()
