@@ -30,6 +30,7 @@ pub mod sdl;
 mod sequence;
 mod suggest;
 pub mod surrogate;
+mod transaction_error;
 pub mod view;
 pub mod write;
 
@@ -39,8 +40,9 @@ pub use database::{
     Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
     SubscriptionEnd, Timing,
 };
-pub use error::{Abort, Code, Failure, PathItem};
+pub use error::{Code, Failure, PathItem};
 pub use field_path::value_at;
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};
 pub use suggest::did_you_mean;
+pub use transaction_error::Abort;

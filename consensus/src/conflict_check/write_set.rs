@@ -11,7 +11,7 @@ use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::{Cell, Key, KeyRange, Space, Version};
 
 /// The version of a cell that is written but not yet committed.
-pub(crate) const UNCOMMITTED: Version = Version(u64::MAX);
+pub(crate) const UNCOMMITTED: Version = Version::UNCOMMITTED;
 
 /// Writes by space and key; `None` removes.
 #[derive(Clone, Debug, Default)]

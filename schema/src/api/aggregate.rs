@@ -3,8 +3,8 @@
 use super::collection::value_type;
 use super::definition::{Definition, Form, Member};
 use super::filter;
+use crate::catalog::limits::GROUPS_DEFAULT;
 use crate::catalog::{Aggregation, Catalog, Collection, Field};
-use crate::plan::Limits;
 
 /// A connection's `aggregate` and `groups` fields.
 pub(super) fn members(collection: &Collection) -> Vec<Member> {
@@ -20,7 +20,7 @@ pub(super) fn members(collection: &Collection) -> Vec<Member> {
             Member::new("having", collection.having_type()).described("Which groups: all when nothing is said."),
             Member::new("orderBy", format!("[{}!]", collection.group_order_type()))
                 .described("By their keys when nothing is said."),
-            Member::new("first", "Int").or(Limits::GROUPS_DEFAULT.to_string()).described("The size of the page."),
+            Member::new("first", "Int").or(GROUPS_DEFAULT.to_string()).described("The size of the page."),
             Member::new("offset", "Int").described("Passes so many groups first."),
         ];
         members.push(

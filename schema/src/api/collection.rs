@@ -2,10 +2,8 @@
 
 use super::definition::{Definition, Form, Member};
 use super::filter;
+use crate::catalog::limits::PAGE_DEFAULT;
 use crate::catalog::{Catalog, Collection, Embedded, EnumType, Field, FieldKind, Scalar};
-
-/// The default page size, unless the server is configured otherwise.
-const PAGE_DEFAULT: usize = crate::plan::Limits::PAGE_DEFAULT;
 
 /// The arguments of every list of records.
 pub(super) fn page_arguments(target: &Collection) -> Vec<Member> {

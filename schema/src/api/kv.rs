@@ -1,8 +1,9 @@
 //! The root fields and types of key-value buckets. A field whose name a declared type has taken is left out.
 
 use super::definition::{Definition, Form, Member, TypeNames};
+use crate::Catalog;
 use crate::catalog::AccessOperation::{self, Create, Delete, Read, Update};
-use crate::{Catalog, kv};
+use crate::catalog::limits::{BUCKET_PAGE_DEFAULT, BUCKET_PAGE_MAX};
 
 /// The names of all root fields.
 pub(super) const FIELDS: [&str; 5] = ["kv", "kvs", "putKv", "incrementKv", "deleteKv"];
@@ -16,7 +17,9 @@ pub(super) fn queries(catalog: &Catalog, names: &TypeNames) -> Vec<Member> {
         bucket(),
         Member::new("prefix", "String").described("Only keys that begin with this."),
         Member::new("after", "String").described("The last key of the previous page."),
-        Member::new("first", "Int").or(kv::PAGE_DEFAULT.to_string()).described(format!("At most {}.", kv::PAGE_MAX)),
+        Member::new("first", "Int")
+            .or(BUCKET_PAGE_DEFAULT.to_string())
+            .described(format!("At most {}.", BUCKET_PAGE_MAX)),
     ];
     let list = Member::new("kvs", format!("{}!", names.unused("KvPage")))
         .with(arguments)

@@ -8,6 +8,7 @@ mod conversion;
 mod expression;
 mod foreign_key;
 mod lifetime;
+pub mod limits;
 mod lookup;
 mod names;
 mod table;

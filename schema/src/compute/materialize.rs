@@ -4,10 +4,9 @@
 
 use super::evaluate;
 use crate::catalog::{Collection, Field, Index, IndexElement};
-use vivarium_consensus::Transaction;
 use vivarium_storage::engine::Bytes;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value};
+use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value, Version};
 
 /// Whether a field is computed on read.
 pub(crate) fn is_virtual(field: &Field) -> bool {
@@ -50,7 +49,7 @@ pub(crate) fn is_kept(held: &Value, value: &Value) -> bool {
 /// A cell with its virtual fields filled in.
 pub(crate) fn with_computed(collection: &Collection, cell: Cell) -> Cell {
     // Planted bug: a transaction's own writes lack their virtual fields.
-    if cell.version == Transaction::OWN && mutant("comp-02") {
+    if cell.version == Version::UNCOMMITTED && mutant("comp-02") {
         return cell;
     }
     match read(collection, Document::trusted(&cell.value)) {

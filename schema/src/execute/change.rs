@@ -175,7 +175,7 @@ impl Resolver<'_> {
         let matches = match purpose {
             Purpose::Stream { filter: Some(filter), .. } => {
                 let mut then = newest.fork(filtered_at)?;
-                filter.matches(&mut newest.through(&mut then), &records).await?
+                newest.through(&mut then).matches(filter, &records).await?
             }
             _ => vec![true; records.len()],
         };

@@ -239,7 +239,7 @@ impl Attempt<'_> {
         }
         if let Some(condition) = &bound.condition {
             let asked = std::slice::from_ref(&record);
-            let holds = condition.matches(&mut self.view, asked).await?;
+            let holds = self.view.matches(condition, asked).await?;
             if holds != [true] {
                 return Err(failed("The record does not satisfy the condition.", "if", version));
             }

@@ -1,4 +1,4 @@
-//! Where: predicates over records, checked when compiled, evaluated in batches.
+//! Where: predicates over records, checked when compiled. The view evaluates those that follow relations.
 //!
 //! Truth has three values, as in SQL: what is compared with null is unknown, and only what is true matches.
 
@@ -9,14 +9,11 @@ mod compile;
 mod criterion;
 mod json;
 mod predicate;
-mod relations;
 mod rule;
 
 use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
-use crate::view::{Record, View};
-use crate::{Abort, Failure, Input, PathItem};
+use crate::{Failure, Input, PathItem};
 use compile::{Compiler, EmptyConditions};
-use predicate::{Scope, Unresolved};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document};
 
@@ -25,7 +22,9 @@ pub use comparison::{Operator, TextOperator};
 pub use criterion::Criterion;
 pub(crate) use json::{JSON_CONTAINER, JsonTest, walk};
 pub use predicate::Quantifier;
-pub(crate) use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Truth};
+pub(crate) use predicate::{
+    Condition, ListTest, Predicate, Relation, RelationKind, Resolution, Scope, Truth, Unresolved,
+};
 pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
 
 /// A compiled predicate over the records of one collection.
@@ -74,39 +73,6 @@ impl Filter {
     /// Whether every visible record matches.
     pub(crate) fn is_trivial(&self) -> bool {
         self.requires.is_none() && matches!(&self.root, Predicate::All(parts) if parts.is_empty())
-    }
-
-    /// Which of the records match. Relations are followed in batches through the view.
-    ///
-    /// # Errors
-    /// Those of the transaction.
-    pub async fn matches(&self, view: &mut View<'_>, records: &[Record]) -> Result<Vec<bool>, Abort> {
-        let mut matches = self.evaluate(view, records).await?;
-        if let Some(operation) = self.requires.filter(|_| view.policy().is_some()) {
-            let ids =
-                records.iter().zip(&matches).filter(|(_, matches)| **matches).map(|(record, _)| record.id).collect();
-            let permitted = view.permitted(self.collection, operation, ids).await?;
-            matches = records.iter().map(|record| permitted.binary_search(&record.id).is_ok()).collect();
-        }
-        Ok(matches)
-    }
-
-    async fn evaluate(&self, view: &mut View<'_>, records: &[Record]) -> Result<Vec<bool>, Abort> {
-        let first = |record: &Record| self.root.truth(&Scope::document(record), &Unresolved);
-        let mut truths: Vec<Truth> = records.iter().map(first).collect();
-        if self.relations.is_empty() {
-            return Ok(truths.into_iter().map(|truth| truth == Truth::True).collect());
-        }
-        // What is decided without relations needs none of them read.
-        let open: Vec<usize> = (0..records.len()).filter(|at| truths[*at] == Truth::Open).collect();
-        if !open.is_empty() {
-            let asked: Vec<&Record> = open.iter().map(|at| &records[*at]).collect();
-            let resolved = relations::resolve(self, view, &asked).await?;
-            for (at, record) in open.into_iter().zip(asked) {
-                truths[at] = self.root.truth(&Scope::document(record), &resolved);
-            }
-        }
-        Ok(truths.into_iter().map(|truth| truth == Truth::True).collect())
     }
 }
 

@@ -3,7 +3,6 @@
 use super::comparison::Test;
 use super::{Filter, json};
 use crate::catalog::{Field, FieldKind};
-use crate::view::Record;
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Value, ValueRef};
 
@@ -173,8 +172,8 @@ pub(crate) enum Scope<'a> {
 }
 
 impl<'a> Scope<'a> {
-    pub(crate) fn document(record: &'a Record) -> Scope<'a> {
-        Scope::Document { document: record.document(), id: Some(record.id) }
+    pub(crate) fn document(document: Document<'a>, id: DocumentId) -> Scope<'a> {
+        Scope::Document { document, id: Some(id) }
     }
     pub(crate) fn bare(document: Document<'a>) -> Scope<'a> {
         Scope::Document { document, id: None }

@@ -5,9 +5,8 @@ use super::comparison::{Operator, Test};
 use super::compile::{Compiler, EmptyConditions, Source};
 use super::predicate::{Condition, Predicate, Relation, RelationKind, Scope, Truth, Unresolved};
 use crate::catalog::{Catalog, Collection};
-use crate::view::Record;
 use crate::{Failure, Input};
-use vivarium_storage::Value;
+use vivarium_storage::{Document, DocumentId, Value};
 
 /// Stands for a claim, whose type is unknown, when a rule is validated.
 pub(crate) const ANY_CLAIM: &str = "(a claim)";
@@ -28,8 +27,8 @@ impl Filter {
     }
 
     /// Whether a record matches a filter that follows no relations.
-    pub(crate) fn matches_locally(&self, record: &Record) -> bool {
-        self.root.truth(&Scope::document(record), &Unresolved) == Truth::True
+    pub(crate) fn matches_locally(&self, document: Document<'_>, id: DocumentId) -> bool {
+        self.root.truth(&Scope::document(document, id), &Unresolved) == Truth::True
     }
 
     /// Makes `{ owner: { id: { eq } } }` compare the stored reference, without reading the owner, unless that may have expired.

@@ -9,7 +9,10 @@ mod read;
 mod validate;
 mod write;
 
+pub use crate::catalog::limits::{
+    BUCKET_BYTES_MAX, BUCKET_PAGE_DEFAULT as PAGE_DEFAULT, BUCKET_PAGE_MAX as PAGE_MAX, check_bucket,
+};
 pub use operation::{Change, Condition, Entry, List, Operation, Outcome, Page, Request, Response, Write, Written};
 pub(crate) use read::{get, list};
-pub use validate::{BUCKET_BYTES_MAX, KEY_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, VALUE_BYTES_MAX, check_bucket, parse_ttl};
+pub use validate::{KEY_BYTES_MAX, VALUE_BYTES_MAX, parse_ttl};
 pub(crate) use write::write;

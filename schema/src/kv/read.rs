@@ -79,7 +79,7 @@ fn check_readable(view: &mut View<'_>, bucket: &str) -> Result<(), Failure> {
         let message = "Buckets keep no history: read them without @asOf or a SNAPSHOT cursor.";
         return Err(Failure::new(Code::BadUserInput, message));
     }
-    validate::check_bucket(bucket)
+    super::check_bucket(bucket)
 }
 
 /// The parts of the requested range that the caller may read, ascending.

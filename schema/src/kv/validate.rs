@@ -1,41 +1,21 @@
 //! The limits of names, keys, values and lifetimes.
 
 use crate::catalog::Scalar;
+use crate::catalog::limits::BUCKET_PAGE_MAX as PAGE_MAX;
 use crate::error::bad_argument;
 use crate::{Code, Failure, Input, scalar};
 use serde_json::value::RawValue;
 use std::time::Duration;
 use vivarium_storage::Value;
 
-/// The longest name of a bucket.
-pub const BUCKET_BYTES_MAX: usize = 64;
 /// The longest key.
 pub const KEY_BYTES_MAX: usize = 1 << 10;
 /// The largest value, as JSON text.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
-/// The entries of a page unless the caller gives a number.
-pub const PAGE_DEFAULT: usize = 100;
-/// The most entries of a page.
-pub const PAGE_MAX: usize = 1_000;
 /// Common parsers stop at 128 levels, and must still read a response that contains the value.
 const VALUE_DEPTH_MAX: usize = 100;
 /// A hundred years, which keeps every expiry a valid `DateTime`.
 const TTL_MAX: Duration = Duration::from_secs(36_500 * 86_400);
-
-/// Checks the name of a bucket.
-///
-/// # Errors
-/// `BAD_USER_INPUT`.
-pub fn check_bucket(name: &str) -> Result<(), Failure> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte);
-    if (1..=BUCKET_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
-        return Ok(());
-    }
-    Err(bad_argument(
-        "bucket",
-        &format!("A bucket's name has 1 to {BUCKET_BYTES_MAX} ASCII letters, digits, '_', '.' or '-'."),
-    ))
-}
 
 /// Parses a lifetime such as `PT30M`.
 ///

@@ -5,9 +5,8 @@ use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, 
 use crate::{GlobalId, Input, compute, scalar};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
-use vivarium_consensus::Transaction;
 use vivarium_storage::value::RecordRef;
-use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef, runtime};
+use vivarium_storage::{Cell, Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef, Version, runtime};
 
 /// The source and target of a migration.
 #[derive(Clone, Copy)]
@@ -74,7 +73,7 @@ impl<'a> DocumentMigrator<'a> {
     ) -> Result<Option<Vec<u8>>, String> {
         let stored = Document::trusted(&cell.value);
         let named = |problem: String| format!("{} {}", record_name(collection, id), problem);
-        let is_own = cell.version == Transaction::OWN;
+        let is_own = cell.version == Version::UNCOMMITTED;
         let written = if is_own { self.now_micros } else { runtime::micros(cell.version) };
         let mut converted = self.converted(collection, stored).map_err(named)?;
         converted.extend(references);
@@ -150,7 +149,7 @@ impl<'a> DocumentMigrator<'a> {
             builder.set(field, value);
         }
         // A record created in this transaction gets its creation version at commit.
-        let created = document.created().or((cell.version != Transaction::OWN).then_some(cell.version));
+        let created = document.created().or((cell.version != Version::UNCOMMITTED).then_some(cell.version));
         builder.finish(self.catalog.version, created).map(Some).map_err(|error| error.to_string())
     }
 

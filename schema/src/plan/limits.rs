@@ -47,9 +47,9 @@ pub struct Limits {
 
 impl Limits {
     /// The default of `page_default`.
-    pub const PAGE_DEFAULT: usize = 20;
+    pub const PAGE_DEFAULT: usize = crate::catalog::limits::PAGE_DEFAULT;
     /// The default number of groups, capped by `page_max`.
-    pub const GROUPS_DEFAULT: usize = 100;
+    pub const GROUPS_DEFAULT: usize = crate::catalog::limits::GROUPS_DEFAULT;
 }
 
 impl Default for Limits {

@@ -3,9 +3,10 @@
 use super::access;
 use super::directive::DirectiveUse;
 use super::report::Report;
+use crate::Input;
 use crate::access::Parameter;
+use crate::catalog::limits::check_bucket;
 use crate::catalog::{BucketRule, Catalog};
-use crate::{Input, kv};
 
 /// Reads the rules, and reports those that cannot work. `catalog` has its account.
 pub(super) fn rules(catalog: &Catalog, uses: &[DirectiveUse<'_>], report: &mut Report<'_>) -> Vec<BucketRule> {
@@ -18,7 +19,7 @@ fn read(catalog: &Catalog, each: DirectiveUse<'_>, report: &mut Report<'_>) -> B
     let mut refuse = |argument: &str, reason: &str| {
         report.add(each.place(argument), "bucket", format!("This @bucket cannot be used: {reason}"));
     };
-    if let Err(failure) = kv::check_bucket(bucket) {
+    if let Err(failure) = check_bucket(bucket) {
         refuse("name", &failure.message);
     }
     if rule.operations.is_empty() {

@@ -86,7 +86,9 @@ impl<'a> View<'a> {
         let Some(policy) = self.policy.map(|policy| policy.of(collection.id)) else { return Ok(records) };
         match &policy.read {
             None => {}
-            Some(rule) if rule.relations.is_empty() => records.retain(|record| rule.matches_locally(record)),
+            Some(rule) if rule.relations.is_empty() => {
+                records.retain(|record| rule.matches_locally(record.document(), record.id))
+            }
             Some(rule) => {
                 let mut visible = self.evaluate(rule, &records).await?.into_iter();
                 records.retain(|_| visible.next() == Some(true));
@@ -188,6 +190,6 @@ impl<'a> View<'a> {
 
     /// Whether each record satisfies a rule's condition. Boxed: this closes the cycle through `Filter::matches`.
     pub(crate) fn evaluate<'f>(&'f mut self, rule: &'f Filter, records: &'f [Record]) -> Evaluation<'f, Vec<bool>> {
-        Box::pin(async move { rule.matches(&mut self.unrestricted(), records).await })
+        Box::pin(async move { self.unrestricted().matches(rule, records).await })
     }
 }

@@ -5,6 +5,7 @@
 //! planner uses those alone only where the index proves the rule.
 
 mod expiry;
+mod filter_match;
 mod gate;
 mod horizon;
 mod index;

@@ -254,7 +254,7 @@ impl<'a> WorkingSet<'a> {
             stored.extend(self.document(collection, *id).await?.map(|cell| (*id, cell)));
         }
         let records = self.view.admit(self.collection(collection), stored).await?;
-        let matches = filter.matches(&mut self.view, &records).await?;
+        let matches = self.view.matches(filter, &records).await?;
         let chosen = records.iter().zip(matches).filter(|(_, matches)| *matches);
         Ok(chosen.map(|(record, _)| record.id).collect())
     }

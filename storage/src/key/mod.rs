@@ -53,6 +53,11 @@ id!(
     Version(u64)
 );
 
+impl Version {
+    /// The version of a cell that is written but not yet committed.
+    pub const UNCOMMITTED: Version = Version(u64::MAX);
+}
+
 /// The identity of a document: a UUIDv7 in big-endian bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DocumentId(pub [u8; 16]);

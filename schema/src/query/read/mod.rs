@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
         mut records: Vec<Record>,
     ) -> Result<Vec<Record>, Abort> {
         let Some(filter) = filter.filter(|filter| !filter.is_trivial()) else { return Ok(records) };
-        let matches = filter.matches(&mut self.view, &records).await?;
+        let matches = self.view.matches(filter, &records).await?;
         let mut matches = matches.into_iter();
         records.retain(|_| matches.next().unwrap_or(false));
         Ok(records)

@@ -1,16 +1,50 @@
-//! Following relations for a batch of records: each relation is one batch of reads, whatever the number of records.
+//! Evaluates a filter for a batch of records: each relation is one batch of reads, whatever the number of records.
 
-use super::Filter;
-use super::predicate::{Condition, Quantifier, Relation, RelationKind, Resolution, Scope, Truth};
+use super::{IndexRef, Record, View};
 use crate::Abort;
 use crate::catalog::AccessOperation;
-use crate::view::{IndexRef, Record, View};
+use crate::filter::{Condition, Filter, Quantifier, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
 
+impl View<'_> {
+    /// Which of the records match. Relations are followed in batches.
+    ///
+    /// # Errors
+    /// Those of the transaction.
+    pub async fn matches(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, Abort> {
+        let mut matches = self.evaluate_filter(filter, records).await?;
+        if let Some(operation) = filter.requires.filter(|_| self.policy().is_some()) {
+            let ids =
+                records.iter().zip(&matches).filter(|(_, matches)| **matches).map(|(record, _)| record.id).collect();
+            let permitted = self.permitted(filter.collection, operation, ids).await?;
+            matches = records.iter().map(|record| permitted.binary_search(&record.id).is_ok()).collect();
+        }
+        Ok(matches)
+    }
+
+    async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, Abort> {
+        let first = |record: &Record| filter.root.truth(&scope(record), &Unresolved);
+        let mut truths: Vec<Truth> = records.iter().map(first).collect();
+        if filter.relations.is_empty() {
+            return Ok(truths.into_iter().map(|truth| truth == Truth::True).collect());
+        }
+        // What is decided without relations needs none of them read.
+        let open: Vec<usize> = (0..records.len()).filter(|at| truths[*at] == Truth::Open).collect();
+        if !open.is_empty() {
+            let asked: Vec<&Record> = open.iter().map(|at| &records[*at]).collect();
+            let resolved = resolve(filter, self, &asked).await?;
+            for (at, record) in open.into_iter().zip(asked) {
+                truths[at] = filter.root.truth(&scope(record), &resolved);
+            }
+        }
+        Ok(truths.into_iter().map(|truth| truth == Truth::True).collect())
+    }
+}
+
 /// The value of each relation of a filter for each record of a batch.
-pub(super) struct Resolved {
+struct Resolved {
     relations: Vec<RelationTruth>,
 }
 
@@ -36,7 +70,7 @@ impl Resolution for Resolved {
 }
 
 /// Follows every relation of the filter for all records.
-pub(super) async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, Abort> {
+async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, Abort> {
     let mut relations = Vec::with_capacity(filter.relations.len());
     for (number, relation) in filter.relations.iter().enumerate() {
         let leaks = if matches!(relation.condition, Condition::Count(_)) { mutant("acc-07") } else { mutant("acc-06") };
@@ -45,7 +79,7 @@ pub(super) async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Re
             RelationKind::Reference { field, .. } => {
                 let mut ids = Vec::new();
                 for record in records {
-                    filter.root.visit_related(number, &Scope::document(record), &mut |scope| {
+                    filter.root.visit_related(number, &scope(record), &mut |scope| {
                         if let ValueRef::Uuid(id) = scope.field(field) {
                             ids.push(id);
                         }
@@ -57,6 +91,10 @@ pub(super) async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Re
         });
     }
     Ok(Resolved { relations })
+}
+
+fn scope(record: &Record) -> Scope<'_> {
+    Scope::document(record.document(), record.id)
 }
 
 struct RelationReader<'a> {
@@ -135,7 +173,7 @@ impl RelationReader<'_> {
         let found = self.view.records(target, &ids).await?;
         let records: Vec<Record> = found.into_iter().flatten().collect();
         // Boxed, because filters nest.
-        let matches = Box::pin(filter.matches(&mut self.view, &records)).await?;
+        let matches = Box::pin(self.view.matches(filter, &records)).await?;
         Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
     }
 }
