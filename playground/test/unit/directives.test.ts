@@ -3,8 +3,8 @@
 import { CompletionContext } from '@codemirror/autocomplete';
 import { EditorState } from '@codemirror/state';
 import { expect, test, vi } from 'vitest';
-import columnTypes from '../../../schema/src/catalog/table.rs?raw';
-import rules from '../../../schema/src/sdl/directive.rs?raw';
+import columnTypes from '../../../schema/catalog/src/catalog/table.rs?raw';
+import rules from '../../../schema/catalog/src/sdl/directive.rs?raw';
 
 vi.stubGlobal('document', { querySelector: () => null });
 const { completeSdl, DIRECTIVES } = await import('../../src/editor/sdl');

@@ -111,10 +111,8 @@ impl Budget<'_> {
     }
 }
 
-impl ForeignKey<'_> {
-    fn index_ref(&self) -> IndexRef {
-        IndexRef::new(self.index.id, self.collection.id)
-    }
+fn index_ref(key: &ForeignKey<'_>) -> IndexRef {
+    IndexRef::new(key.index.id, key.collection.id)
 }
 
 /// The given records, all that their deletion cascades to, and the expired records that would restrict it.
@@ -166,7 +164,7 @@ async fn deleted_along(
     if holder.on_delete != OnDelete::Cascade && horizons.is_none() {
         return Ok(Vec::new());
     }
-    let ids = view.unfiltered().relatives(holder.index_ref(), targets, limit).await?.concat();
+    let ids = view.unfiltered().relatives(index_ref(holder), targets, limit).await?.concat();
     match horizons {
         Some(horizons) => Ok(Vec::from_iter(Box::pin(view.expired_under(&horizons, collection, &ids)).await?)),
         None => Ok(ids),
@@ -181,7 +179,7 @@ async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: 
         let going = to_delete.get(&holder.collection.id);
         // Read enough rows to get past all records that are being deleted.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
-        let found = working_set.view.unfiltered().relatives(holder.index_ref(), &targets, rows).await?;
+        let found = working_set.view.unfiltered().relatives(index_ref(holder), &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
             let stays = by.into_iter().filter(|id| going.is_none_or(|going| !going.contains(id)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).collect();
@@ -210,7 +208,7 @@ async fn restrict_visible(
     let references = foreign_keys(catalog)
         .into_iter()
         .filter(|key| key.on_delete == OnDelete::Restrict)
-        .map(|key| (key.target, key.index_ref(), key.collection, key.collection.path_names(catalog, &key.path)));
+        .map(|key| (key.target, index_ref(&key), key.collection, key.collection.path_names(catalog, &key.path)));
     let links = link_sides(catalog)
         .into_iter()
         .filter(|side| side.on_delete == OnDelete::Restrict)
@@ -250,7 +248,7 @@ async fn set_null(
         let going = to_delete.get(&holder.collection.id);
         // Deleted records were already charged to the budget.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
-        for id in working_set.view.unfiltered().relatives(holder.index_ref(), &targets, rows).await?.concat() {
+        for id in working_set.view.unfiltered().relatives(index_ref(holder), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
                 let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
                 if paths.is_empty() {

@@ -1,0 +1,14 @@
+//! Authorization, as far as it follows from the catalog alone: which rules apply to a set of roles, the API that they leave,
+//! and the values of the caller that they read. `view/` and `write/` enforce the rules on records.
+
+mod grant;
+mod parameter;
+mod principal;
+mod role_catalog;
+mod roles;
+
+pub use grant::{Grant, grants};
+pub use parameter::{Arguments, Parameter, field_input, parameters, substitute};
+pub use principal::{ADMIN, Claims, MONITOR, PUBLIC, Principal, USER};
+pub use role_catalog::role_catalog;
+pub use roles::{Coverage, Roles, all_roles};

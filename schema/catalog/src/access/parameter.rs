@@ -1,0 +1,126 @@
+//! The parameters of rules and defaults, `$user.…` and `$jwt.…`, and their values for one caller.
+
+use super::principal::{Claims, Principal};
+use crate::catalog::{Catalog, Field, FieldKind};
+use crate::{GlobalId, Input, scalar};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::{Document, ValueRef};
+
+/// A value of the caller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Parameter<'a> {
+    /// The id of the caller's user record.
+    UserId,
+    /// A field of the caller's user record.
+    UserField(&'a str),
+    /// A claim's name, or a dotted path into the claims.
+    Claim(&'a str),
+}
+
+impl<'a> Parameter<'a> {
+    /// Parses a parameter; `None` if the text is not one.
+    pub fn parse(text: &'a str) -> Option<Parameter<'a>> {
+        match text.split_once('.')? {
+            (_, "") => None,
+            ("$user", "id") => Some(Parameter::UserId),
+            ("$user", field) => Some(Parameter::UserField(field)),
+            ("$jwt", claim) => Some(Parameter::Claim(claim)),
+            _ => None,
+        }
+    }
+}
+
+/// The values of parameters, by their text. Those that the caller lacks are absent.
+#[derive(Debug, Default, serde::Serialize)]
+pub struct Arguments(BTreeMap<String, Input>);
+
+impl Arguments {
+    /// Evaluates `parameters` for a caller whose record is `user`.
+    pub fn of(
+        catalog: &Catalog,
+        parameters: &BTreeSet<String>,
+        principal: &Principal,
+        user: Option<Document<'_>>,
+    ) -> Arguments {
+        let value = |text: &String| {
+            let value = match Parameter::parse(text)? {
+                Parameter::UserId => {
+                    let id = GlobalId { collection: catalog.account?.collection, document: principal.user? };
+                    Input::String(id.to_string())
+                }
+                Parameter::UserField(name) => {
+                    let field = catalog.users()?.field_named(name)?;
+                    field_input(catalog, field, user?.field(field.id))
+                }
+                Parameter::Claim(path) => Input::from_json(&mut claim(principal.claims.as_deref()?, path)?.clone()),
+            };
+            // An empty string would match everything in `startsWith` and `contains`.
+            let is_missing = value == Input::Null || value == Input::String(String::new());
+            (!is_missing).then(|| (text.clone(), value))
+        };
+        Arguments(parameters.iter().filter_map(value).collect())
+    }
+
+    /// The caller's value for a parameter.
+    pub fn get(&self, parameter: &str) -> Option<&Input> {
+        self.0.get(parameter)
+    }
+}
+
+/// A condition with its parameters replaced and `$$` unescaped. The replacements are not scanned again.
+///
+/// # Errors
+/// The first error of `value`, which is called with every string that begins with a single `$`.
+pub fn substitute<E>(input: &Input, value: &mut impl FnMut(&str) -> Result<Input, E>) -> Result<Input, E> {
+    Ok(match input {
+        Input::String(text) if text.starts_with("$$") => Input::String(text[1..].to_owned()),
+        Input::String(text) if text.starts_with('$') => value(text)?,
+        Input::List(items) => Input::List(items.iter().map(|item| substitute(item, value)).collect::<Result<_, E>>()?),
+        Input::Object(members) => {
+            let member = |(name, member): &(String, Input)| Ok((name.clone(), substitute(member, value)?));
+            Input::Object(members.iter().map(member).collect::<Result<_, E>>()?)
+        }
+        other => other.clone(),
+    })
+}
+
+/// The parameters of a condition.
+pub fn parameters(input: &Input) -> Vec<String> {
+    let mut found = Vec::new();
+    let Ok(_) = substitute(input, &mut |text| {
+        found.push(text.to_owned());
+        Ok::<_, std::convert::Infallible>(Input::Null)
+    });
+    found
+}
+
+/// A stored value as a client would write it; null for an embedded value.
+pub fn field_input(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> Input {
+    match (field.kind, value) {
+        (_, ValueRef::Null) => Input::Null,
+        (_, ValueRef::List(items)) if field.list.is_some() => {
+            Input::List(items.iter().map(|item| field_input(catalog, field, item)).collect())
+        }
+        (FieldKind::Enum(id), ValueRef::Int(number)) => {
+            let value = catalog.enum_type(id).and_then(|enum_type| enum_type.value(number));
+            value.map_or(Input::Null, |value| Input::String(value.name.clone()))
+        }
+        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
+            Input::String(GlobalId { collection: target, document }.to_string())
+        }
+        (FieldKind::Scalar(scalar), value) => {
+            let mut json = Vec::new();
+            scalar::write_json(scalar, value, &mut json);
+            serde_json::from_slice(&json).map_or(Input::Null, |mut json| Input::from_json(&mut json))
+        }
+        _ => Input::Null,
+    }
+}
+
+/// Names of claims are often URLs, so a dot is a step of the path only where no longer name matches.
+fn claim<'c>(claims: &'c Claims, path: &str) -> Option<&'c serde_json::Value> {
+    claims.get(path).or_else(|| {
+        let below = |(dot, _)| claim(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..]);
+        path.rmatch_indices('.').find_map(below)
+    })
+}

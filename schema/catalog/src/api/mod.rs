@@ -1,0 +1,176 @@
+//! Catalog to API: the generated SDL is a pure function of the catalog.
+//!
+//! Everything that could be generated is defined first; what the roots do not reach is left out when it is written.
+
+mod abstract_type;
+mod aggregate;
+mod change;
+mod collection;
+mod definition;
+pub mod federation;
+mod filter;
+mod input;
+mod kv;
+mod root;
+mod shared;
+
+use crate::Catalog;
+use apollo_compiler::Schema;
+use apollo_compiler::validation::Valid;
+use definition::{Definition, TypeNames};
+use std::collections::BTreeMap;
+
+pub use filter::{list_operators, operators};
+pub use input::literal;
+
+/// A name collision in the generated API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NameCollision {
+    /// The declared type that has to change.
+    pub(crate) declared_by: String,
+    /// What clashes, and what to do.
+    pub sentence: String,
+    /// The declared type's own name collides, so it must be renamed.
+    own_name: bool,
+}
+
+/// The SDL that clients see: what `/schema.graphql` serves and introspection answers from.
+pub fn generate(catalog: &Catalog) -> String {
+    definition::write(&definitions(catalog))
+}
+
+/// The generated SDL, compiled.
+///
+/// # Panics
+/// When the text is not what [`generate`] wrote.
+pub fn compile(generated: &str) -> Valid<Schema> {
+    match Schema::parse_and_validate(generated, "api.graphql") {
+        Ok(schema) => schema,
+        Err(failed) => panic!("the generated API is not valid: {}", failed.errors),
+    }
+}
+
+/// Whether a catalog that was derived from another one, not declared in SDL, yields a valid API.
+pub fn is_valid(catalog: &Catalog) -> bool {
+    Schema::parse_and_validate(generate(catalog), "api.graphql").is_ok()
+}
+
+/// All name collisions, including those with names reserved for future releases.
+pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
+    let mut clashes = Vec::new();
+    let definitions = definitions(catalog);
+    let reserved = shared::reserved(catalog);
+    let mut seen: BTreeMap<&str, &Definition> = BTreeMap::new();
+    // The collisions in `Subscription` are those of `Query`.
+    for definition in definitions.iter().filter(|each| each.is_type() && each.name != "Subscription") {
+        if let Some(earlier) = seen.insert(&definition.name, definition) {
+            clashes.push(match (definition.is_declared(), earlier.is_declared()) {
+                (true, _) => type_clash(&definition.name, &definition.declared_by, &earlier.declared_by),
+                (false, true) => type_clash(&definition.name, &earlier.declared_by, &definition.declared_by),
+                (false, false) if definition.declared_by.is_empty() || earlier.declared_by.is_empty() => {
+                    let by = format!("{}{}", definition.declared_by, earlier.declared_by);
+                    let name = &definition.name;
+                    let sentence = format!("{by} would get a type {name}, which the API has itself: rename the type {by}.");
+                    NameCollision { declared_by: by, sentence, own_name: true }
+                }
+                (false, false) => {
+                    let (by, other, name) = (&definition.declared_by, &earlier.declared_by, &definition.name);
+                    let sentence = format!(
+                        "{by} and {other} would both have a type {name}: choose other names with @collection(name:, plural:)."
+                    );
+                    NameCollision { declared_by: by.clone(), sentence, own_name: false }
+                }
+            });
+        }
+        if definition.is_declared()
+            && let Some(wanted_by) = reserved.get(&definition.name)
+        {
+            clashes.push(type_clash(&definition.name, &definition.declared_by, wanted_by));
+        }
+        let mut members: BTreeMap<&str, &str> = BTreeMap::new();
+        for member in &definition.members {
+            let by = if member.declared_by.is_empty() { &definition.declared_by } else { &member.declared_by };
+            if let Some(earlier) = members.insert(&member.name, by) {
+                let sentence = if earlier == by || earlier.is_empty() {
+                    format!(
+                        "{by} would get two things called \"{}\" in {}: rename the field, or choose the names yourself with @collection(name:, plural:).",
+                        member.name, definition.name
+                    )
+                } else {
+                    format!(
+                        "{by} and {earlier} would both be \"{}\" in {}: choose another name with @collection(name:, plural:).",
+                        member.name, definition.name
+                    )
+                };
+                clashes.push(NameCollision { declared_by: by.clone(), sentence, own_name: false });
+            }
+        }
+    }
+    // Other advice is useless for a type that must be renamed anyway.
+    let renamed: Vec<String> =
+        clashes.iter().filter(|clash| clash.own_name).map(|clash| clash.declared_by.clone()).collect();
+    clashes.retain(|clash| clash.own_name || !renamed.contains(&clash.declared_by));
+    clashes.dedup();
+    clashes
+}
+
+/// A warning for each key-value field and change stream that the API lacks because a declared type has its name.
+pub fn warnings(catalog: &Catalog) -> Vec<String> {
+    let buckets = kv::FIELDS.map(|name| (name.to_owned(), "key-value data".to_owned()));
+    let streamed = catalog.collections.iter().filter(|each| each.operations.subscribe);
+    let streams = streamed.map(|each| (each.changes_field(), format!("the changes of {}", each.name)));
+    let sentence = |(name, purpose): (String, String)| {
+        let owner = catalog.root_field_owner(&name)?;
+        Some(format!(
+            "{owner} takes the root field \"{name}\", so the API lacks that field for {purpose}: \
+             choose another name with @collection(name:, plural:)."
+        ))
+    };
+    buckets.into_iter().chain(streams).filter_map(sentence).collect()
+}
+
+fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {
+    let sentence = if wanted_by.is_empty() || wanted_by == declared_by {
+        format!("{name} is the name of a type that the API has itself: choose another name.")
+    } else {
+        format!("{name} is the name of a type that the API has for {wanted_by}: choose another name.")
+    };
+    NameCollision { declared_by: declared_by.to_owned(), sentence, own_name: true }
+}
+
+fn definitions(catalog: &Catalog) -> Vec<Definition> {
+    let types = record_types(catalog);
+    let names = TypeNames::of(&types);
+    let roots = root::definitions(catalog, &names);
+    let mut definitions = shared::directives(catalog, &roots);
+    definitions.extend(roots);
+    definitions.extend(change::types(catalog, &names));
+    definitions.extend(kv::types(&names));
+    definitions.extend(types);
+    definitions
+}
+
+/// The types for reading and writing records.
+fn record_types(catalog: &Catalog) -> Vec<Definition> {
+    let mut definitions: Vec<Definition> = catalog.collections.iter().flat_map(root::payloads).collect();
+    definitions.extend(shared::types());
+    definitions.extend(aggregate::types());
+    for collection in &catalog.collections {
+        definitions.extend(collection::definitions(catalog, collection));
+        definitions.extend(aggregate::definitions(catalog, collection));
+        definitions.extend(input::definitions(catalog, collection));
+    }
+    for each in &catalog.abstract_types {
+        definitions.extend(abstract_type::definitions(catalog, each));
+    }
+    for embedded in &catalog.embedded {
+        definitions.extend(collection::embedded(catalog, embedded));
+        definitions.push(input::embedded(catalog, embedded));
+        definitions.push(input::patch(catalog, embedded));
+    }
+    for each in &catalog.enums {
+        definitions.extend(collection::enumeration(each));
+    }
+    definitions.extend(filter::definitions());
+    definitions
+}

@@ -1,0 +1,168 @@
+//! `@access`, `@bucket` and `@account`, as the catalog stores them.
+
+use super::{Catalog, Collection, Default, Field};
+use crate::Input;
+use serde::{Deserialize, Serialize};
+use vivarium_storage::{CollectionId, FieldId};
+
+/// One `@access` directive of a collection or a field. The rules of one type or field are alternatives.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Rule {
+    /// What it allows.
+    pub operations: Vec<AccessOperation>,
+    /// The roles that it applies to; every role if empty.
+    pub roles: Vec<String>,
+    /// `where`: the existing records that it applies to, in the collection's Where language.
+    pub filter: Option<Input>,
+    /// `check`: what must hold of a record after a write. Defaults to `filter`.
+    pub check: Option<Input>,
+}
+
+/// One `@bucket` directive. The rules of one bucket are alternatives.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct BucketRule {
+    /// The bucket's name.
+    pub bucket: String,
+    /// The operations and roles. It has no conditions.
+    pub rule: Rule,
+    /// A parameter such as `$user.id`, which limits the rule to the keys `VALUE` and `VALUE/...`.
+    pub owner: Option<String>,
+}
+
+/// What a rule can allow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "named after the SDL's operations")]
+pub enum AccessOperation {
+    Read,
+    Create,
+    Update,
+    Delete,
+    Link,
+    Subscribe,
+    History,
+}
+
+/// `@account`: the collection whose records are the database's users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Account {
+    /// The collection.
+    pub collection: CollectionId,
+    /// The `String` or `Email` field that users sign in with. It has a unique index of its own.
+    pub login: Option<FieldId>,
+    /// The enum or `String` field, or list of them, that holds a user's roles.
+    pub role: Option<FieldId>,
+    /// The `String` field that holds the `sub` of a JWT. It has a unique index of its own.
+    pub subject: Option<FieldId>,
+    /// The nullable `DateTime` field that records when the login was verified.
+    pub verified: Option<FieldId>,
+}
+
+/// How the catalog of a set of roles restricts a field. Never stored.
+#[derive(Clone, Copy, Debug, std::default::Default, PartialEq, Eq)]
+pub struct Restrictions {
+    /// It is hidden on some records at least, so nothing may depend on its value: no filter, order, aggregate or increment.
+    pub opaque: bool,
+    /// It may read as null although it is required.
+    pub nullable: bool,
+    /// It is in no Create input.
+    pub no_create: bool,
+    /// It is in no Update input.
+    pub no_update: bool,
+}
+
+impl Rule {
+    /// Its `where` and its `check`, as far as they are given.
+    pub fn conditions(&self) -> impl Iterator<Item = &Input> {
+        self.filter.iter().chain(&self.check)
+    }
+}
+
+impl AccessOperation {
+    /// All operations, in the order of the SDL's enum.
+    pub const ALL: [AccessOperation; 7] =
+        [Self::Read, Self::Create, Self::Update, Self::Delete, Self::Link, Self::Subscribe, Self::History];
+
+    /// Whether it leaves a record that a `check` can test.
+    pub fn has_check(self) -> bool {
+        matches!(self, Self::Create | Self::Update | Self::Link)
+    }
+
+    /// Its name in SDL.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Read => "READ",
+            Self::Create => "CREATE",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+            Self::Link => "LINK",
+            Self::Subscribe => "SUBSCRIBE",
+            Self::History => "HISTORY",
+        }
+    }
+}
+
+impl Field {
+    /// Whether filters, orders and aggregates may use the field.
+    pub fn is_queryable(&self) -> bool {
+        !self.hidden && !self.restrictions.opaque
+    }
+
+    /// Whether it never reads as null.
+    pub fn is_non_null(&self) -> bool {
+        self.required && !self.restrictions.nullable
+    }
+
+    /// Whether Create inputs have the field.
+    pub fn is_created(&self) -> bool {
+        self.is_written() && !self.restrictions.no_create
+    }
+
+    /// Whether Update inputs have the field.
+    pub fn is_updated(&self) -> bool {
+        self.is_written() && !self.restrictions.no_update
+    }
+
+    /// Whether its default is a value of the caller.
+    pub fn defaults_to_caller(&self) -> bool {
+        matches!(self.default, Some(Default::Caller(_)))
+    }
+
+    /// Whether a create fails without the field.
+    pub(crate) fn must_be_given(&self) -> bool {
+        self.required
+            && self.is_stored()
+            && self.is_written()
+            && self.default.is_none()
+            && self.auto_increment.is_none()
+    }
+}
+
+impl Collection {
+    /// The fields that a field's value comes from: itself, or those that it is computed from.
+    pub fn sources<'a>(&'a self, field: &'a Field) -> Vec<&'a Field> {
+        let Some(computed) = &field.computed else { return vec![field] };
+        let mut ids = Vec::new();
+        computed.expression.fields(&mut ids);
+        self.fields.iter().filter(|source| ids.contains(&source.id)).collect()
+    }
+}
+
+impl Catalog {
+    /// The collection with `@account`.
+    pub fn users(&self) -> Option<&Collection> {
+        self.collection(self.account?.collection)
+    }
+
+    /// The rules of all collections, fields and buckets.
+    pub fn rules(&self) -> impl Iterator<Item = &Rule> {
+        self.collections
+            .iter()
+            .flat_map(|each| each.rules.iter().chain(each.fields.iter().flat_map(|field| &field.rules)))
+            .chain(self.buckets.iter().map(|each| &each.rule))
+    }
+
+    /// Whether there is any `@access` or `@bucket` rule.
+    pub fn has_rules(&self) -> bool {
+        self.rules().next().is_some()
+    }
+}

@@ -1,0 +1,107 @@
+//! The stored form of `@computed` expressions. Catalogs contain the variant names, which therefore never change.
+
+use serde::{Deserialize, Serialize};
+use vivarium_storage::FieldId;
+
+/// What a field is computed from.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Computed {
+    /// Refers to fields by ID, so renames do not change it.
+    pub expression: Expression,
+    /// If true, evaluated on write and stored; otherwise evaluated on read.
+    pub stored: bool,
+}
+
+/// A type-checked expression.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Expression {
+    /// `null`.
+    Null,
+    /// `true` or `false`.
+    Boolean(bool),
+    /// A whole number.
+    Whole(i64),
+    /// A number with digits after the point: `digits / 10^scale`.
+    Decimal {
+        /// All its digits.
+        digits: i64,
+        /// How many of them stand after the point.
+        scale: u32,
+    },
+    /// A string.
+    Text(String),
+    /// A field of the record, through embedded values.
+    Field(Vec<FieldId>),
+    /// An aggregate over a list, or over a path through lists.
+    #[serde(rename = "Fold")]
+    ListAggregate(ListAggregate, Vec<FieldId>),
+    /// An operator or a function, applied to its operands.
+    Apply(Function, Vec<Expression>),
+}
+
+impl Expression {
+    /// Appends the top-level fields that it reads, with duplicates.
+    pub fn fields(&self, found: &mut Vec<FieldId>) {
+        match self {
+            Expression::Field(path) | Expression::ListAggregate(_, path) => found.extend(path.first()),
+            Expression::Apply(_, operands) => operands.iter().for_each(|operand| operand.fields(found)),
+            Expression::Null
+            | Expression::Boolean(_)
+            | Expression::Whole(_)
+            | Expression::Decimal { .. }
+            | Expression::Text(_) => {}
+        }
+    }
+}
+
+/// An aggregate function over list elements. Nulls are ignored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ListAggregate {
+    /// Zero for an empty list.
+    Sum,
+    /// Null for an empty list.
+    Average,
+    /// Null for an empty list.
+    Least,
+    /// Null for an empty list.
+    Greatest,
+    /// How many there are.
+    Count,
+    /// Joins strings with this separator.
+    Join(String),
+}
+
+/// Operators and functions. All propagate null except `And`, `Or`, `If` and `Coalesce`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "named after what they are written as")]
+pub enum Function {
+    Add,
+    Subtract,
+    Multiply,
+    /// Null where the divisor is zero.
+    Divide,
+    Negate,
+    /// Of texts and of exact numbers as they are printed.
+    Concatenate,
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+    And,
+    Or,
+    Not,
+    If,
+    Coalesce,
+    Lower,
+    Upper,
+    Trim,
+    /// In characters.
+    Length,
+    Absolute,
+    /// To a number of digits after the point, halves away from zero.
+    Round,
+    Floor,
+    Ceiling,
+}

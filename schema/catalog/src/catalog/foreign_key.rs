@@ -1,0 +1,102 @@
+//! The references between collections, and where their cascades lead.
+
+use super::{Catalog, Collection, Field, FieldKind, Index, OnDelete};
+use vivarium_storage::{CollectionId, Document, FieldId, ValueRef};
+
+/// A reference that documents hold to the records of a collection.
+pub struct ForeignKey<'c> {
+    /// The collection of the documents.
+    pub collection: &'c Collection,
+    /// From the document to the reference.
+    pub path: Vec<FieldId>,
+    /// The index over it.
+    pub index: &'c Index,
+    /// The collection referred to.
+    pub target: CollectionId,
+    /// What becomes of the documents.
+    pub on_delete: OnDelete,
+}
+
+impl Catalog {
+    /// Whether records of the collection can expire: by its own `@ttl`, or by a cascade from one.
+    pub fn may_expire(&self, collection: CollectionId) -> bool {
+        let has_ttl = |each: &Collection| each.ttl.is_some();
+        self.collections.iter().any(has_ttl) && self.cascades_from(collection, has_ttl)
+    }
+
+    /// Whether the collection is a source, or a chain of `CASCADE` references leads from it to one.
+    pub fn cascades_from(&self, collection: CollectionId, is_source: impl Fn(&Collection) -> bool) -> bool {
+        let (mut targets, mut visited, mut next) = (Vec::new(), 0, Some(collection));
+        while let Some(id) = next {
+            match self.collection(id) {
+                Some(collection) if is_source(collection) => return true,
+                Some(collection) => self.add_cascade_targets(&collection.fields, &mut targets),
+                None => {}
+            }
+            next = targets.get(visited).copied();
+            visited += 1;
+        }
+        false
+    }
+
+    fn add_cascade_targets(&self, fields: &[Field], targets: &mut Vec<CollectionId>) {
+        for field in fields {
+            match field.kind {
+                FieldKind::ToOne { target, on_delete: OnDelete::Cascade, .. } if !targets.contains(&target) => {
+                    targets.push(target);
+                }
+                FieldKind::Embedded(id) => {
+                    self.add_cascade_targets(self.embedded(id).map_or(&[], |embedded| &embedded.fields), targets);
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Collection {
+    /// When a record expires by the collection's `@ttl`, in microseconds since 1970.
+    pub fn expiry(&self, document: Document<'_>) -> Option<i64> {
+        let ttl = self.ttl.as_ref()?;
+        let ValueRef::DateTime(time) = document.field(ttl.field) else { return None };
+        Some(time.saturating_add(ttl.after_micros))
+    }
+}
+
+/// Every reference to a record of any collection, inside embedded values too.
+pub fn foreign_keys(catalog: &Catalog) -> Vec<ForeignKey<'_>> {
+    let mut found = Vec::new();
+    for collection in &catalog.collections {
+        holders_below(catalog, collection, &collection.fields, &mut Vec::new(), &mut found);
+    }
+    found
+}
+
+fn holders_below<'c>(
+    catalog: &'c Catalog,
+    collection: &'c Collection,
+    fields: &'c [Field],
+    path: &mut Vec<FieldId>,
+    found: &mut Vec<ForeignKey<'c>>,
+) {
+    for field in fields {
+        path.push(field.id);
+        match field.kind {
+            FieldKind::ToOne { target, on_delete, index, .. } => {
+                let over = |each: &&Index| each.elements.len() == 1 && each.elements[0].path == *path;
+                let index = match index {
+                    Some(index) => collection.index(index),
+                    None => collection.indexes.iter().filter(over).min_by_key(|index| !index.relation),
+                };
+                let index = index.expect("every reference has an index");
+                found.push(ForeignKey { collection, path: path.clone(), index, target, on_delete });
+            }
+            FieldKind::Embedded(id) => {
+                let embedded = catalog.embedded(id).expect("a field's type is in the catalog");
+                holders_below(catalog, collection, &embedded.fields, path, found);
+            }
+            _ => {}
+        }
+        path.pop();
+    }
+}

@@ -1,0 +1,13 @@
+//! `@computed`: expressions over one record, parsed and type-checked with the schema, evaluated on write or read.
+//!
+//! A value depends only on its own record, so it can be stored, indexed and recomputed.
+
+mod evaluate;
+mod materialize;
+mod parse;
+mod resolve;
+
+pub use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, with_computed};
+pub use resolve::{PathTarget, ResolvedPath, resolve};
+
+use crate::catalog::{Expression, Function, ListAggregate};

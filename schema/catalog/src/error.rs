@@ -1,0 +1,160 @@
+//! The closed set of GraphQL error codes, and a failure that carries one. This is the only file that names them.
+
+use serde::Serialize;
+
+/// `extensions.code`: what a client switches on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[allow(missing_docs, reason = "the names are the documentation; docs/reference/errors.md explains each")]
+pub enum Code {
+    GraphqlParseFailed,
+    GraphqlValidationFailed,
+    BadUserInput,
+    OperationResolutionFailure,
+    PersistedQueryNotFound,
+    PersistedQueryNotSupported,
+    OperationNotAllowed,
+    QueryTooComplex,
+    PageTooLarge,
+    InvalidCursor,
+    Unauthenticated,
+    Forbidden,
+    NotFound,
+    UniqueViolation,
+    ReferenceViolation,
+    CheckViolation,
+    PreconditionFailed,
+    AffectedLimitExceeded,
+    TransactionConflict,
+    DeadlineExceeded,
+    RateLimited,
+    Unavailable,
+    InternalServerError,
+}
+
+/// A step of a response path or an input path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
+pub enum PathItem {
+    /// A response key or an input field.
+    Name(String),
+    /// A place in a list.
+    Index(usize),
+}
+
+/// One entry of a response's `errors`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failure {
+    /// What a client switches on.
+    pub code: Code,
+    /// A sentence that says what to do.
+    pub message: String,
+    /// Where in the operation's text, as (line, column) from 1.
+    pub locations: Vec<(u32, u32)>,
+    /// Where in the answer.
+    pub path: Vec<PathItem>,
+    /// Further members of `extensions`: `inputPath`, `constraint`, `fields`, `cost`, `limit`, ...
+    pub extra: Vec<(&'static str, serde_json::Value)>,
+    /// Further failures, reported in the same response.
+    pub next: Option<Box<Failure>>,
+}
+
+/// The most failures per response: more would add no information.
+const REPORTED_MAX: usize = 50;
+
+impl Failure {
+    /// A failure without a location.
+    pub fn new(code: Code, message: impl Into<String>) -> Failure {
+        Failure {
+            code,
+            message: message.into(),
+            locations: Vec::new(),
+            path: Vec::new(),
+            extra: Vec::new(),
+            next: None,
+        }
+    }
+    /// Adds a member of `extensions`.
+    pub fn with(mut self, name: &'static str, value: impl Into<serde_json::Value>) -> Failure {
+        self.extra.push((name, value.into()));
+        self
+    }
+
+    /// Appends a later failure.
+    pub fn and(mut self, other: Failure) -> Failure {
+        let (mut end, mut count) = (&mut self.next, 1);
+        while end.is_some() && count < REPORTED_MAX {
+            end = &mut end.as_mut().expect("it was just seen").next;
+            count += 1;
+        }
+        end.get_or_insert_with(|| Box::new(other));
+        self
+    }
+
+    /// Flattens the chain of failures.
+    pub fn all(self) -> Vec<Failure> {
+        let mut next = Some(Box::new(self));
+        let mut one = || {
+            let mut failure = next.take()?;
+            next = failure.next.take();
+            Some(*failure)
+        };
+        std::iter::from_fn(&mut one).take(REPORTED_MAX).collect()
+    }
+
+    /// Modifies every failure in the chain.
+    pub fn each(&mut self, change: &mut dyn FnMut(&mut Failure)) {
+        let mut next = Some(self);
+        while let Some(failure) = next {
+            change(failure);
+            next = failure.next.as_deref_mut();
+        }
+    }
+
+    /// Names the offending field, unless one is named already.
+    pub fn of_field(mut self, name: &str) -> Failure {
+        self.each(&mut |failure| {
+            if failure.extra.iter().all(|(member, _)| *member != "fields") {
+                failure.extra.push(("fields", vec![name].into()));
+            }
+        });
+        self
+    }
+}
+
+/// Collects the failures of one input.
+#[derive(Default)]
+pub struct FailureCollector(Option<Failure>);
+
+impl FailureCollector {
+    /// Returns the value, or records the failure.
+    pub fn take<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
+        match read {
+            Ok(value) => Some(value),
+            Err(failure) => {
+                self.0 = Some(match self.0.take() {
+                    Some(first) => first.and(failure),
+                    None => failure,
+                });
+                None
+            }
+        }
+    }
+
+    /// # Errors
+    /// Fails with the collected failures, if there are any.
+    pub fn end(self) -> Result<(), Failure> {
+        self.0.map_or(Ok(()), Err)
+    }
+}
+
+/// `BAD_USER_INPUT` at a path in the arguments.
+pub fn bad_input(message: &str, path: &[PathItem]) -> Failure {
+    let path = serde_json::to_value(path).expect("names and numbers are JSON");
+    Failure::new(Code::BadUserInput, message).with("inputPath", path)
+}
+
+/// `BAD_USER_INPUT` at one argument.
+pub fn bad_argument(name: &str, message: &str) -> Failure {
+    bad_input(message, &[PathItem::Name(name.to_owned())])
+}

@@ -1,0 +1,42 @@
+//! The values at a path of fields in a document, through embedded values and lists.
+
+use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
+
+/// The value at the end of a path through embedded values; null where one of them is.
+pub fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
+    let Some((first, rest)) = path.split_first() else { return ValueRef::Null };
+    rest.iter().fold(document.field(*first), |value, field| match value {
+        ValueRef::Record(record) => record.field(*field),
+        _ => ValueRef::Null,
+    })
+}
+
+/// Every value that a path through lists ends at. A list that is null or empty has none.
+pub fn collect<'a>(document: Document<'a>, path: &[FieldId], out: &mut Vec<ValueRef<'a>>) {
+    if let Some((first, rest)) = path.split_first() {
+        collect_below(document.field(*first), rest, Within::Value, out);
+    }
+}
+
+/// The ids in the references at a path.
+pub fn referenced_ids(document: Document<'_>, path: &[FieldId]) -> Vec<DocumentId> {
+    let mut values = Vec::new();
+    collect(document, path, &mut values);
+    values.into_iter().filter_map(|value| if let ValueRef::Uuid(id) = value { Some(id) } else { None }).collect()
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Within {
+    Value,
+    List,
+}
+
+fn collect_below<'a>(value: ValueRef<'a>, rest: &[FieldId], within: Within, out: &mut Vec<ValueRef<'a>>) {
+    match (value, rest) {
+        (ValueRef::List(items), _) => items.iter().for_each(|item| collect_below(item, rest, Within::List, out)),
+        (ValueRef::Record(record), [first, rest @ ..]) => collect_below(record.field(*first), rest, within, out),
+        (ValueRef::Null, _) if within == Within::Value => {}
+        (value, []) => out.push(value),
+        (_, _) => out.push(ValueRef::Null),
+    }
+}

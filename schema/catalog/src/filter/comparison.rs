@@ -1,0 +1,148 @@
+//! Tests of one value: the operators of a scalar's or an enum's filter.
+
+use super::case_fold::fold;
+use super::predicate::Truth;
+use regex::Regex;
+use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::ops::RangeInclusive;
+use vivarium_storage::{Value, ValueRef};
+
+/// All operators of one filter object. Every one has to hold.
+#[derive(Clone, Debug)]
+pub struct Test {
+    /// All of them must hold.
+    pub operators: Vec<Operator>,
+    /// `ignoreCase`: operands are folded already, the value is folded here.
+    pub folded: bool,
+}
+
+/// One operator with its operand, which has the stored type of the field.
+#[derive(Clone, Debug)]
+pub enum Operator {
+    /// `=`
+    Equal(Value),
+    /// `<>`
+    NotEqual(Value),
+    /// `IN`. Within a filter the list is sorted and has no duplicates.
+    In(Vec<Value>),
+    /// `NOT IN`, likewise sorted.
+    NotIn(Vec<Value>),
+    /// `<`
+    Less(Value),
+    /// `<=`
+    LessOrEqual(Value),
+    /// `>`
+    Greater(Value),
+    /// `>=`
+    GreaterOrEqual(Value),
+    /// `IS NULL`, or `IS NOT NULL`.
+    IsNull(bool),
+    /// A match on a string.
+    Text(TextOperator),
+}
+
+/// An operator that strings alone have.
+#[derive(Clone, Debug)]
+pub enum TextOperator {
+    /// Has this substring.
+    Contains(String),
+    /// Has this prefix.
+    StartsWith(String),
+    /// Has this suffix.
+    EndsWith(String),
+    /// Matches this regular expression.
+    Matches(Regex),
+    /// Has so many characters.
+    Length(RangeInclusive<usize>),
+}
+
+impl Test {
+    /// Whether a value passes; unknown when it is null and compared with something.
+    pub fn truth(&self, value: ValueRef<'_>) -> Truth {
+        let folded;
+        let value = match value {
+            ValueRef::String(text) if self.folded => {
+                folded = fold(text);
+                ValueRef::String(&folded)
+            }
+            other => other,
+        };
+        let mut all = Truth::True;
+        for operator in &self.operators {
+            all = all.and(operator.truth(&value));
+            if all == Truth::False {
+                break;
+            }
+        }
+        all
+    }
+
+    /// A test with one operator, case kept.
+    pub fn of(operator: Operator) -> Test {
+        Test { operators: vec![operator], folded: false }
+    }
+}
+
+impl Operator {
+    fn truth(&self, value: &ValueRef<'_>) -> Truth {
+        if let Operator::IsNull(wanted) = self {
+            return Truth::of(value.is_null() == *wanted);
+        }
+        if value.is_null() {
+            return Truth::Unknown;
+        }
+        Truth::of(match self {
+            Operator::Equal(operand) => operand.compare_ref(value) == Ordering::Equal,
+            Operator::NotEqual(operand) => operand.compare_ref(value) != Ordering::Equal,
+            Operator::In(operands) => contains(operands, value),
+            Operator::NotIn(operands) => !contains(operands, value),
+            Operator::Less(operand) => operand.compare_ref(value) == Ordering::Greater,
+            Operator::LessOrEqual(operand) => operand.compare_ref(value) != Ordering::Less,
+            Operator::Greater(operand) => operand.compare_ref(value) == Ordering::Less,
+            Operator::GreaterOrEqual(operand) => operand.compare_ref(value) != Ordering::Greater,
+            Operator::IsNull(_) => unreachable!("answered above"),
+            Operator::Text(operator) => match value {
+                ValueRef::String(text) => operator.holds(text),
+                _ => false,
+            },
+        })
+    }
+}
+
+impl TextOperator {
+    fn holds(&self, text: &str) -> bool {
+        match self {
+            TextOperator::Contains(part) => text.contains(part.as_str()),
+            TextOperator::StartsWith(part) => text.starts_with(part.as_str()),
+            TextOperator::EndsWith(part) => text.ends_with(part.as_str()),
+            TextOperator::Matches(regex) => regex.is_match(text),
+            TextOperator::Length(bounds) => bounds.contains(&text.chars().count()),
+        }
+    }
+}
+
+/// Whether a sorted list has the value.
+pub(super) fn contains(sorted: &[Value], value: &ValueRef<'_>) -> bool {
+    sorted.binary_search_by(|operand| operand.compare_ref(value)).is_ok()
+}
+
+/// A list as [`Operator::In`] keeps it.
+pub(super) fn sorted(mut values: Vec<Value>) -> Vec<Value> {
+    values.sort_by(Value::compare);
+    values.dedup_by(|one, other| Value::compare(one, other) == Ordering::Equal);
+    values
+}
+
+/// An operand as it is compared.
+pub(super) fn folded(value: Value, fold_it: bool) -> Value {
+    match value {
+        Value::String(text) if fold_it => Value::String(fold(&text)),
+        other => other,
+    }
+}
+
+/// A part of a text as it is looked for.
+pub(super) fn folded_text(text: &str, fold_it: bool) -> Cow<'_, str> {
+    if fold_it { Cow::Owned(fold(text)) } else { Cow::Borrowed(text) }
+}

@@ -1,0 +1,439 @@
+//! Input to predicate: every name resolved, every operand given its stored type, every mistake located.
+
+mod operators;
+
+use super::Filter;
+use super::comparison::{Operator, Test};
+use super::predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind};
+use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
+use crate::{Code, Failure, Input, PathItem};
+use operators::Operand;
+use vivarium_storage::{CollectionId, Value};
+
+/// The maximum nesting depth, which bounds the stack.
+const DEPTH_MAX: usize = 32;
+/// The hint for a comparison with null.
+const TEST_FOR_NULL: &str = ", or test for null with { isNull: true }";
+
+/// The policy for empty conditions: `{}`, null or `[]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EmptyConditions {
+    /// An error: in the filter of a write, a condition that is dropped by mistake would change too much.
+    Refused,
+    /// Dropped: forms send their unfilled fields.
+    Ignored,
+}
+
+/// Where a predicate comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    Client,
+    /// An access rule. An id of another collection is an error, because under `ne` it would match every record.
+    Rule,
+    /// An access rule that is being validated: a claim fits every operand.
+    RuleTemplate,
+}
+
+/// Compiles one predicate, and remembers where in the input it is.
+pub(super) struct Compiler<'a> {
+    catalog: &'a Catalog,
+    empty: EmptyConditions,
+    source: Source,
+    path: Vec<PathItem>,
+    /// Places of the input whose values came in variables.
+    supplied: &'a [Vec<PathItem>],
+    /// Within an odd number of negations, where what matches nothing lets everything through.
+    negated: bool,
+    relations: Vec<Relation>,
+    depth: usize,
+    regexes: usize,
+}
+
+type Compiled<T> = Result<T, Failure>;
+/// A compiled condition; `None` if it is empty.
+type Part = Compiled<Option<Predicate>>;
+type Fields = [(String, Input)];
+
+impl<'a> Compiler<'a> {
+    pub(super) fn new(catalog: &'a Catalog, empty: EmptyConditions, path: &[PathItem]) -> Compiler<'a> {
+        let (relations, path) = (Vec::new(), path.to_vec());
+        Compiler {
+            catalog,
+            empty,
+            source: Source::Client,
+            path,
+            supplied: &[],
+            negated: false,
+            relations,
+            depth: 0,
+            regexes: 0,
+        }
+    }
+
+    pub(super) fn of(self, source: Source) -> Compiler<'a> {
+        Compiler { source, ..self }
+    }
+
+    /// Sets the paths whose values came from variables.
+    pub(super) fn supplied(self, supplied: &'a [Vec<PathItem>]) -> Compiler<'a> {
+        Compiler { supplied, ..self }
+    }
+
+    /// Compiles a filter with its own list of relations; `None` if it is empty.
+    pub(super) fn filter(&mut self, collection: &Collection, input: &Input) -> Compiled<Option<Filter>> {
+        let outer = std::mem::take(&mut self.relations);
+        let root = self.predicate(&Owner::Collection(collection), input);
+        let relations = std::mem::replace(&mut self.relations, outer);
+        Ok(root?.map(|root| Filter { collection: collection.id, root, relations, requires: None }))
+    }
+
+    pub(super) fn embedded(&mut self, embedded: &Embedded, input: &Input) -> Part {
+        self.predicate(&Owner::Embedded(embedded), input)
+    }
+
+    pub(super) fn into_relations(self) -> Vec<Relation> {
+        self.relations
+    }
+
+    fn predicate(&mut self, owner: &Owner<'_>, input: &Input) -> Part {
+        if self.depth == DEPTH_MAX {
+            return Err(self.failure(format!("The filter is nested deeper than {DEPTH_MAX} levels.")));
+        }
+        self.depth += 1;
+        let way_out = |name: &str| owner.instead_of_null(name);
+        let parts = self.each_field_but(input, way_out, |compiler, name, value| compiler.member(owner, name, value));
+        self.depth -= 1;
+        Ok(all(parts?))
+    }
+
+    /// One field of a Where object.
+    fn member(&mut self, owner: &Owner<'_>, name: &str, value: &Input) -> Part {
+        match (name, owner) {
+            ("and", _) => Ok(self.predicates(owner, value)?.map(Predicate::All)),
+            ("or", _) => Ok(self.predicates(owner, value)?.map(Predicate::Any)),
+            ("not", _) => {
+                let inner = self.negating(true, |compiler| compiler.predicate(owner, value))?;
+                Ok(inner.map(|inner| Predicate::Not(Box::new(inner))))
+            }
+            ("id", Owner::Collection(collection)) => self.id(collection.id, value),
+            ("isNull", _) if owner.field(name).is_none() => match owner {
+                Owner::Embedded(_) => Ok(Some(Predicate::Absent(self.boolean(value)?))),
+                Owner::Collection(_) => {
+                    let message = "isNull stands directly under a relation: a record that is here is never null.";
+                    Err(self.failure(message))
+                }
+            },
+            _ => {
+                let Some(field) = owner.field(name) else {
+                    return Err(self.failure(format!("{} has no field \"{name}\".", owner.name())));
+                };
+                self.field(field, value)
+            }
+        }
+    }
+
+    /// The non-empty conditions of a list, if there are any.
+    fn predicates(&mut self, owner: &Owner<'_>, input: &Input) -> Compiled<Option<Vec<Predicate>>> {
+        let one = std::slice::from_ref(input);
+        let list = if let Input::List(list) = input { list.as_slice() } else { one };
+        let or = self.path.last() == Some(&PathItem::Name("or".to_owned()));
+        if list.is_empty() && (or || self.empty == EmptyConditions::Refused) {
+            return Err(self.failure("The list is empty: give at least one condition, or leave it out."));
+        }
+        let mut parts = Vec::with_capacity(list.len());
+        for (at, element) in list.iter().enumerate() {
+            if *element == Input::Null && self.empty == EmptyConditions::Ignored {
+                continue;
+            }
+            parts.extend(self.within(PathItem::Index(at), |compiler| compiler.predicate(owner, element))?);
+        }
+        Ok(Some(parts).filter(|parts| !parts.is_empty()))
+    }
+
+    fn field(&mut self, field: &Field, input: &Input) -> Part {
+        let id = field.id;
+        match (&field.kind, field.list.is_some()) {
+            (FieldKind::Scalar(Scalar::Json), false) => self.json(field, input),
+            (FieldKind::Scalar(_) | FieldKind::Enum(_), false) => {
+                Ok(self.test(&Operand::Field(field), input)?.map(|test| Predicate::Value { field: id, test }))
+            }
+            (FieldKind::Scalar(_) | FieldKind::Enum(_), true) => self.list(field, input),
+            (FieldKind::Embedded(type_id), list) => {
+                let catalog = self.catalog;
+                let embedded = catalog.embedded(*type_id).expect("a catalog resolves its own types");
+                if list { self.elements(field, embedded, input) } else { self.embedded_value(field, embedded, input) }
+            }
+            (
+                FieldKind::ToOne { .. }
+                | FieldKind::OneToOne { .. }
+                | FieldKind::OneToMany { .. }
+                | FieldKind::ManyToMany { .. },
+                _,
+            ) => {
+                let (kind, target) = RelationKind::of(field).expect("these fields are relations");
+                if field.is_to_many() {
+                    self.many_related(kind, target, input)
+                } else {
+                    self.one_related(kind, target, input)
+                }
+            }
+        }
+    }
+
+    /// Applies the policy for an empty condition.
+    fn empty_condition<T>(&self, message: &str) -> Compiled<Option<T>> {
+        match self.empty {
+            EmptyConditions::Refused => Err(self.failure(message)),
+            EmptyConditions::Ignored => Ok(None),
+        }
+    }
+
+    fn embedded_value(&mut self, field: &Field, embedded: &Embedded, input: &Input) -> Part {
+        let predicate = self.predicate(&Owner::Embedded(embedded), input)?;
+        Ok(predicate.map(|predicate| Predicate::Embedded { field: field.id, predicate: Box::new(predicate) }))
+    }
+
+    fn elements(&mut self, field: &Field, embedded: &Embedded, input: &Input) -> Part {
+        let id = field.id;
+        let owner = Owner::Embedded(embedded);
+        let parts = self.each_field(input, |compiler, name, value| {
+            let quantifier = match name {
+                "some" => Quantifier::Some,
+                "every" => Quantifier::Every,
+                "none" => Quantifier::None,
+                "count" | "length" => return compiler.length(id, value),
+                "isEmpty" => {
+                    return Ok(Some(Predicate::List { field: id, test: ListTest::IsEmpty(compiler.boolean(value)?) }));
+                }
+                "isNull" => {
+                    return Ok(Some(Predicate::List { field: id, test: ListTest::IsNull(compiler.boolean(value)?) }));
+                }
+                _ => return Err(compiler.unknown_operator(name)),
+            };
+            let none = quantifier == Quantifier::None;
+            let predicate = compiler.negating(none, |compiler| compiler.predicate(&owner, value))?;
+            Ok(Some(match (predicate, quantifier) {
+                (Some(predicate), _) => Predicate::Elements { field: id, quantifier, predicate: Box::new(predicate) },
+                (None, Quantifier::Every) => return Ok(None),
+                (None, _) if !is_empty(value) => return Ok(None),
+                // `some: {}` and `none: {}` test for existence.
+                (None, _) => Predicate::List { field: id, test: ListTest::IsEmpty(none) },
+            }))
+        })?;
+        Ok(all(parts))
+    }
+
+    fn one_related(&mut self, relation: RelationKind, target: CollectionId, input: &Input) -> Part {
+        let collection = self.target(target);
+        let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
+        let mut parts = Vec::new();
+        let mut rest: Vec<(String, Input)> = Vec::new();
+        for (name, value) in fields {
+            if name == "isNull" && collection.field_named(name).is_none() {
+                if *value == Input::Null && self.empty == EmptyConditions::Ignored {
+                    continue;
+                }
+                let absent = self.within_name(name, |compiler| compiler.boolean(value))?;
+                parts.push(Some(self.related(relation, target, Condition::Exists(!absent))));
+            } else {
+                rest.push((name.clone(), value.clone()));
+            }
+        }
+        if !rest.is_empty() || parts.is_empty() {
+            let filter = self.filter(collection, &Input::Object(rest))?;
+            parts.push(filter.map(|filter| self.related(relation, target, Condition::Matches(Box::new(filter)))));
+        }
+        Ok(all(parts))
+    }
+
+    fn many_related(&mut self, relation: RelationKind, target: CollectionId, input: &Input) -> Part {
+        let collection = self.target(target);
+        let parts = self.each_field(input, |compiler, name, value| {
+            let quantifier = match name {
+                "some" => Quantifier::Some,
+                "every" => Quantifier::Every,
+                "none" => Quantifier::None,
+                "count" => {
+                    let test = compiler.test(&Operand::Scalar(Scalar::Int), value)?;
+                    return Ok(test.map(|test| compiler.related(relation, target, Condition::Count(test))));
+                }
+                _ => return Err(compiler.unknown_operator(name)),
+            };
+            let none = Value::Int(0);
+            let negating = quantifier == Quantifier::None;
+            let filter = compiler.negating(negating, |compiler| compiler.filter(collection, value))?;
+            let condition = match (filter, quantifier) {
+                (Some(filter), _) => Condition::Quantified(quantifier, Box::new(filter)),
+                (None, Quantifier::Every) => return Ok(None),
+                (None, _) if !is_empty(value) => return Ok(None),
+                // `some: {}` and `none: {}` test for existence.
+                (None, Quantifier::Some) => Condition::Count(Test::of(Operator::Greater(none))),
+                (None, Quantifier::None) => Condition::Count(Test::of(Operator::Equal(none))),
+            };
+            Ok(Some(compiler.related(relation, target, condition)))
+        })?;
+        Ok(all(parts))
+    }
+
+    fn related(&mut self, kind: RelationKind, target: CollectionId, condition: Condition) -> Predicate {
+        self.relations.push(Relation { kind, target, condition });
+        Predicate::Related(self.relations.len() - 1)
+    }
+
+    fn target(&self, target: CollectionId) -> &'a Collection {
+        self.catalog.collection(target).expect("a catalog resolves its own relations")
+    }
+
+    /// Compiles what is inside a negation, if it is one.
+    fn negating<T>(&mut self, negates: bool, inner: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.negated;
+        self.negated = outer != negates;
+        let result = inner(self);
+        self.negated = outer;
+        result
+    }
+
+    fn boolean(&self, input: &Input) -> Compiled<bool> {
+        match input {
+            Input::Bool(value) => Ok(*value),
+            other => Err(self.failure(format!("Expected true or false, found {}.", kind(other)))),
+        }
+    }
+
+    /// Compiles each operator of an object.
+    fn each_field<T>(
+        &mut self,
+        input: &Input,
+        each: impl FnMut(&mut Self, &str, &Input) -> Compiled<T>,
+    ) -> Compiled<Vec<T>> {
+        let instead = |name: &str| if matches!(name, "eq" | "ne") { TEST_FOR_NULL } else { "" };
+        self.each_field_but(input, instead, each)
+    }
+
+    /// Compiles each field of an object. `instead` supplies the hint for a null.
+    fn each_field_but<T>(
+        &mut self,
+        input: &Input,
+        instead: impl Fn(&str) -> &'static str,
+        mut each: impl FnMut(&mut Self, &str, &Input) -> Compiled<T>,
+    ) -> Compiled<Vec<T>> {
+        let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
+        let fields: &Fields = fields;
+        if fields.is_empty() && self.empty == EmptyConditions::Refused {
+            return Err(self.failure(match self.source {
+                Source::Client => "The filter is empty: give a condition, or leave the filter out.",
+                // Leaving it out would open more.
+                Source::Rule | Source::RuleTemplate => {
+                    "The filter is empty: give a condition. For `none: {}`, write count: { eq: 0 }."
+                }
+            }));
+        }
+        let mut compiled = Vec::with_capacity(fields.len());
+        for (name, value) in fields {
+            // A comparison with null is probably meant as `isNull`, so it is reported rather than dropped.
+            let meant = matches!(name.as_str(), "eq" | "ne" | "has");
+            if *value == Input::Null && !meant && self.empty == EmptyConditions::Ignored {
+                continue;
+            }
+            let one = |compiler: &mut Self| match value {
+                Input::Null => Err(compiler.failure(format!("\"{name}\" is null: leave it out{}.", instead(name)))),
+                value => each(compiler, name, value),
+            };
+            compiled.push(self.within_name(name, one)?);
+        }
+        Ok(compiled)
+    }
+
+    fn within<T>(&mut self, item: PathItem, inner: impl FnOnce(&mut Self) -> Compiled<T>) -> Compiled<T> {
+        self.path.push(item);
+        let result = inner(self);
+        self.path.pop();
+        result
+    }
+
+    fn within_name<T>(&mut self, name: &str, inner: impl FnOnce(&mut Self) -> Compiled<T>) -> Compiled<T> {
+        self.within(PathItem::Name(name.to_owned()), inner)
+    }
+
+    fn failure(&self, message: impl Into<String>) -> Failure {
+        let path = serde_json::to_value(&self.path).expect("names and numbers are JSON");
+        Failure::new(Code::BadUserInput, message).with("inputPath", path)
+    }
+
+    fn not_an_object(&self, found: &Input) -> Failure {
+        self.failure(format!("Expected an object, found {}.", kind(found)))
+    }
+
+    fn unknown_operator(&self, name: &str) -> Failure {
+        self.failure(format!("There is no operator \"{name}\" here."))
+    }
+}
+
+impl Test {
+    /// The operators of a scalar's filter in a query, which stands at `path`; `None` where it has none.
+    ///
+    /// # Errors
+    /// As [`Filter::of_query`].
+    pub fn of_query(catalog: &Catalog, scalar: Scalar, input: &Input, path: &[PathItem]) -> Compiled<Option<Test>> {
+        Compiler::new(catalog, EmptyConditions::Ignored, path).test(&Operand::Scalar(scalar), input)
+    }
+}
+
+/// The type that a Where object filters.
+enum Owner<'a> {
+    Collection(&'a Collection),
+    Embedded(&'a Embedded),
+}
+
+impl<'a> Owner<'a> {
+    fn name(&self) -> &'a str {
+        match self {
+            Owner::Collection(collection) => &collection.name,
+            Owner::Embedded(embedded) => &embedded.name,
+        }
+    }
+    /// The hint for a null in place of a field's condition.
+    fn instead_of_null(&self, name: &str) -> &'static str {
+        match self.field(name).map(|field| field.kind) {
+            Some(FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. }) => {
+                ", or ask for those that have none with { count: { eq: 0 } }"
+            }
+            Some(_) => TEST_FOR_NULL,
+            None => "",
+        }
+    }
+    fn field(&self, name: &str) -> Option<&'a Field> {
+        match self {
+            Owner::Collection(collection) => collection.field_named(name),
+            Owner::Embedded(embedded) => embedded.fields.iter().find(|field| field.name == name),
+        }
+    }
+}
+
+/// True for a literal `{}`, as opposed to an object whose conditions were dropped.
+fn is_empty(input: &Input) -> bool {
+    matches!(input, Input::Object(fields) if fields.is_empty())
+}
+
+/// The conjunction of the non-empty parts, if there are any.
+fn all(parts: Vec<Option<Predicate>>) -> Option<Predicate> {
+    let mut parts: Vec<Predicate> = parts.into_iter().flatten().collect();
+    match parts.len() {
+        0 => None,
+        1 => parts.pop(),
+        _ => Some(Predicate::All(parts)),
+    }
+}
+
+fn kind(input: &Input) -> &'static str {
+    match input {
+        Input::Coerced(coerced) => kind(&coerced.source),
+        Input::Null => "null",
+        Input::Bool(_) => "a Boolean",
+        Input::Int(_) | Input::Number(_) => "a number",
+        Input::String(_) => "a String",
+        Input::Enum(_) => "an enum value",
+        Input::List(_) => "a list",
+        Input::Object(_) => "an object",
+    }
+}

@@ -1,0 +1,123 @@
+//! Where: predicates over records, checked when compiled. The view evaluates those that follow relations.
+//!
+//! Truth has three values, as in SQL: what is compared with null is unknown, and only what is true matches.
+
+mod case_fold;
+mod combine;
+mod comparison;
+mod compile;
+mod criterion;
+mod json;
+mod predicate;
+mod rule;
+
+use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
+use crate::{Failure, Input, PathItem};
+use compile::{Compiler, EmptyConditions};
+use vivarium_storage::value::RecordRef;
+use vivarium_storage::{CollectionId, Document};
+
+pub use comparison::Test;
+pub use comparison::{Operator, TextOperator};
+pub use criterion::Criterion;
+pub use json::{JSON_CONTAINER, JsonTest, walk};
+pub use predicate::Quantifier;
+pub use predicate::{Condition, ListTest, Predicate, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
+pub(crate) use rule::{ANY_CLAIM, ANY_TEXT};
+
+/// A compiled predicate over the records of one collection.
+#[derive(Clone, Debug)]
+pub struct Filter {
+    /// The collection that it filters.
+    pub collection: CollectionId,
+    /// The predicate.
+    pub root: Predicate,
+    /// The relations that the predicate follows, as [`Predicate::Related`] numbers them.
+    pub relations: Vec<Relation>,
+    /// Only records on which the caller may do this match: for the filter of an update or a delete.
+    pub requires: Option<AccessOperation>,
+}
+
+impl Filter {
+    /// Compiles an input of the collection's Where type. `supplied` are the places in it, from the argument down, whose values
+    /// came in variables.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` with `inputPath` (below `path`): empty object, null operator, bad regex, wrong value; an empty operand
+    /// that lets everything through and came in a variable.
+    pub fn compile(
+        catalog: &Catalog,
+        collection: &Collection,
+        predicate: &Input,
+        path: &[PathItem],
+        supplied: &[Vec<PathItem>],
+    ) -> Result<Filter, Failure> {
+        let mut compiler = Compiler::new(catalog, EmptyConditions::Refused, path).supplied(supplied);
+        let filter = compiler.filter(collection, predicate)?;
+        Ok(filter.expect("what says nothing was refused"))
+    }
+
+    /// As [`Filter::compile`], for a read: empty conditions are dropped. `None` if nothing remains.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` with `inputPath` (below `path`): a value compared with null, bad regex, wrong value.
+    pub fn of_query(
+        catalog: &Catalog,
+        collection: &Collection,
+        predicate: &Input,
+        path: &[PathItem],
+    ) -> Result<Option<Filter>, Failure> {
+        Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
+    }
+
+    /// Whether every visible record matches.
+    pub fn is_trivial(&self) -> bool {
+        self.requires.is_none() && matches!(&self.root, Predicate::All(parts) if parts.is_empty())
+    }
+}
+
+/// A compiled `@check` of a collection or an embedded type: needs no transaction.
+#[derive(Clone, Debug)]
+pub struct CompiledCheck {
+    predicate: Predicate,
+}
+
+impl CompiledCheck {
+    /// Compiles a check of a collection.
+    ///
+    /// # Errors
+    /// A sentence: relations cannot be followed in a check, unknown fields, wrong values.
+    pub fn compile(catalog: &Catalog, collection: &Collection, check: &Check) -> Result<CompiledCheck, String> {
+        let filter = Filter::compile(catalog, collection, &check.predicate, &[], &[]);
+        let filter = filter.map_err(|failure| failure.message)?;
+        CompiledCheck::of(filter.root, &filter.relations)
+    }
+
+    /// Compiles a check of an embedded type.
+    ///
+    /// # Errors
+    /// As [`CompiledCheck::compile`].
+    pub fn compile_embedded(catalog: &Catalog, embedded: &Embedded, check: &Check) -> Result<CompiledCheck, String> {
+        let mut compiler = Compiler::new(catalog, EmptyConditions::Refused, &[]);
+        let predicate = compiler.embedded(embedded, &check.predicate).map_err(|failure| failure.message)?;
+        CompiledCheck::of(predicate.expect("what says nothing was refused"), &compiler.into_relations())
+    }
+
+    /// True when the document satisfies the check. A predicate over null is satisfied, as in SQL.
+    pub fn holds(&self, document: Document<'_>) -> bool {
+        self.predicate.truth(&Scope::bare(document), &Unresolved) != Truth::False
+    }
+
+    /// True when an embedded value satisfies the check.
+    pub fn holds_in(&self, record: RecordRef<'_>) -> bool {
+        self.predicate.truth(&Scope::Embedded(record), &Unresolved) != Truth::False
+    }
+
+    fn of(predicate: Predicate, relations: &[Relation]) -> Result<CompiledCheck, String> {
+        if relations.is_empty() {
+            Ok(CompiledCheck { predicate })
+        } else {
+            Err("A check cannot follow relations: it sees one record only.".to_owned())
+        }
+    }
+}

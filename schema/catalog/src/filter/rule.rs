@@ -1,0 +1,71 @@
+//! Filters that are the conditions of access rules.
+
+use super::Filter;
+use super::comparison::{Operator, Test};
+use super::compile::{Compiler, EmptyConditions, Source};
+use super::predicate::{Condition, Predicate, Relation, RelationKind, Scope, Truth, Unresolved};
+use crate::catalog::{Catalog, Collection};
+use crate::{Failure, Input};
+use vivarium_storage::{Document, DocumentId, Value};
+
+/// Stands for a claim, whose type is unknown, when a rule is validated.
+pub(crate) const ANY_CLAIM: &str = "(a claim)";
+/// Stands for a text field of the user's record.
+pub(crate) const ANY_TEXT: &str = "(a text)";
+
+impl Filter {
+    /// Compiles a condition whose parameters are replaced with a caller's values.
+    pub fn of_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<Filter, Failure> {
+        let mut filter = compile(catalog, collection, condition, Source::Rule)?;
+        filter.inline_references(catalog);
+        Ok(filter)
+    }
+
+    /// Checks a condition whose parameters are replaced with samples and [`ANY_CLAIM`].
+    pub(crate) fn validate_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<(), Failure> {
+        compile(catalog, collection, condition, Source::RuleTemplate).map(drop)
+    }
+
+    /// Whether a record matches a filter that follows no relations.
+    pub fn matches_locally(&self, document: Document<'_>, id: DocumentId) -> bool {
+        self.root.truth(&Scope::document(document, id), &Unresolved) == Truth::True
+    }
+
+    /// Makes `{ owner: { id: { eq } } }` compare the stored reference, without reading the owner, unless that may have expired.
+    fn inline_references(&mut self, catalog: &Catalog) {
+        for relation in &mut self.relations {
+            if let Condition::Matches(inner) | Condition::Quantified(_, inner) = &mut relation.condition {
+                inner.inline_references(catalog);
+            }
+        }
+        inline(catalog, &mut self.root, &self.relations);
+        if !self.root.follows_relations() {
+            self.relations.clear();
+        }
+    }
+}
+
+fn compile(catalog: &Catalog, collection: &Collection, condition: &Input, source: Source) -> Result<Filter, Failure> {
+    let filter = Compiler::new(catalog, EmptyConditions::Refused, &[]).of(source).filter(collection, condition)?;
+    Ok(filter.expect("empty conditions are refused"))
+}
+
+/// A null reference makes the comparison unknown and the relation false, so nothing under a negation is rewritten.
+fn inline(catalog: &Catalog, predicate: &mut Predicate, relations: &[Relation]) {
+    match predicate {
+        Predicate::All(parts) | Predicate::Any(parts) => {
+            parts.iter_mut().for_each(|part| inline(catalog, part, relations))
+        }
+        Predicate::Related(number) if !catalog.may_expire(relations[*number].target) => {
+            if let Relation {
+                kind: RelationKind::Reference { field, .. }, condition: Condition::Matches(inner), ..
+            } = &relations[*number]
+                && let Predicate::Id { ids, among: true } = &inner.root
+            {
+                let test = Test::of(Operator::In(ids.iter().copied().map(Value::Uuid).collect()));
+                *predicate = Predicate::Value { field: *field, test };
+            }
+        }
+        _ => {}
+    }
+}

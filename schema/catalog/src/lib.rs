@@ -1,0 +1,26 @@
+//! What a schema means: SDL to catalog, catalog to API, and the values, filters and errors that both are made of.
+//!
+//! Everything here is synchronous and reads no data. `vivarium-schema` re-exports it.
+
+pub mod access;
+pub mod api;
+pub mod catalog;
+pub mod compute;
+pub mod enum_value;
+pub mod error;
+pub mod field_path;
+pub mod filter;
+mod global_id;
+mod input;
+pub mod input_path;
+pub mod migrate;
+pub mod scalar;
+pub mod sdl;
+pub mod suggest;
+
+pub use catalog::Catalog;
+pub use error::{Code, Failure, PathItem};
+pub use field_path::value_at;
+pub use global_id::GlobalId;
+pub use input::{CoercedScalar, Input};
+pub use suggest::did_you_mean;

@@ -1,0 +1,8 @@
+//! Migrates documents from one catalog to another: for a backfill, and for reads of their old versions.
+
+mod convert;
+mod document;
+mod upgrades;
+
+pub use document::{DocumentMigrator, LostValues, Migration, record_name};
+pub use upgrades::{Upgrade, Upgrades};
