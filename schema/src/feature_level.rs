@@ -1,7 +1,7 @@
 //! Guards data that the members of an older release would not understand.
 
 use crate::suggest::upgrade_advice;
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
 
 /// Fails with `reason` while a member is below `level`. Once the transaction commits, no such node can join.
@@ -10,10 +10,10 @@ pub(crate) async fn require(
     transaction: &mut Transaction,
     level: FeatureLevel,
     reason: &str,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let outdated = node.members_below(level).await?;
     if outdated.is_empty() {
         return Ok(transaction.require_level(level)?);
     }
-    Err(Failure::new(Code::PreconditionFailed, format!("{reason} {}", upgrade_advice(&outdated))).into())
+    Err(ApiError::new(Code::PreconditionFailed, format!("{reason} {}", upgrade_advice(&outdated))).into())
 }

@@ -24,8 +24,13 @@ pub use database::{
     Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
     SubscriptionEnd, Timing,
 };
-pub use transaction_error::Abort;
-pub use vivarium_catalog::{Catalog, Code, CoercedScalar, Failure, GlobalId, Input, PathItem, did_you_mean, value_at};
+pub use transaction_error::TransactionError;
+pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
 pub use vivarium_catalog::{access, api, catalog, compute, filter, scalar, sdl};
 
 use vivarium_catalog::{enum_value, error, field_path, input_path, migrate, suggest};
+
+#[doc(hidden)]
+pub use ApiError as Failure;
+#[doc(hidden)]
+pub use TransactionError as Abort;

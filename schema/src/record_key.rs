@@ -5,7 +5,7 @@
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
-use crate::{Code, Failure, GlobalId, Input, scalar};
+use crate::{ApiError, Code, GlobalId, Input, scalar};
 use vivarium_storage::key::{self, encode_value};
 use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value};
 
@@ -56,11 +56,11 @@ impl RecordKey {
         database: DatabaseId,
         collection: &Collection,
         input: &Input,
-        place: &InputPath<'_>,
-    ) -> Result<RecordKey, Failure> {
+        path: &InputPath<'_>,
+    ) -> Result<RecordKey, ApiError> {
         let Input::Object(fields) = input else {
             let message = format!("{} is an object with one key, not {}.", collection.key_type(), scalar::found(input));
-            return Err(place.fail(Code::BadUserInput, message));
+            return Err(path.fail(Code::BadUserInput, message));
         };
         let [(name, value)] = fields.as_slice() else {
             let message = format!(
@@ -69,9 +69,9 @@ impl RecordKey {
                 key_names(catalog, collection),
                 fields.len()
             );
-            return Err(place.fail(Code::BadUserInput, message));
+            return Err(path.fail(Code::BadUserInput, message));
         };
-        let place = place.name(name);
+        let path = path.name(name);
         if name == "id" {
             // Clients may send stale or foreign ids, which simply match nothing.
             return Ok(parse(collection, value).map_or(RecordKey::NoMatch, RecordKey::Id));
@@ -79,9 +79,9 @@ impl RecordKey {
         let Some(index) = collection.key_named(catalog, name) else {
             let message =
                 format!("{} has no {name}: use one of {}.", collection.key_type(), key_names(catalog, collection));
-            return Err(place.fail(Code::BadUserInput, message));
+            return Err(path.fail(Code::BadUserInput, message));
         };
-        RecordKey::of(catalog, database, (collection, index), (name, value), &place)
+        RecordKey::of(catalog, database, (collection, index), (name, value), &path)
     }
 
     /// Reads the value of the unique key `name`, which is that of `index`.
@@ -93,15 +93,15 @@ impl RecordKey {
         database: DatabaseId,
         (collection, index): (&Collection, &Index),
         (name, input): (&str, &Input),
-        place: &InputPath<'_>,
-    ) -> Result<RecordKey, Failure> {
+        path: &InputPath<'_>,
+    ) -> Result<RecordKey, ApiError> {
         let mut bytes = key::index(database, index.id);
         if let [element] = index.elements.as_slice() {
             let field = collection.field_at(catalog, &element.path).expect("an index's path leads to a field");
-            let value = key_value(catalog, field, input, (&collection.name, name), place)?;
+            let value = key_value(catalog, field, input, (&collection.name, name), path)?;
             encode_value(&value, element.direction, &mut bytes);
         } else {
-            compound(catalog, (collection, index), input, place, &mut bytes)?;
+            compound(catalog, (collection, index), input, path, &mut bytes)?;
         }
         Ok(key::finish(bytes).map_or(RecordKey::NoMatch, RecordKey::Unique))
     }
@@ -116,11 +116,11 @@ fn key_names(catalog: &Catalog, collection: &Collection) -> String {
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
-pub(crate) fn global_id(collection: &Collection, input: &Input, place: &InputPath<'_>) -> Result<DocumentId, Failure> {
+pub(crate) fn global_id(collection: &Collection, input: &Input, path: &InputPath<'_>) -> Result<DocumentId, ApiError> {
     parse(collection, input).ok_or_else(|| {
         let message =
             format!("{} is no id of {}: use one that the server gave.", scalar::found(input), collection.name);
-        place.fail(Code::BadUserInput, message)
+        path.fail(Code::BadUserInput, message)
     })
 }
 
@@ -133,23 +133,23 @@ fn compound(
     catalog: &Catalog,
     (collection, index): (&Collection, &Index),
     input: &Input,
-    place: &InputPath<'_>,
+    path: &InputPath<'_>,
     bytes: &mut Vec<u8>,
-) -> Result<(), Failure> {
+) -> Result<(), ApiError> {
     let parts = collection.key_parts(catalog, index);
     let Input::Object(given) = input else {
         let message = format!("This key is an object with {}, not {}.", parts.join(", "), scalar::found(input));
-        return Err(place.fail(Code::BadUserInput, message));
+        return Err(path.fail(Code::BadUserInput, message));
     };
     if let Some((name, _)) = given.iter().find(|(name, _)| !parts.contains(name)) {
         let message = format!("This key has no {name}: it is made of {}.", parts.join(", "));
-        return Err(place.name(name).fail(Code::BadUserInput, message));
+        return Err(path.name(name).fail(Code::BadUserInput, message));
     }
     for (element, part) in index.elements.iter().zip(&parts) {
         let field = collection.field_at(catalog, &element.path).expect("an index's path leads to a field");
-        let place = place.name(part);
+        let path = path.name(part);
         let value = input.field(part).unwrap_or(&Input::Null);
-        let value = key_value(catalog, field, value, (&collection.name, part), &place)?;
+        let value = key_value(catalog, field, value, (&collection.name, part), &path)?;
         encode_value(&value, element.direction, bytes);
     }
     Ok(())
@@ -161,20 +161,20 @@ fn key_value(
     field: &Field,
     input: &Input,
     (owner, name): (&str, &str),
-    place: &InputPath<'_>,
-) -> Result<Value, Failure> {
+    path: &InputPath<'_>,
+) -> Result<Value, ApiError> {
     if *input == Input::Null {
         let message = format!("{owner}.{name} is needed here: null names no record.");
-        return Err(place.fail(Code::BadUserInput, message));
+        return Err(path.fail(Code::BadUserInput, message));
     }
     match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
-            .map_err(|message| place.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
-        FieldKind::Enum(id) => enum_value(catalog, id, input, place),
+            .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
+        FieldKind::Enum(id) => enum_value(catalog, id, input, path),
         FieldKind::ToOne { target, .. } => {
             let target = catalog.collection(target).expect("a relation leads to a collection");
-            global_id(target, input, place).map(Value::Uuid)
+            global_id(target, input, path).map(Value::Uuid)
         }
-        _ => Err(place.fail(Code::BadUserInput, format!("{owner}.{name} is no key."))),
+        _ => Err(path.fail(Code::BadUserInput, format!("{owner}.{name} is no key."))),
     }
 }

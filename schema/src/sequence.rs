@@ -2,7 +2,7 @@
 //!
 //! A number that was given out is never given again: the block is durable before its first number is used.
 
-use crate::Abort;
+use crate::TransactionError;
 use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -70,7 +70,7 @@ impl Sequences {
         field: FieldId,
         start: i64,
         count: usize,
-    ) -> std::result::Result<Vec<i64>, Abort> {
+    ) -> std::result::Result<Vec<i64>, TransactionError> {
         let mut blocks = self.blocks.lock().await;
         let block = blocks.entry((collection, field)).or_default().usable(schema_version);
         let mut numbers: Vec<i64> = block.by_ref().filter(|number| *number >= start).take(count).collect();
@@ -93,7 +93,7 @@ impl Sequences {
         collection: CollectionId,
         field: FieldId,
         number: i64,
-    ) -> std::result::Result<(), Abort> {
+    ) -> std::result::Result<(), TransactionError> {
         let mut blocks = self.blocks.lock().await;
         let block = blocks.entry((collection, field)).or_default().usable(schema_version);
         if number < block.start {

@@ -44,7 +44,7 @@ pub enum PathItem {
 
 /// One entry of a response's `errors`.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Failure {
+pub struct ApiError {
     /// What a client switches on.
     pub code: Code,
     /// A sentence that says what to do.
@@ -56,16 +56,16 @@ pub struct Failure {
     /// Further members of `extensions`: `inputPath`, `constraint`, `fields`, `cost`, `limit`, ...
     pub extra: Vec<(&'static str, serde_json::Value)>,
     /// Further failures, reported in the same response.
-    pub next: Option<Box<Failure>>,
+    pub next: Option<Box<ApiError>>,
 }
 
 /// The most failures per response: more would add no information.
 const REPORTED_MAX: usize = 50;
 
-impl Failure {
+impl ApiError {
     /// A failure without a location.
-    pub fn new(code: Code, message: impl Into<String>) -> Failure {
-        Failure {
+    pub fn new(code: Code, message: impl Into<String>) -> ApiError {
+        ApiError {
             code,
             message: message.into(),
             locations: Vec::new(),
@@ -75,13 +75,13 @@ impl Failure {
         }
     }
     /// Adds a member of `extensions`.
-    pub fn with(mut self, name: &'static str, value: impl Into<serde_json::Value>) -> Failure {
+    pub fn with(mut self, name: &'static str, value: impl Into<serde_json::Value>) -> ApiError {
         self.extra.push((name, value.into()));
         self
     }
 
     /// Appends a later failure.
-    pub fn and(mut self, other: Failure) -> Failure {
+    pub fn and(mut self, other: ApiError) -> ApiError {
         let (mut end, mut count) = (&mut self.next, 1);
         while end.is_some() && count < REPORTED_MAX {
             end = &mut end.as_mut().expect("it was just seen").next;
@@ -92,7 +92,7 @@ impl Failure {
     }
 
     /// Flattens the chain of failures.
-    pub fn all(self) -> Vec<Failure> {
+    pub fn all(self) -> Vec<ApiError> {
         let mut next = Some(Box::new(self));
         let mut one = || {
             let mut failure = next.take()?;
@@ -103,7 +103,7 @@ impl Failure {
     }
 
     /// Modifies every failure in the chain.
-    pub fn each(&mut self, change: &mut dyn FnMut(&mut Failure)) {
+    pub fn each(&mut self, change: &mut dyn FnMut(&mut ApiError)) {
         let mut next = Some(self);
         while let Some(failure) = next {
             change(failure);
@@ -112,7 +112,7 @@ impl Failure {
     }
 
     /// Names the offending field, unless one is named already.
-    pub fn of_field(mut self, name: &str) -> Failure {
+    pub fn of_field(mut self, name: &str) -> ApiError {
         self.each(&mut |failure| {
             if failure.extra.iter().all(|(member, _)| *member != "fields") {
                 failure.extra.push(("fields", vec![name].into()));
@@ -124,11 +124,11 @@ impl Failure {
 
 /// Collects the failures of one input.
 #[derive(Default)]
-pub struct FailureCollector(Option<Failure>);
+pub struct ApiErrorCollector(Option<ApiError>);
 
-impl FailureCollector {
+impl ApiErrorCollector {
     /// Returns the value, or records the failure.
-    pub fn take<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
+    pub fn take<T>(&mut self, read: Result<T, ApiError>) -> Option<T> {
         match read {
             Ok(value) => Some(value),
             Err(failure) => {
@@ -143,18 +143,18 @@ impl FailureCollector {
 
     /// # Errors
     /// Fails with the collected failures, if there are any.
-    pub fn end(self) -> Result<(), Failure> {
+    pub fn end(self) -> Result<(), ApiError> {
         self.0.map_or(Ok(()), Err)
     }
 }
 
 /// `BAD_USER_INPUT` at a path in the arguments.
-pub fn bad_input(message: &str, path: &[PathItem]) -> Failure {
+pub fn bad_input(message: &str, path: &[PathItem]) -> ApiError {
     let path = serde_json::to_value(path).expect("names and numbers are JSON");
-    Failure::new(Code::BadUserInput, message).with("inputPath", path)
+    ApiError::new(Code::BadUserInput, message).with("inputPath", path)
 }
 
 /// `BAD_USER_INPUT` at one argument.
-pub fn bad_argument(name: &str, message: &str) -> Failure {
+pub fn bad_argument(name: &str, message: &str) -> ApiError {
     bad_input(message, &[PathItem::Name(name.to_owned())])
 }

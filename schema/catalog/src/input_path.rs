@@ -2,7 +2,7 @@
 //!
 //! A path is a linked list on the stack, so valid inputs cost no allocation.
 
-use crate::{Code, Failure, PathItem};
+use crate::{ApiError, Code, PathItem};
 
 /// A position in the arguments.
 #[derive(Clone, Copy)]
@@ -29,12 +29,12 @@ impl<'a> InputPath<'a> {
     }
 
     /// The whole path.
-    pub fn path(&self) -> Vec<PathItem> {
+    pub fn items(&self) -> Vec<PathItem> {
         match self {
             InputPath::Root(path) | InputPath::Whole(path) => path.to_vec(),
-            InputPath::Name(up, _) | InputPath::Index(up, _) if up.is_whole() => up.path(),
-            InputPath::Name(up, name) => with(up.path(), PathItem::Name((*name).to_owned())),
-            InputPath::Index(up, index) => with(up.path(), PathItem::Index(*index)),
+            InputPath::Name(up, _) | InputPath::Index(up, _) if up.is_whole() => up.items(),
+            InputPath::Name(up, name) => with(up.items(), PathItem::Name((*name).to_owned())),
+            InputPath::Index(up, index) => with(up.items(), PathItem::Index(*index)),
         }
     }
 
@@ -47,13 +47,13 @@ impl<'a> InputPath<'a> {
     }
 
     /// A failure here.
-    pub fn fail(&self, code: Code, message: impl Into<String>) -> Failure {
-        self.blame(Failure::new(code, message))
+    pub fn fail(&self, code: Code, message: impl Into<String>) -> ApiError {
+        self.blame(ApiError::new(code, message))
     }
 
     /// Adds this path to a failure.
-    pub fn blame(&self, failure: Failure) -> Failure {
-        let path = serde_json::to_value(self.path()).expect("names and numbers are JSON");
+    pub fn blame(&self, failure: ApiError) -> ApiError {
+        let path = serde_json::to_value(self.items()).expect("names and numbers are JSON");
         failure.with("inputPath", path)
     }
 }

@@ -19,7 +19,7 @@ pub mod sdl;
 pub mod suggest;
 
 pub use catalog::Catalog;
-pub use error::{Code, Failure, PathItem};
+pub use error::{ApiError, Code, PathItem};
 pub use field_path::value_at;
 pub use global_id::GlobalId;
 pub use input::{CoercedScalar, Input};

@@ -8,7 +8,7 @@ use super::time::{DAY, HOUR, MINUTE, SECOND};
 use super::user::User;
 use super::{Digest, Secret, Token, TokenKind, activity, invalid_token};
 use crate::meta::{self, Marker};
-use crate::{Abort, Code, Failure, GlobalId};
+use crate::{ApiError, Code, GlobalId, TransactionError};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::runtime::Runtime;
@@ -221,11 +221,11 @@ impl Account {
         transaction: &mut Transaction,
         id: u64,
         runtime: &Runtime,
-    ) -> Result<SignedIn, Abort> {
+    ) -> Result<SignedIn, TransactionError> {
         let session = self.state.sessions.iter_mut().find(|session| session.id == id).ok_or_else(invalid_token)?;
         if session.refreshes >= REFRESHES_MAX {
             let message = format!("A session can be refreshed {REFRESHES_MAX} times: sign in again.");
-            return Err(Failure::new(Code::Unauthenticated, message).into());
+            return Err(ApiError::new(Code::Unauthenticated, message).into());
         }
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Session, runtime);
         let (replaced, now) = (session.token, runtime.now_micros());

@@ -6,7 +6,7 @@ use super::time::{self, DAY};
 use super::{Digest, Secret, Token, activity};
 use crate::access::{ADMIN, MONITOR, USER};
 use crate::meta::{self, CLUSTER, Marker};
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -131,9 +131,9 @@ impl Verifiers {
 }
 
 impl ApiKey {
-    pub(crate) fn new(owner: DatabaseId, token: Verifiers, new: NewKey, now: u64) -> Result<ApiKey, Failure> {
+    pub(crate) fn new(owner: DatabaseId, token: Verifiers, new: NewKey, now: u64) -> Result<ApiKey, ApiError> {
         new.roles.iter().chain([&new.name]).try_for_each(|name| check_key_name(name))?;
-        validate(owner, &new).map_err(|message| Failure::new(Code::BadUserInput, message))?;
+        validate(owner, &new).map_err(|message| ApiError::new(Code::BadUserInput, message))?;
         let NewKey { name, roles, expiry } = new;
         let expires_at = match expiry {
             Expiry::Default if !roles.contains(ADMIN) => Some(now + DEFAULT_LIFETIME),
@@ -199,24 +199,24 @@ impl KeyRing {
     }
 
     /// The newest key of a name. It may have expired.
-    pub(crate) fn named(&self, name: &str) -> Result<&ApiKey, Failure> {
+    pub(crate) fn named(&self, name: &str) -> Result<&ApiKey, ApiError> {
         self.0.iter().find(|key| key.name == name && !key.rotated).ok_or_else(|| {
-            Failure::new(Code::NotFound, format!("There is no key named {name}: `vivarium key list` shows all."))
+            ApiError::new(Code::NotFound, format!("There is no key named {name}: `vivarium key list` shows all."))
         })
     }
 
-    pub(crate) fn check_room(&self) -> Result<(), Failure> {
+    pub(crate) fn check_room(&self) -> Result<(), ApiError> {
         if self.0.len() < KEYS_MAX {
             return Ok(());
         }
-        Err(Failure::new(
+        Err(ApiError::new(
             Code::PreconditionFailed,
             format!("The limit of {KEYS_MAX} keys is reached: revoke one first."),
         ))
     }
 
     /// Revoking a cluster admin key must leave another that is valid for at least as long.
-    pub(crate) fn check_revocable(&self, name: &str, now: u64) -> Result<(), Failure> {
+    pub(crate) fn check_revocable(&self, name: &str, now: u64) -> Result<(), ApiError> {
         let is_admin = |key: &ApiKey| key.is_cluster_admin() && key.is_current(now);
         let end = |key: &ApiKey| key.expires_at.unwrap_or(u64::MAX);
         let key = self.named(name)?;
@@ -228,7 +228,7 @@ impl KeyRing {
             "No other cluster admin key is valid for as long as {name}: create one first. If its token has leaked, run \
              `vivarium key rotate {name} --cluster --no-grace`."
         );
-        Err(Failure::new(Code::PreconditionFailed, message))
+        Err(ApiError::new(Code::PreconditionFailed, message))
     }
 
     /// Revokes all keys of a name, rotated ones included.
@@ -248,9 +248,9 @@ impl KeyRing {
 ///
 /// # Errors
 /// `BAD_USER_INPUT`.
-pub fn check_key_name(name: &str) -> Result<(), Failure> {
+pub fn check_key_name(name: &str) -> Result<(), ApiError> {
     if Token::parse(name).is_some() {
-        return Err(Failure::new(Code::BadUserInput, "A token cannot name a key or a role: choose another name."));
+        return Err(ApiError::new(Code::BadUserInput, "A token cannot name a key or a role: choose another name."));
     }
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte);
     if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
@@ -258,7 +258,7 @@ pub fn check_key_name(name: &str) -> Result<(), Failure> {
     }
     let message =
         format!("Names of keys and roles have 1 to {NAME_BYTES_MAX} ASCII letters, digits, `_`, `-`, `.` or `:`.");
-    Err(Failure::new(Code::BadUserInput, message))
+    Err(ApiError::new(Code::BadUserInput, message))
 }
 
 fn validate(owner: DatabaseId, NewKey { roles, expiry, .. }: &NewKey) -> Result<(), String> {

@@ -13,7 +13,7 @@ use crate::cache::{BoundedCache, bounded_cache};
 use crate::catalog::{Catalog, FieldKind};
 use crate::meta::{CLUSTER, Marker};
 use crate::suggest::did_you_mean;
-use crate::{Abort, Code, Failure, GlobalId};
+use crate::{ApiError, Code, GlobalId, TransactionError};
 use quick_cache::Weighter;
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
@@ -158,9 +158,9 @@ async fn impersonate(
     target: &ViewAs,
     directory: Directory<'_>,
     transaction: &mut Transaction,
-) -> Result<Principal, Abort> {
+) -> Result<Principal, TransactionError> {
     if !caller.is_admin() {
-        return Err(Failure::new(Code::Forbidden, "Only an admin can view the database as another caller.").into());
+        return Err(ApiError::new(Code::Forbidden, "Only an admin can view the database as another caller.").into());
     }
     let principal = match target {
         ViewAs::User(name) => user_principal(&directory.find(transaction, name).await?),
@@ -175,7 +175,7 @@ async fn impersonate(
 }
 
 /// Refuses a role that the schema does not know, since a typo would silently show what `public` sees.
-fn check_role(catalog: &Catalog, role: &str) -> Result<(), Failure> {
+fn check_role(catalog: &Catalog, role: &str) -> Result<(), ApiError> {
     let account_roles = || match catalog.users()?.field(catalog.account?.role?)?.kind {
         FieldKind::Enum(id) => Some(&catalog.enum_type(id)?.values),
         _ => None,
@@ -186,5 +186,5 @@ fn check_role(catalog: &Catalog, role: &str) -> Result<(), Failure> {
     if known.contains(&role) {
         return Ok(());
     }
-    Err(Failure::new(Code::BadUserInput, format!("The schema has no role {role:?}.{}", did_you_mean(role, known))))
+    Err(ApiError::new(Code::BadUserInput, format!("The schema has no role {role:?}.{}", did_you_mean(role, known))))
 }

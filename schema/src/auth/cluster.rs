@@ -1,7 +1,7 @@
 //! What access control needs of the cluster: a release that enforces it on every member, and a shared key for cursors.
 
 use super::cells::CellKind;
-use crate::{Abort, feature_level, meta};
+use crate::{TransactionError, feature_level, meta};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::Runtime;
@@ -10,7 +10,10 @@ use vivarium_storage::runtime::Runtime;
 ///
 /// # Errors
 /// Those of the transaction.
-pub async fn cursor_key(transaction: &mut Transaction, database: DatabaseId) -> Result<Option<[u8; 32]>, Abort> {
+pub async fn cursor_key(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+) -> Result<Option<[u8; 32]>, TransactionError> {
     Ok(meta::peek(transaction, &CellKind::CursorKey.key(database, &[]))?)
 }
 
@@ -19,7 +22,7 @@ pub(crate) fn create_cursor_key(
     transaction: &mut Transaction,
     database: DatabaseId,
     runtime: &Runtime,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let key = CellKind::CursorKey.key(database, &[]);
     if meta::get::<[u8; 32]>(transaction, &key)?.is_none() {
         let secret: [u8; 32] = std::array::from_fn(|_| runtime.random() as u8);
@@ -29,7 +32,7 @@ pub(crate) fn create_cursor_key(
 }
 
 /// Fails while a member runs a release without access control. Once the transaction commits, no such node can join.
-pub(crate) async fn require_level(node: &Node, transaction: &mut Transaction) -> Result<(), Abort> {
+pub(crate) async fn require_level(node: &Node, transaction: &mut Transaction) -> Result<(), TransactionError> {
     let reason = "Older releases ignore keys, accounts, access rules and further databases.";
     feature_level::require(node, transaction, FeatureLevel::ACCESS_CONTROL, reason).await
 }

@@ -1,7 +1,7 @@
 //! The outcome of authentication: an identity with its privileges, or a refusal.
 
 use crate::access::{MONITOR, Principal};
-use crate::{Abort, Code, Failure, GlobalId};
+use crate::{ApiError, Code, GlobalId, TransactionError};
 use std::sync::Arc;
 use vivarium_storage::Version;
 
@@ -37,7 +37,7 @@ pub enum Scope {
 #[derive(Debug)]
 pub struct Refusal {
     /// The error for the client.
-    pub abort: Abort,
+    pub abort: TransactionError,
     /// Why the credential is invalid. For the log only.
     pub reason: Option<String>,
 }
@@ -58,13 +58,13 @@ impl Identity {
         self.cluster_wide && (self.is_admin() || self.principal.roles.contains(MONITOR))
     }
 
-    pub(crate) fn require_admin(&self, scope: Scope) -> Result<(), Failure> {
+    pub(crate) fn require_admin(&self, scope: Scope) -> Result<(), ApiError> {
         let message = match scope {
             Scope::Cluster if !self.is_cluster_admin() => "This needs a cluster key with the role admin.",
             Scope::Database if !self.is_admin() => "This needs a key with the role admin.",
             Scope::Cluster | Scope::Database => return Ok(()),
         };
-        Err(Failure::new(Code::Forbidden, message))
+        Err(ApiError::new(Code::Forbidden, message))
     }
 }
 
@@ -74,30 +74,30 @@ impl Refusal {
     }
 }
 
-impl From<Abort> for Refusal {
-    fn from(abort: Abort) -> Refusal {
+impl From<TransactionError> for Refusal {
+    fn from(abort: TransactionError) -> Refusal {
         Refusal { abort, reason: None }
     }
 }
 
 impl From<vivarium_consensus::Error> for Refusal {
     fn from(error: vivarium_consensus::Error) -> Refusal {
-        Abort::from(error).into()
+        TransactionError::from(error).into()
     }
 }
 
-impl From<Refusal> for Abort {
-    fn from(refusal: Refusal) -> Abort {
+impl From<Refusal> for TransactionError {
+    fn from(refusal: Refusal) -> TransactionError {
         refusal.abort
     }
 }
 
 /// The answer to every invalid token, whatever is wrong with it.
-pub fn invalid_token() -> Failure {
-    Failure::new(Code::Unauthenticated, "This token is not valid: sign in again.")
+pub fn invalid_token() -> ApiError {
+    ApiError::new(Code::Unauthenticated, "This token is not valid: sign in again.")
 }
 
 /// The answer to an unknown login and to a wrong password alike.
-pub fn wrong_password() -> Failure {
-    Failure::new(Code::Unauthenticated, "Address or password is wrong.")
+pub fn wrong_password() -> ApiError {
+    ApiError::new(Code::Unauthenticated, "Address or password is wrong.")
 }

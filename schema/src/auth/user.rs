@@ -1,6 +1,6 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
-use crate::{Abort, Catalog, Code, Failure, GlobalId};
+use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::{Cell, DatabaseId, Document, FieldId, Key, Space, ValueRef, Version, key};
 
@@ -110,13 +110,13 @@ impl Directory<'_> {
     }
 
     /// The user that an admin names by global id, login or subject.
-    pub(crate) async fn find(self, transaction: &mut Transaction, name: &str) -> Result<User, Abort> {
+    pub(crate) async fn find(self, transaction: &mut Transaction, name: &str) -> Result<User, TransactionError> {
         let found = match GlobalId::parse(name).filter(|id| self.covers(*id)) {
             Some(id) => self.by_id(transaction, id).await?,
             None => self.by_login(transaction, name).await?.or(self.by_subject(transaction, name).await?),
         };
         let message = || format!("There is no user {name}: `vivarium user list` shows all.");
-        found.ok_or_else(|| Failure::new(Code::NotFound, message()).into())
+        found.ok_or_else(|| ApiError::new(Code::NotFound, message()).into())
     }
 
     /// The key of a login in its unique index.

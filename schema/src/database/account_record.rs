@@ -8,7 +8,7 @@ use crate::error::bad_input;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{Abort, Code, Failure, GlobalId, Input, PathItem};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
@@ -21,11 +21,12 @@ impl Database {
         transaction: &mut Transaction,
         login: &str,
         data_json: Option<&str>,
-    ) -> Result<DocumentId, Abort> {
+    ) -> Result<DocumentId, TransactionError> {
         let id = self.node().runtime().document_id();
         let principal = Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() };
         let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, Arc::new(principal));
-        let closed = || Failure::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
+        let closed =
+            || ApiError::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
         let users = caller.api.catalog.users().filter(|users| users.operations.create).ok_or_else(closed)?;
         let field = caller.api.catalog.account.and_then(|account| users.field(account.login?)).ok_or_else(closed)?;
         let mut data = self.sign_up_data(&caller, users, (field, login), data_json)?;
@@ -38,7 +39,11 @@ impl Database {
     }
 
     /// Sets a user's `verified` field to now, if the schema has one.
-    pub(super) async fn mark_verified(&self, transaction: &mut Transaction, user: DocumentId) -> Result<(), Abort> {
+    pub(super) async fn mark_verified(
+        &self,
+        transaction: &mut Transaction,
+        user: DocumentId,
+    ) -> Result<(), TransactionError> {
         let catalog = self.compiled_schema(transaction).await?.catalog.clone();
         let Some((account, users)) = catalog.account.zip(catalog.users()) else { return Ok(()) };
         let Some(field) = account.verified.and_then(|verified| users.field(verified)) else { return Ok(()) };
@@ -58,7 +63,7 @@ impl Database {
         users: &Collection,
         (field, login): (&Field, &str),
         data_json: Option<&str>,
-    ) -> Result<Vec<(String, Input)>, Failure> {
+    ) -> Result<Vec<(String, Input)>, ApiError> {
         let refuse = |message: &str| bad_input(message, &[PathItem::Name("data".to_owned())]);
         let data = serde_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
         let mut data = data.map_err(|_| refuse("data must be a JSON object."))?.unwrap_or_default();
@@ -67,7 +72,7 @@ impl Database {
         }
         data.extend(field.is_created().then(|| (field.name.clone(), login.into())));
         let chained =
-            |failures: Vec<Failure>| failures.into_iter().reduce(Failure::and).expect("a refusal has a reason");
+            |failures: Vec<ApiError>| failures.into_iter().reduce(ApiError::and).expect("a refusal has a reason");
         let query = format!(
             "mutation($data: {}!) {{ {}(data: $data) {{ __typename }} }}",
             users.create_type(),

@@ -6,7 +6,7 @@ use super::transact::{self, OpenTransaction};
 
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal};
-use crate::{Abort, Catalog, Session};
+use crate::{Catalog, Session, TransactionError};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
@@ -58,7 +58,7 @@ impl Database {
     }
 
     /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.
-    pub(super) async fn flush_activity(&self) -> Result<(), Abort> {
+    pub(super) async fn flush_activity(&self) -> Result<(), TransactionError> {
         let queue = &self.inner.authenticator.activity;
         let pending = &queue.pending();
         if !pending.is_empty() {

@@ -11,7 +11,7 @@ use crate::migrate::Upgrades;
 use crate::plan::Limits;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
-use crate::{Abort, Catalog, Session, auth};
+use crate::{Catalog, Session, TransactionError, auth};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use std::collections::BTreeSet;
@@ -70,7 +70,7 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED`; those of the node.
-    pub fn api_for<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(Arc<str>, u32), Abort>> {
+    pub fn api_for<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(Arc<str>, u32), TransactionError>> {
         Box::pin(async move {
             let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
             Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
@@ -86,7 +86,7 @@ impl Database {
         &'f self,
         session: &'f Session,
         consistency: Consistency,
-    ) -> BoxFuture<'f, Result<Arc<Catalog>, Abort>> {
+    ) -> BoxFuture<'f, Result<Arc<Catalog>, TransactionError>> {
         Box::pin(async move {
             let (caller, _) = self.authorize_at(session, consistency, self.default_deadline()).await?;
             Ok(caller.api.catalog.clone())
@@ -97,7 +97,7 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::api_for`].
-    pub fn roles_of<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<BTreeSet<String>, Abort>> {
+    pub fn roles_of<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<BTreeSet<String>, TransactionError>> {
         Box::pin(async move {
             let (caller, mut transaction) = self.authorize_newest(session, self.default_deadline()).await?;
             let user = self.user_record(&caller.schema.catalog, &caller.principal, &mut transaction).await?;
@@ -110,7 +110,7 @@ impl Database {
         &self,
         session: &Session,
         deadline: Instant,
-    ) -> Result<(Authorization, OpenTransaction), Abort> {
+    ) -> Result<(Authorization, OpenTransaction), TransactionError> {
         self.authorize_at(session, Consistency::Strong, deadline).await
     }
 
@@ -119,12 +119,12 @@ impl Database {
         session: &Session,
         consistency: Consistency,
         deadline: Instant,
-    ) -> Result<(Authorization, OpenTransaction), Abort> {
+    ) -> Result<(Authorization, OpenTransaction), TransactionError> {
         let mut changes = 0;
         loop {
             let (mut transaction, schema) = self.begin_with_schema(consistency, deadline).await?;
             match self.authorize_under(schema, session, &mut transaction).await {
-                Err(Abort::Consensus(Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
+                Err(TransactionError::Consensus(Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
                 authorized => return Ok((authorized?, transaction)),
             }
         }
@@ -136,7 +136,7 @@ impl Database {
         &self,
         session: &Session,
         transaction: &mut Transaction,
-    ) -> Result<Authorization, Abort> {
+    ) -> Result<Authorization, TransactionError> {
         let schema = self.compiled_schema(transaction).await?;
         self.authorize_under(schema, session, transaction).await
     }
@@ -147,7 +147,7 @@ impl Database {
         schema: Arc<CompiledSchema>,
         session: &Session,
         transaction: &mut Transaction,
-    ) -> Result<Authorization, Abort> {
+    ) -> Result<Authorization, TransactionError> {
         let Identity { principal, user_version, fresh_until, .. } =
             self.authenticate(session, &schema.catalog, transaction).await?;
         if principal.is_admin() {
@@ -212,7 +212,7 @@ impl Database {
         catalog: &Catalog,
         principal: &Principal,
         transaction: &mut Transaction,
-    ) -> Result<Option<Record>, Abort> {
+    ) -> Result<Option<Record>, TransactionError> {
         let Some(id) = principal.user else { return Ok(None) };
         let account = catalog.account.ok_or_else(auth::invalid_token)?;
         let mut view = View::new(self.node(), self.id(), catalog, transaction);
@@ -281,7 +281,7 @@ impl Authorization {
         &self,
         database: &Database,
         transaction: &mut Transaction,
-    ) -> Result<Option<CursorSigner>, Abort> {
+    ) -> Result<Option<CursorSigner>, TransactionError> {
         let Some(restriction) = &self.restriction else { return Ok(None) };
         // There is no secret before the first API key, when every local caller can be an admin anyway.
         let key = auth::cursor_key(transaction, database.id()).await?.unwrap_or_default();

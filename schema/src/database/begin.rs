@@ -11,7 +11,7 @@ use super::prepared_operation::PreparedOperation;
 use super::request::{Request, Response};
 use super::response;
 use super::transact::{self, OpenTransaction};
-use crate::{Abort, Code, Failure, Session};
+use crate::{ApiError, Code, Session, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::Version;
@@ -22,8 +22,8 @@ pub(super) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// How long a node waits for a version that a client names, before it asks the leader whether that version exists.
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 
-type Prepared = Result<PreparedOperation, Vec<Failure>>;
-pub(super) type Begun = Result<(PreparedOperation, OpenTransaction), Vec<Failure>>;
+type Prepared = Result<PreparedOperation, Vec<ApiError>>;
+pub(super) type Begun = Result<(PreparedOperation, OpenTransaction), Vec<ApiError>>;
 
 /// Prepares the operation for the catalog and the caller of the snapshot that it will read.
 pub(super) async fn begin(
@@ -43,7 +43,9 @@ pub(super) async fn begin(
         match attempt {
             Ok(Ok(begun)) => return Ok(begun),
             Ok(Err(failures)) => return Err(response::refused(request, request.is_mutation(), failures)),
-            Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
+            Err(TransactionError::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => {
+                changes += 1
+            }
             Err(abort) => return Err(response::refused(request, false, vec![response::failure(abort)])),
         }
     }
@@ -57,14 +59,14 @@ struct Start<'a> {
 }
 
 impl Start<'_> {
-    async fn attempt(&self) -> Result<Begun, Abort> {
+    async fn attempt(&self) -> Result<Begun, TransactionError> {
         let (mut local, schema) = self.database.begin_with_schema(Consistency::Stale, self.deadline).await?;
         if !self.request.query.contains("mutation") {
             local.read_only();
         }
         let drafted = match self.database.authorize_under(schema, self.session, &mut local).await {
             Ok(caller) => PreparedOperation::new(self.database, caller, self.request).await,
-            Err(Abort::Failed(failure)) => Err(vec![*failure]),
+            Err(TransactionError::Failed(failure)) => Err(vec![*failure]),
             Err(abort) => return Err(abort),
         };
         let consistency = match drafted {
@@ -129,7 +131,11 @@ impl Start<'_> {
         transact::begin(self.database.node(), consistency, self.deadline).await
     }
 
-    async fn begin_at(&self, consistency: Consistency, drafted: &Prepared) -> Result<OpenTransaction, Abort> {
+    async fn begin_at(
+        &self,
+        consistency: Consistency,
+        drafted: &Prepared,
+    ) -> Result<OpenTransaction, TransactionError> {
         let Consistency::AtLeast(version) = consistency else { return Ok(self.transaction(consistency).await?) };
         let is_of_cursor = drafted.as_ref().is_ok_and(|ready| ready.bound.cursors().max() == Some(version));
         if is_of_cursor && self.database.node().store().is_ok_and(|store| store.position().version < version) {
@@ -154,7 +160,7 @@ impl Start<'_> {
         &self,
         drafted: Option<PreparedOperation>,
         transaction: &mut Transaction,
-    ) -> Result<Prepared, Abort> {
+    ) -> Result<Prepared, TransactionError> {
         let caller = self.database.authorize(self.session, transaction).await?;
         Ok(match drafted {
             Some(ready) if ready.caller.is_equivalent(&caller) => Ok(ready),
@@ -167,13 +173,13 @@ impl Start<'_> {
         &self,
         mut ready: PreparedOperation,
         mut transaction: OpenTransaction,
-    ) -> Result<(PreparedOperation, OpenTransaction), Abort> {
+    ) -> Result<(PreparedOperation, OpenTransaction), TransactionError> {
         let signer = ready.caller.cursor_signer(self.database, &mut transaction).await?;
         if let Freshness::Snapshot(version) = ready.freshness {
             if version < ready.caller.schema.version {
                 let message = "The schema has changed since the cursor's page was read: start from the first page, or \
                     leave out the level SNAPSHOT.";
-                return Err(Failure::new(Code::InvalidCursor, message).into());
+                return Err(ApiError::new(Code::InvalidCursor, message).into());
             }
             let is_forged = signer.as_ref().is_some_and(|signer| {
                 !ready.bound.versioned_cursors().all(|cursor| signer.verify(version, cursor.signature))
@@ -191,13 +197,13 @@ impl Start<'_> {
     }
 }
 
-fn foreign_cursor() -> Failure {
+fn foreign_cursor() -> ApiError {
     let message = "This server did not give the cursor to this caller, or the caller's rights have changed: start from the first page.";
-    Failure::new(Code::InvalidCursor, message)
+    ApiError::new(Code::InvalidCursor, message)
 }
 
-fn unknown_version(version: Version) -> Failure {
-    Failure::new(
+fn unknown_version(version: Version) -> ApiError {
+    ApiError::new(
         Code::BadUserInput,
         format!("Prefer-Version is {version}, which no commit has: send the Vivarium-Version of an answer."),
     )

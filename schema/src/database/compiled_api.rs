@@ -4,7 +4,7 @@ use crate::api::federation;
 use crate::cache::{BoundedCache, bounded_cache};
 use crate::plan::Limits;
 use crate::plan::document::PreparedDocument;
-use crate::{Catalog, Failure, api};
+use crate::{ApiError, Catalog, api};
 use apollo_compiler::collections::HashMap;
 use apollo_compiler::schema::Implementers;
 use apollo_compiler::validation::Valid;
@@ -80,7 +80,7 @@ impl CompiledApi {
         limits: &Limits,
         query: &str,
         operation: Option<&str>,
-    ) -> Result<(Arc<PreparedDocument>, bool), Vec<Failure>> {
+    ) -> Result<(Arc<PreparedDocument>, bool), Vec<ApiError>> {
         if let Some(prepared) = self.prepared.get(&DocumentKeyRef { query, operation }) {
             return Ok((prepared, true));
         }

@@ -5,7 +5,7 @@ use crate::catalog::Scalar;
 use crate::plan::Plan;
 use crate::plan::bound::Bound;
 use crate::plan::variables::Variables;
-use crate::{Code, Failure, Input, scalar};
+use crate::{ApiError, Code, Input, scalar};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_storage::{Value, Version};
@@ -21,7 +21,7 @@ pub(super) enum Freshness {
 }
 
 impl Freshness {
-    pub(super) fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, Failure> {
+    pub(super) fn of(plan: &Plan, bound: &Bound, variables: &Variables) -> Result<Freshness, ApiError> {
         let Some(asked) = &plan.consistency else { return Ok(Freshness::Newest) };
         let level = asked.level.bind(variables);
         let level = if let Some(Input::Enum(level)) = level.as_deref() { level.as_str() } else { "" };
@@ -30,7 +30,7 @@ impl Freshness {
             let first = cursors.next();
             if cursors.any(|other| Some(other) != first) {
                 let message = "The cursors are of pages of two snapshots: ask for each list by itself.";
-                return Err(Failure::new(Code::InvalidCursor, message));
+                return Err(ApiError::new(Code::InvalidCursor, message));
             }
             return Ok(first.map_or(Freshness::Newest, Freshness::Snapshot));
         }
@@ -41,8 +41,8 @@ impl Freshness {
             None | Some(Input::Null) => None,
             Some(input) => match scalar::coerce(Scalar::Duration, None, input) {
                 Ok(Value::Duration(micros)) if micros >= 0 => Some(Duration::from_micros(micros.unsigned_abs())),
-                Ok(_) => return Err(Failure::new(Code::BadUserInput, "maxStaleness cannot be negative.")),
-                Err(reason) => return Err(Failure::new(Code::BadUserInput, reason)),
+                Ok(_) => return Err(ApiError::new(Code::BadUserInput, "maxStaleness cannot be negative.")),
+                Err(reason) => return Err(ApiError::new(Code::BadUserInput, reason)),
             },
         };
         Ok(Freshness::Stale(age_max))

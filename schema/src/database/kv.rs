@@ -5,7 +5,7 @@ use super::fingerprint::{Fingerprint, hash};
 use super::transact::{Attempt, Committed, TransactOptions};
 use super::{Database, mutate};
 use crate::kv::{self, Change, Operation, Outcome, Request, Response, Write, Written};
-use crate::{Abort, Code, Failure, Session};
+use crate::{ApiError, Code, Session, TransactionError};
 use vivarium_consensus::{self as consensus, Error, IdempotencyKey, ReadLimit};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
@@ -18,7 +18,11 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED`, `FORBIDDEN`, `BAD_USER_INPUT`, `PAGE_TOO_LARGE`, `PRECONDITION_FAILED`; those of the node.
-    pub fn kv<'f>(&'f self, request: &'f Request, session: &'f Session) -> BoxFuture<'f, Result<Response, Abort>> {
+    pub fn kv<'f>(
+        &'f self,
+        request: &'f Request,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<Response, TransactionError>> {
         Box::pin(async move {
             let latest = self.default_deadline();
             let asked = request.timeout.and_then(|timeout| runtime::now().checked_add(timeout));
@@ -28,7 +32,8 @@ impl Database {
                 Operation::Write(write) => Box::pin(call.write(write)).await,
                 _ => loop {
                     match call.read().await {
-                        Err(Abort::Consensus(Error::Conflict | Error::Reopened)) if runtime::now() < deadline => {}
+                        Err(TransactionError::Consensus(Error::Conflict | Error::Reopened))
+                            if runtime::now() < deadline => {}
                         result => return result,
                     }
                 },
@@ -45,7 +50,7 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
-    async fn read(&self) -> Result<Response, Abort> {
+    async fn read(&self) -> Result<Response, TransactionError> {
         let (database, Request { bucket, operation, .. }) = (self.database, self.request);
         let (caller, mut transaction) = database.authorize_newest(self.session, self.deadline).await?;
         transaction.read_only();
@@ -59,7 +64,7 @@ impl Call<'_> {
         Ok(Response { outcome, version: transaction.version() })
     }
 
-    async fn write(&self, write: &Write) -> Result<Response, Abort> {
+    async fn write(&self, write: &Write) -> Result<Response, TransactionError> {
         let options = TransactOptions::until(self.deadline);
         match self.database.transact_request(options, None, |attempt| Box::pin(self.attempt(attempt, write))).await? {
             Committed::Now(Some(written), outcome) => Ok(committed(written, outcome.version)),
@@ -68,7 +73,7 @@ impl Call<'_> {
     }
 
     /// Returns what was written, or `None` if that is stored under the idempotency key.
-    async fn attempt(&self, attempt: &mut Attempt<'_>, write: &Write) -> Result<Option<Written>, Abort> {
+    async fn attempt(&self, attempt: &mut Attempt<'_>, write: &Write) -> Result<Option<Written>, TransactionError> {
         let database = self.database;
         let caller = database.authorize_under(attempt.schema.clone(), self.session, &mut attempt.transaction).await?;
         attempt.transaction.limit_reads(self.read_limit());
@@ -95,7 +100,7 @@ impl Call<'_> {
         ReadLimit { rows_max: self.database.inner.limits.rows_read_max, deadline: self.deadline }
     }
 
-    fn idempotency_key(&self, caller: &Authorization) -> Result<Option<IdempotencyKey>, Failure> {
+    fn idempotency_key(&self, caller: &Authorization) -> Result<Option<IdempotencyKey>, ApiError> {
         let Some(text) = &self.request.idempotency_key else { return Ok(None) };
         let mut key = mutate::scoped(self.database, caller, text)?;
         key.0.push(KEY_SUFFIX);
@@ -108,12 +113,12 @@ impl Call<'_> {
     }
 
     /// The response to the first request under an idempotency key.
-    fn replay(&self, write: &Write, outcome: &consensus::Outcome) -> Result<Response, Abort> {
+    fn replay(&self, write: &Write, outcome: &consensus::Outcome) -> Result<Response, TransactionError> {
         let (fingerprint, mut written): (Fingerprint, Written) =
             postcard::from_bytes(&outcome.answer).map_err(|error| mutate::unreadable(&error))?;
         if fingerprint != self.fingerprint(write) {
             let message = "The idempotency key was used with another request: choose a new key for each.";
-            return Err(Failure::new(Code::BadUserInput, message).into());
+            return Err(ApiError::new(Code::BadUserInput, message).into());
         }
         if let (Change::Put { value, .. }, Some(entry)) = (&write.change, &mut written.entry) {
             entry.value.clone_from(value);

@@ -37,7 +37,7 @@ use crate::auth::Authenticator;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
-use crate::{Abort, Catalog, Failure, Session};
+use crate::{ApiError, Catalog, Session, TransactionError};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
@@ -59,8 +59,10 @@ pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
 pub use operation_kind::OperationKind;
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use request::{Explain, Request, Response, Timing};
+#[doc(hidden)]
+pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
-    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaVersion, Step, apply, resume,
+    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaChangeStep, SchemaVersion, apply, resume,
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
@@ -83,7 +85,7 @@ struct Inner {
     authenticator: Authenticator,
     registration: Registration,
     /// Shared by all databases of the node.
-    hub: Arc<live::Hub>,
+    subscriptions: Arc<live::SubscriptionRegistry>,
     expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
@@ -126,9 +128,9 @@ fn lines(changes: &[Change]) -> String {
     changes.iter().map(|change| format!("\n{change}")).collect()
 }
 
-impl Abort {
+impl TransactionError {
     /// The failure to report. The message of an `INTERNAL_SERVER_ERROR` is for the log, not for the client.
-    pub fn into_failure(self) -> Failure {
+    pub fn into_failure(self) -> ApiError {
         response::failure(self)
     }
 }
@@ -171,14 +173,19 @@ impl Database {
     /// Those of the node.
     pub fn api(&self) -> BoxFuture<'_, Result<(Arc<str>, u32), Error>> {
         Box::pin(async move {
-            let compiled_schema = self.newest().await?;
+            let compiled_schema = self.latest_schema().await?;
             Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
         })
     }
 
     /// The version of the schema that it served last; 0 before any.
-    pub fn served(&self) -> u32 {
+    pub fn schema_version(&self) -> u32 {
         self.inner.compiled_schema.load().catalog.version
+    }
+
+    #[doc(hidden)]
+    pub fn served(&self) -> u32 {
+        self.schema_version()
     }
 
     /// The node that serves it.
@@ -192,7 +199,7 @@ impl Database {
     }
 
     /// A handle that has read nothing yet. The first request loads the catalog.
-    fn new(node: Node, id: DatabaseId, limits: Limits, hub: Arc<live::Hub>) -> Database {
+    fn new(node: Node, id: DatabaseId, limits: Limits, subscriptions: Arc<live::SubscriptionRegistry>) -> Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -205,7 +212,7 @@ impl Database {
             node,
             id,
             limits,
-            hub,
+            subscriptions,
         };
         Database { inner: Arc::new(inner) }
     }
@@ -213,7 +220,7 @@ impl Database {
     /// Adopts an older release's pending schema change, and loads the newest catalog.
     async fn load(&self) -> Result<(), Error> {
         schema_change::adopt(self.node(), self.id()).await?;
-        self.newest().await?;
+        self.latest_schema().await?;
         self.expire_overdue().await;
         Ok(())
     }
@@ -229,7 +236,7 @@ impl Database {
     }
 
     /// What the newest catalog serves.
-    async fn newest(&self) -> Result<Arc<CompiledSchema>, Error> {
+    async fn latest_schema(&self) -> Result<Arc<CompiledSchema>, Error> {
         let mut transaction = transact::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
         transaction.read_only();
         Ok(self.compiled_schema(&mut transaction).await?)

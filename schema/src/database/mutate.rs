@@ -16,7 +16,7 @@ use crate::plan::tree::Root;
 use crate::plan::{bind_write, index_usage};
 use crate::view::Statistics;
 use crate::write::Deferred;
-use crate::{Abort, Code, Failure, Input, Session};
+use crate::{ApiError, Code, Input, Session, TransactionError};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{IdempotencyKey, Outcome, ReadLimit, Transaction};
 use vivarium_storage::IndexId;
@@ -34,7 +34,7 @@ pub(super) async fn remembered(
     request: &Request,
     session: &Session,
     deadline: Instant,
-) -> Result<Option<Response>, Abort> {
+) -> Result<Option<Response>, TransactionError> {
     let Some(text) = &request.idempotency_key else { return Ok(None) };
     let (caller, _) = database.authorize_newest(session, deadline).await?;
     let Ok(key) = scoped(database, &caller, text) else { return Ok(None) };
@@ -45,7 +45,7 @@ pub(super) async fn remembered(
             Ok(Some(response))
         }
         // The key is that of another operation: this one was not done.
-        Err(Abort::Failed(failure)) if failure.code == Code::BadUserInput => Ok(None),
+        Err(TransactionError::Failed(failure)) if failure.code == Code::BadUserInput => Ok(None),
         Err(abort) => Err(abort),
     }
 }
@@ -115,7 +115,7 @@ impl<'a> Mutation<'a> {
         session: &'a Session,
         ready: &'a PreparedOperation,
         deadline: Instant,
-    ) -> Result<Mutation<'a>, Vec<Failure>> {
+    ) -> Result<Mutation<'a>, Vec<ApiError>> {
         let mut writes = Vec::with_capacity(ready.plan.roots.len());
         let mut failures = Vec::new();
         let statistics = Statistics::of(database.node());
@@ -141,7 +141,7 @@ impl<'a> Mutation<'a> {
     }
 
     /// The answer; `None` if the operation must be planned again.
-    async fn outcome(&self, first: OpenTransaction) -> Result<Option<Response>, Abort> {
+    async fn outcome(&self, first: OpenTransaction) -> Result<Option<Response>, TransactionError> {
         let first = Attempt::new(self.database, first, self.ready.caller.schema.clone());
         let options = TransactOptions::until(self.deadline);
         let committed = self.database.transact_request(options, Some(first), |attempt| Box::pin(self.attempt(attempt)));
@@ -159,7 +159,7 @@ impl<'a> Mutation<'a> {
     }
 
     /// Runs the operation once; `None` if the catalog or the rights that it was planned with no longer hold.
-    async fn attempt(&self, attempt: &mut Attempt<'_>) -> Result<Option<(ResponseData, Extensions)>, Abort> {
+    async fn attempt(&self, attempt: &mut Attempt<'_>) -> Result<Option<(ResponseData, Extensions)>, TransactionError> {
         if let Some(cause) = attempt.retry_cause {
             match cause {
                 RetryCause::Reopened => runtime::sometimes("a mutation is run again on a node that was opened again"),
@@ -185,7 +185,7 @@ impl<'a> Mutation<'a> {
         Ok(Some((answer, extensions)))
     }
 
-    async fn execute(&self, transaction: &mut Transaction) -> Result<ResponseData, Abort> {
+    async fn execute(&self, transaction: &mut Transaction) -> Result<ResponseData, TransactionError> {
         let (database, ready) = (self.database, self.ready);
         if let Some(analysis) = &ready.bound.analysis {
             analysis.clear();
@@ -196,7 +196,7 @@ impl<'a> Mutation<'a> {
         let mut out = new_json_writer(&ready.bound, transaction.version(), &introspection, limits);
         out.shown = Transaction::OWN;
         let runtime = database.node().runtime();
-        let mut attempt = mutation::Attempt {
+        let mut attempt = mutation::MutationAttempt {
             view: ready.caller.view(database, transaction),
             runtime,
             sequences: &database.inner.sequences,
@@ -221,7 +221,7 @@ impl<'a> Mutation<'a> {
         found
     }
 
-    fn remembered(&self, answer: &ResponseData, extensions: &Extensions) -> Result<Vec<u8>, Abort> {
+    fn remembered(&self, answer: &ResponseData, extensions: &Extensions) -> Result<Vec<u8>, TransactionError> {
         let places = |wanted: Placeholder| {
             let place =
                 |(at, patch): &(usize, Placeholder)| (*patch == wanted).then(|| u32::try_from(*at).ok()).flatten();
@@ -244,18 +244,18 @@ impl<'a> Mutation<'a> {
     }
 
     /// The answer that was given to the first request under the key.
-    fn replayed(&self, outcome: &Outcome) -> Result<Response, Abort> {
+    fn replayed(&self, outcome: &Outcome) -> Result<Response, TransactionError> {
         replayed(self.request, outcome)
     }
 }
 
 /// The answer that was given to the first request under a key.
-fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
+fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, TransactionError> {
     let (remembered, rest) =
         postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
     if !fingerprint::is_of(rest.first_chunk().unwrap_or(&remembered.fingerprint), request) {
         let message = "The idempotency key was used with another operation: choose a new key for each.";
-        return Err(Failure::new(Code::BadUserInput, message).into());
+        return Err(ApiError::new(Code::BadUserInput, message).into());
     }
     let place = |patch: Placeholder| move |at: u32| (at as usize, patch);
     let mut patches: Vec<(usize, Placeholder)> =
@@ -267,12 +267,12 @@ fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Abort> {
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }
 
-pub(super) fn unreadable(error: &postcard::Error) -> Abort {
-    Failure::new(Code::InternalServerError, format!("a remembered answer cannot be used: {error}")).into()
+pub(super) fn unreadable(error: &postcard::Error) -> TransactionError {
+    ApiError::new(Code::InternalServerError, format!("a remembered answer cannot be used: {error}")).into()
 }
 
 /// The operation's idempotency key, scoped to its database and its caller.
-fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, Failure> {
+fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Result<Option<IdempotencyKey>, ApiError> {
     let directive = ready.plan.idempotency.as_ref().and_then(|template| template.bind(&ready.variables));
     let text = match (directive.as_deref(), &request.idempotency_key) {
         (Some(Input::String(text)), _) => text,
@@ -283,7 +283,7 @@ fn key(database: &Database, request: &Request, ready: &PreparedOperation) -> Res
     scoped(database, &ready.caller, text).map(Some)
 }
 
-pub(super) fn scoped(database: &Database, caller: &Authorization, text: &str) -> Result<IdempotencyKey, Failure> {
+pub(super) fn scoped(database: &Database, caller: &Authorization, text: &str) -> Result<IdempotencyKey, ApiError> {
     if text.is_empty() || text.chars().count() > KEY_CHARS_MAX {
         return Err(bad_input(&format!("An idempotency key has 1 to {KEY_CHARS_MAX} characters."), &[]));
     }

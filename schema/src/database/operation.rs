@@ -12,7 +12,7 @@ use crate::execute::{JsonWriter, Resolver, ResponseData, read_roots};
 use crate::plan::bound::Bound;
 use crate::plan::{Limits, index_usage};
 use crate::query::Reader;
-use crate::{Abort, Code, Failure, Session};
+use crate::{ApiError, Code, Session, TransactionError};
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::{Pin, pin};
@@ -88,7 +88,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
         if ready.prepared.operation.is_subscription() {
             let message =
                 "A subscription needs a stream: use a WebSocket, or accept text/event-stream or application/x-ndjson.";
-            return response::refused(request, false, vec![Failure::new(Code::OperationNotAllowed, message)]);
+            return response::refused(request, false, vec![ApiError::new(Code::OperationNotAllowed, message)]);
         }
         if !ready.plan.mutation {
             transaction.read_only();
@@ -97,7 +97,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
                 Ok(data) => {
                     return timed(response::executed(request, data, &ready.extensions(request), version, false));
                 }
-                Err(Abort::Consensus(Error::Reopened)) => {
+                Err(TransactionError::Consensus(Error::Reopened)) => {
                     runtime::sometimes("a query is run again on a node that was opened again");
                     continue;
                 }
@@ -123,7 +123,7 @@ pub(super) async fn read(
     ready: &PreparedOperation,
     transaction: &mut Transaction,
     deadline: Instant,
-) -> Result<ResponseData, Abort> {
+) -> Result<ResponseData, TransactionError> {
     let limits = &database.inner.limits;
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
     let introspection = ready.introspection()?;
@@ -179,17 +179,17 @@ pub(super) fn new_json_writer<'a>(
     }
 }
 
-pub(super) fn too_large(limits: &Limits) -> Failure {
+pub(super) fn too_large(limits: &Limits) -> ApiError {
     larger_than(limits.answer_bytes_max, "limits.answer_bytes_max")
 }
 
-fn larger_than(limit: usize, setting: &str) -> Failure {
+fn larger_than(limit: usize, setting: &str) -> ApiError {
     let message = format!("The answer is larger than {limit} bytes ({setting}): ask for smaller pages.");
-    Failure::new(Code::QueryTooComplex, message).with("limit", limit)
+    ApiError::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 
 /// Runs a future; a panic of it becomes an internal error.
-pub(super) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, Failure> {
+pub(super) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, ApiError> {
     std::future::poll_fn(move |context| {
         // After a panic the future is dropped, and with it everything that it held.
         match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
@@ -199,7 +199,7 @@ pub(super) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>
                 let text = payload.downcast_ref::<String>().map(String::as_str);
                 let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
                 let message = format!("a panic: {}", text.unwrap_or("without a message"));
-                Poll::Ready(Err(Failure::new(Code::InternalServerError, message)))
+                Poll::Ready(Err(ApiError::new(Code::InternalServerError, message)))
             }
         }
     })

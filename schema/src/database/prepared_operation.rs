@@ -16,7 +16,7 @@ use crate::plan::variables::Variables;
 use crate::query::Planner;
 use crate::query::read::analysis::Analysis;
 use crate::view::Statistics;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use apollo_compiler::introspection;
 use apollo_compiler::validation::Valid;
 use std::sync::Arc;
@@ -41,7 +41,7 @@ impl PreparedOperation {
         database: &Database,
         caller: Authorization,
         request: &Request,
-    ) -> Result<PreparedOperation, Vec<Failure>> {
+    ) -> Result<PreparedOperation, Vec<ApiError>> {
         let (limits, began) = (&database.inner.limits, runtime::now());
         let cache = if mutant("acc-26") { &caller.schema.admin_api } else { &caller.api };
         let (prepared, known) = cache
@@ -50,10 +50,10 @@ impl PreparedOperation {
         let (schema, operation) = (&caller.api.schema, &prepared.operation);
         if request.read_only && operation.is_mutation() {
             let message = "Only queries can be sent with GET: send this with POST.";
-            return Err(vec![Failure::new(Code::OperationNotAllowed, message)]);
+            return Err(vec![ApiError::new(Code::OperationNotAllowed, message)]);
         }
         if request.explain == Some(Explain::Plan) && !caller.has_diagnostics() && !mutant("acc-24") {
-            return Err(vec![Failure::new(Code::Forbidden, "Only admins may see plans.")]);
+            return Err(vec![ApiError::new(Code::Forbidden, "Only admins may see plans.")]);
         }
         let variables = Variables::coerce(schema, operation, request.variables.as_deref())?;
         let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
@@ -103,12 +103,12 @@ impl PreparedOperation {
     }
 
     /// What `__schema`, `__type` and `_service` answer, by response key.
-    pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, Failure> {
+    pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, ApiError> {
         let services = self.plan.services.iter().map(|(key, fields)| (key.clone(), self.service(fields)));
         if !self.plan.introspects {
             return Ok(services.collect());
         }
-        let failed = |message: String| Failure::new(Code::BadUserInput, message);
+        let failed = |message: String| ApiError::new(Code::BadUserInput, message);
         let (schema, operation) = (&self.caller.api.schema, &self.prepared.operation);
         // They were coerced by our own rules, which keep all digits.
         let values = Valid::assume_valid(self.variables.plain(&operation.variables));
@@ -154,8 +154,8 @@ fn with_hint(
     database: &Database,
     caller: &Authorization,
     request: &Request,
-    mut failures: Vec<Failure>,
-) -> Vec<Failure> {
+    mut failures: Vec<ApiError>,
+) -> Vec<ApiError> {
     let Some(first) = failures.first_mut().filter(|first| first.code == Code::GraphqlValidationFailed) else {
         return failures;
     };

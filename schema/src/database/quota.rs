@@ -2,7 +2,7 @@
 //! written between two measurements.
 
 use super::{Database, Quotas, registry};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::sync::atomic::Ordering;
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::BoxFuture;
@@ -18,7 +18,7 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn measure(&self) -> BoxFuture<'_, Result<u64, Abort>> {
+    pub fn measure(&self) -> BoxFuture<'_, Result<u64, TransactionError>> {
         Box::pin(async move {
             let mut bytes = 0;
             for (space, range) in registry::data_ranges(self.id()) {
@@ -30,12 +30,12 @@ impl Database {
     }
 
     /// Refuses a transaction's writes if they enlarge a database that has reached its byte quota.
-    pub(super) async fn check_quota(&self, transaction: &Transaction) -> Result<(), Abort> {
+    pub(super) async fn check_quota(&self, transaction: &Transaction) -> Result<(), TransactionError> {
         let Some(limit) = self.inner.registration.quotas_in(transaction)?.bytes else { return Ok(()) };
         if self.inner.measured_bytes.load(Ordering::Relaxed) < limit || !transaction.grows_data().await? {
             return Ok(());
         }
         let message = "The database has reached its storage quota. Nothing was written: delete records, or have the quota raised.";
-        Err(Failure::new(Code::Forbidden, message).with("quota", "bytes").into())
+        Err(ApiError::new(Code::Forbidden, message).with("quota", "bytes").into())
     }
 }

@@ -2,7 +2,7 @@
 
 use super::request::{Request, Response};
 use crate::execute::{Placeholder, ResponseData};
-use crate::{Abort, Code, Failure, scalar};
+use crate::{ApiError, Code, TransactionError, scalar};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use vivarium_consensus::Error;
@@ -23,7 +23,7 @@ pub(super) struct Extensions {
 }
 
 /// An answer to a request that was not executed.
-pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<Failure>) -> Response {
+pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<ApiError>) -> Response {
     let code = failures.first().map_or(Code::InternalServerError, |failure| failure.code);
     let mut body = b"{\"errors\":".to_vec();
     write_errors(request, &failures, &mut body);
@@ -40,7 +40,7 @@ pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<Failure>)
 }
 
 /// An answer to a mutation that was rolled back.
-pub(super) fn rolled_back(request: &Request, failures: Vec<Failure>) -> Response {
+pub(super) fn rolled_back(request: &Request, failures: Vec<ApiError>) -> Response {
     let refused = refused(request, true, failures);
     let mut body = refused.body;
     body.pop();
@@ -138,12 +138,12 @@ fn write_extensions(extensions: &Extensions, version: Option<Version>, out: &mut
     out.push(b'}');
 }
 
-fn write_errors(request: &Request, failures: &[Failure], out: &mut Vec<u8>) {
+fn write_errors(request: &Request, failures: &[ApiError], out: &mut Vec<u8>) {
     let errors: Vec<Value> = failures.iter().map(|failure| error(request, failure)).collect();
     out.extend_from_slice(Value::Array(errors).to_string().as_bytes());
 }
 
-fn error(request: &Request, failure: &Failure) -> Value {
+fn error(request: &Request, failure: &ApiError) -> Value {
     let mut error = Map::new();
     if failure.code == Code::InternalServerError {
         // The details go to the log only: they may contain what the client must not see.
@@ -178,7 +178,7 @@ fn error(request: &Request, failure: &Failure) -> Value {
 }
 
 /// Whether the same request may succeed later without a change.
-fn retryable(failure: &Failure) -> bool {
+fn retryable(failure: &ApiError) -> bool {
     let transient = matches!(
         failure.code,
         Code::TransactionConflict | Code::DeadlineExceeded | Code::RateLimited | Code::Unavailable
@@ -187,8 +187,8 @@ fn retryable(failure: &Failure) -> bool {
     transient && !failure.extra.iter().any(|(name, _)| *name == "outcome")
 }
 
-fn retry_after(failures: &[Failure]) -> Option<Duration> {
-    let millis = |failure: &Failure| {
+fn retry_after(failures: &[ApiError]) -> Option<Duration> {
+    let millis = |failure: &ApiError| {
         let (_, value) = failure.extra.iter().find(|(name, _)| *name == "retryAfterMs")?;
         value.as_u64().map(Duration::from_millis)
     };
@@ -196,45 +196,45 @@ fn retry_after(failures: &[Failure]) -> Option<Duration> {
 }
 
 /// The client's error for an aborted operation.
-pub(super) fn failure(abort: Abort) -> Failure {
+pub(super) fn failure(abort: TransactionError) -> ApiError {
     let error = match abort {
-        Abort::Failed(failure) => return *failure,
-        Abort::Consensus(error) => error,
+        TransactionError::Failed(failure) => return *failure,
+        TransactionError::Consensus(error) => error,
     };
     match error {
-        Error::Conflict => Failure::new(
+        Error::Conflict => ApiError::new(
             Code::TransactionConflict,
             "Other operations kept changing the same records. Nothing was written: send it again.",
         ),
         Error::Unavailable { retry_after } => {
             let millis = u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX);
-            Failure::new(Code::Unavailable, "No leader can be reached now. Nothing was written: send it again later.")
+            ApiError::new(Code::Unavailable, "No leader can be reached now. Nothing was written: send it again later.")
                 .with("retryAfterMs", millis)
         }
-        Error::ShardsUnavailable(shards) => Failure::new(
+        Error::ShardsUnavailable(shards) => ApiError::new(
             Code::Unavailable,
             format!("Too few replicas of {shards} can be reached now. Nothing was written: send it again later."),
         )
         .with("retryAfterMs", REOPENING_MS),
-        Error::Reopened => Failure::new(
+        Error::Reopened => ApiError::new(
             Code::Unavailable,
             "This node is just being brought up to date. Nothing was written: send it again later.",
         )
         .with("retryAfterMs", REOPENING_MS),
-        Error::UnknownOutcome => Failure::new(
+        Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,
             "It is not known whether the operation was committed. Look, or send it again with its idempotency key.",
         )
         .with("outcome", "UNKNOWN"),
         Error::DeadlineExceeded => {
-            Failure::new(Code::DeadlineExceeded, "The operation took longer than it may. Nothing was written.")
+            ApiError::new(Code::DeadlineExceeded, "The operation took longer than it may. Nothing was written.")
         }
-        Error::TooLarge { bytes, limit } => Failure::new(
+        Error::TooLarge { bytes, limit } => ApiError::new(
             Code::QueryTooComplex,
             format!("The operation writes {bytes} bytes, more than {limit}: split it into several."),
         )
         .with("limit", limit),
-        Error::ReadsTooMuch { limit } => Failure::new(
+        Error::ReadsTooMuch { limit } => ApiError::new(
             Code::QueryTooComplex,
             format!(
                 "The operation reads more than {limit} records and index entries (limits.rows_read_max). Nothing was written: \
@@ -242,22 +242,22 @@ pub(super) fn failure(abort: Abort) -> Failure {
             ),
         )
         .with("limit", limit),
-        Error::VersionGone { version, oldest } => Failure::new(
+        Error::VersionGone { version, oldest } => ApiError::new(
             Code::InvalidCursor,
             format!("The snapshot {version} is gone, the oldest that is kept is {oldest}: start from the first page."),
         ),
         Error::NotRetained { version, oldest, .. } => {
             super::past::not_retained("A collection that this operation reads", version, oldest)
         }
-        Error::VersionLost { version, kept } => Failure::new(
+        Error::VersionLost { version, kept } => ApiError::new(
             Code::InvalidCursor,
             format!("A recovery or a restore discarded the commits after {kept}, including {version}: read the data again."),
         ),
-        Error::Storage(StorageError::KeyTooLong { bytes, limit }) => Failure::new(
+        Error::Storage(StorageError::KeyTooLong { bytes, limit }) => ApiError::new(
             Code::BadUserInput,
             format!("A value that is indexed takes {bytes} bytes, more than {limit}: shorten it."),
         ),
-        Error::Storage(StorageError::HistoryGone { version, watermark }) => Failure::new(
+        Error::Storage(StorageError::HistoryGone { version, watermark }) => ApiError::new(
             Code::InvalidCursor,
             format!(
                 "The snapshot {version} is gone, the oldest that is kept is {watermark}: start from the first page."
@@ -265,12 +265,12 @@ pub(super) fn failure(abort: Abort) -> Failure {
         ),
         // Why it stopped names folders of the server: that is for its log and its operators, not for clients.
         Error::Stopped(_) => {
-            Failure::new(Code::Unavailable, "This node has stopped and answers nothing more. Its log says why.")
+            ApiError::new(Code::Unavailable, "This node has stopped and answers nothing more. Its log says why.")
         }
-        Error::Refused(reason) => Failure::new(Code::BadUserInput, format!("Refused: {reason}.")),
+        Error::Refused(reason) => ApiError::new(Code::BadUserInput, format!("Refused: {reason}.")),
         // The last two belong to how nodes start; an operation never meets them.
         error @ (Error::Storage(_) | Error::Listen { .. } | Error::Peer { .. }) => {
-            Failure::new(Code::InternalServerError, error.to_string())
+            ApiError::new(Code::InternalServerError, error.to_string())
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::Request;
 use super::operation_kind::{OperationKind, TOKENS_MAX};
 use crate::catalog::Scalar;
-use crate::{Code, Failure, Input, scalar};
+use crate::{ApiError, Code, Input, scalar};
 use apollo_compiler::Node;
 use apollo_compiler::ast::{self, OperationDefinition, OperationType};
 use apollo_compiler::parser::Parser;
@@ -30,13 +30,13 @@ impl Request {
     }
 
     /// The version that a query's `@asOf` names. `None` without the directive, or if its arguments are null.
-    pub(super) fn as_of(&self, tokens_max: usize) -> Result<Option<Version>, Failure> {
+    pub(super) fn as_of(&self, tokens_max: usize) -> Result<Option<Version>, ApiError> {
         if !self.query.contains('@') || !self.query.contains("asOf") {
             return Ok(None);
         }
         let query = self.operation(tokens_max).filter(|operation| operation.operation_type == OperationType::Query);
         let Some(query) = query else { return Ok(None) };
-        let invalid = |message: &str| Failure::new(Code::BadUserInput, format!("@asOf: {message}"));
+        let invalid = |message: &str| ApiError::new(Code::BadUserInput, format!("@asOf: {message}"));
         match ["time", "version"].map(|name| self.as_of_argument(&query, name)) {
             [Json::Null, Json::Null] => Ok(None),
             [mut time, Json::Null] => match scalar::coerce(Scalar::DateTime, None, &Input::from_json(&mut time)) {

@@ -1,7 +1,7 @@
 //! A connection over an interface or union: the merged pages of its members.
 
 use super::level::{Child, Resolver};
-use crate::Abort;
+use crate::TransactionError;
 use crate::plan::bound::BoundAbstractType;
 use crate::plan::tree::AbstractTypePlan;
 use crate::query::Page;
@@ -28,7 +28,7 @@ impl Resolver<'_> {
         &mut self,
         plan: &AbstractTypePlan,
         bound: &BoundAbstractType,
-    ) -> Result<AbstractTypeLevel, Abort> {
+    ) -> Result<AbstractTypeLevel, TransactionError> {
         let began = self.reader.start_step();
         let merged = self.reader.read_merged(&bound.lists, &bound.window).await?;
         let page = merged.page;

@@ -1,7 +1,7 @@
 //! The aggregates of a connection, with the records that their group keys refer to.
 
 use super::level::{Level, Resolver};
-use crate::Abort;
+use crate::TransactionError;
 use crate::plan::aggregate::AggregateNode;
 use crate::query::AggregateRow;
 use crate::query::read::selection::AggregateRows;
@@ -22,7 +22,7 @@ impl Resolver<'_> {
         &mut self,
         node: &AggregateNode,
         rows: AggregateRows,
-    ) -> Result<AggregateLevel, Abort> {
+    ) -> Result<AggregateLevel, TransactionError> {
         let AggregateRows { of, aggregated } = rows;
         self.reader.record_step(node, aggregated.iter().map(Vec::len).sum(), None);
         let relations = self.aggregate_relations(node, &aggregated).await?;
@@ -34,7 +34,7 @@ impl Resolver<'_> {
         &mut self,
         plan: &AggregateNode,
         aggregated: &[Vec<AggregateRow>],
-    ) -> Result<Vec<Level>, Abort> {
+    ) -> Result<Vec<Level>, TransactionError> {
         let bound = self.bound.aggregate(plan.slot);
         let mut levels = Vec::with_capacity(plan.relations.len());
         for relation in &plan.relations {

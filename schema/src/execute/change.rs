@@ -11,7 +11,7 @@ use crate::plan::change::{ChangeField, ChangePlan};
 use crate::plan::tree::{RecordPlan, Root, Selected};
 use crate::query::Reader;
 use crate::view::Record;
-use crate::{Abort, PathItem};
+use crate::{PathItem, TransactionError};
 use vivarium_consensus::{ChangeKind as WriteKind, CommitChanges};
 use vivarium_storage::runtime::{self, mutant};
 use vivarium_storage::{DocumentId, FieldId, Version};
@@ -69,7 +69,7 @@ pub(crate) async fn write_changes(
     commit: &CommitChanges,
     out: &mut JsonWriter<'_>,
     written: &mut usize,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let Root::Changes(plan) = &root.kind else { unreachable!("a change stream has no other root field") };
     let bound = resolver.bound.changes(plan.slot);
     let level =
@@ -91,7 +91,7 @@ pub(crate) async fn write_changes(
 
 impl Resolver<'_> {
     /// Reads one page of a record's history. Changes that the caller may not see do not count.
-    pub(super) async fn history(&mut self, plan: &ChangePlan) -> Result<HistoryLevel, Abort> {
+    pub(super) async fn history(&mut self, plan: &ChangePlan) -> Result<HistoryLevel, TransactionError> {
         let (bound, mut levels) = (self.bound.history(plan.slot), Vec::new());
         let Some(id) = self.reader.view.resolve(plan.collection, &bound.key).await? else {
             return Ok(HistoryLevel(levels));
@@ -117,7 +117,7 @@ impl Resolver<'_> {
         plan: &ChangePlan,
         commit: &CommitChanges,
         purpose: Purpose<'_>,
-    ) -> Result<CommitLevel, Abort> {
+    ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-05") { version } else { preceding(version) };
         let ids_unless = |absent| commit.changes.iter().map(move |change| (change.kind != absent).then_some(change.id));
@@ -158,7 +158,7 @@ impl Resolver<'_> {
         ids: Vec<Option<DocumentId>>,
         (version, filtered_at): (Version, Version),
         purpose: Purpose<'_>,
-    ) -> Result<Vec<Seen>, Abort> {
+    ) -> Result<Vec<Seen>, TransactionError> {
         let existing: Vec<DocumentId> = ids.iter().flatten().copied().collect();
         if existing.is_empty() {
             return Ok(vec![None; ids.len()]);
@@ -190,7 +190,7 @@ impl Resolver<'_> {
         state: &mut State,
         (side, version): (Side, Version),
         purpose: Purpose<'_>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         if state.records.is_empty() {
             return Ok(());
         }

@@ -10,7 +10,7 @@ use crate::plan::tree::*;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Cursor, Order, Page};
 use crate::view::Record;
-use crate::{Code, Failure, GlobalId, PathItem, filter, scalar};
+use crate::{ApiError, Code, GlobalId, PathItem, filter, scalar};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef, Version};
 
@@ -27,7 +27,7 @@ pub(crate) struct ResponseData {
     pub(crate) data: Vec<u8>,
     /// Placeholders by ascending byte offset.
     pub(crate) patches: Vec<(usize, Placeholder)>,
-    pub(crate) failures: Vec<Failure>,
+    pub(crate) failures: Vec<ApiError>,
 }
 
 /// Output bytes after which the writer yields: less than a millisecond of work.
@@ -111,7 +111,7 @@ impl JsonWriter<'_> {
             (Root::Typename(name), _) => self.raw(name),
             (kind, RootLevel::Unanswered) => {
                 let message = "An argument of the field is null, and its type allows no null: give it a value.";
-                let mut failure = Failure::new(Code::BadUserInput, message);
+                let mut failure = ApiError::new(Code::BadUserInput, message);
                 failure.locations = vec![root.location];
                 self.answer.failures.push(failure);
                 if matches!(kind, Root::Nodes { .. }) { Err(Null) } else { self.null() }
@@ -383,7 +383,7 @@ impl JsonWriter<'_> {
             return self.null();
         }
         let mut failure =
-            Failure::new(Code::InternalServerError, format!("the required field {} is null in storage", selected.key));
+            ApiError::new(Code::InternalServerError, format!("the required field {} is null in storage", selected.key));
         failure.locations = vec![selected.location];
         self.answer.failures.push(failure);
         Err(Null)

@@ -7,7 +7,7 @@ use crate::plan::aggregate::{AggregateField, AggregateNode, AggregationField, Gr
 use crate::plan::tree::Selected;
 use crate::query::AggregateRow;
 use crate::query::read::accumulator::Total;
-use crate::{Code, Failure, scalar};
+use crate::{ApiError, Code, scalar};
 use vivarium_storage::Value;
 
 impl JsonWriter<'_> {
@@ -138,7 +138,7 @@ impl JsonWriter<'_> {
 }
 
 /// The error for a sum or an average that overflows its type.
-fn overflow(what: &str, scalar: &str) -> Failure {
+fn overflow(what: &str, scalar: &str) -> ApiError {
     let message = format!("The {what} is no {scalar}: it has too many digits. Filter to fewer records.");
-    Failure::new(Code::BadUserInput, message)
+    ApiError::new(Code::BadUserInput, message)
 }

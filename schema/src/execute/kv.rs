@@ -2,17 +2,17 @@
 
 use super::json::{JsonWriter, Written};
 use super::level::Resolver;
-use super::mutation::Attempt;
+use super::mutation::MutationAttempt;
 use crate::catalog::Scalar;
 use crate::kv::{self, Entry, Operation, Outcome};
 use crate::plan::kv::{BoundKv, KvField, KvPlan};
 use crate::plan::tree::Selected;
 use crate::view::UNCOMMITTED;
-use crate::{Abort, scalar};
+use crate::{TransactionError, scalar};
 use vivarium_storage::ValueRef;
 
 impl Resolver<'_> {
-    pub(super) async fn kv(&mut self, plan: &KvPlan) -> Result<Outcome, Abort> {
+    pub(super) async fn kv(&mut self, plan: &KvPlan) -> Result<Outcome, TransactionError> {
         let BoundKv { bucket, operation } = self.bound.kv(plan.slot);
         let bytes = |entries: &[Entry]| {
             entries.iter().map(|entry| size_of_val(entry) + entry.key.len() + entry.value.len()).sum()
@@ -33,8 +33,8 @@ impl Resolver<'_> {
     }
 }
 
-impl Attempt<'_> {
-    pub(super) async fn kv(&mut self, plan: &KvPlan, out: &mut JsonWriter<'_>) -> Result<Written, Abort> {
+impl MutationAttempt<'_> {
+    pub(super) async fn kv(&mut self, plan: &KvPlan, out: &mut JsonWriter<'_>) -> Result<Written, TransactionError> {
         let BoundKv { bucket, operation: Operation::Write(write) } = self.bound.kv(plan.slot) else {
             unreachable!("every field of Mutation writes")
         };

@@ -1,7 +1,7 @@
 //! What was read for one node of the plan: records, and below them the levels of its children.
 
 use super::aggregate::AggregateLevel;
-use crate::Abort;
+use crate::TransactionError;
 use crate::plan::bound::Bound;
 use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordPlan};
 use crate::query::read::page::Pages;
@@ -56,7 +56,7 @@ pub(crate) struct Resolver<'a> {
     pub(super) bound: &'a Bound,
 }
 
-type Reading<'f, T> = BoxFuture<'f, Result<T, Abort>>;
+type Reading<'f, T> = BoxFuture<'f, Result<T, TransactionError>>;
 
 impl<'a> Resolver<'a> {
     pub(crate) fn new(reader: Reader<'a>, bound: &'a Bound) -> Resolver<'a> {
@@ -64,7 +64,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Reads what lies below records.
-    pub(super) async fn level(&mut self, plan: &RecordPlan, records: Vec<Record>) -> Result<Level, Abort> {
+    pub(super) async fn level(&mut self, plan: &RecordPlan, records: Vec<Record>) -> Result<Level, TransactionError> {
         self.reader.memory.keep(&records, &[])?;
         let began = self.reader.start_step();
         let children = self.children(plan, &records).await?;
@@ -72,7 +72,11 @@ impl<'a> Resolver<'a> {
         Ok(Level { records, children })
     }
 
-    pub(super) async fn children(&mut self, plan: &RecordPlan, records: &[Record]) -> Result<Vec<Child>, Abort> {
+    pub(super) async fn children(
+        &mut self,
+        plan: &RecordPlan,
+        records: &[Record],
+    ) -> Result<Vec<Child>, TransactionError> {
         let mut children = Vec::with_capacity(plan.children.len());
         for child in &plan.children {
             children.push(self.child(child, records).await?);
@@ -126,7 +130,7 @@ impl<'a> Resolver<'a> {
         &mut self,
         plan: &ConnectionPlan,
         selection: Selection,
-    ) -> Result<ConnectionLevel, Abort> {
+    ) -> Result<ConnectionLevel, TransactionError> {
         let pages = selection.pages;
         let mut views = Vec::with_capacity(plan.views.len());
         for view in &plan.views {

@@ -13,14 +13,14 @@ use crate::query::read::sort::SortKeys;
 use crate::record_key::RecordKey;
 use crate::view::{Record, UNCOMMITTED, View};
 use crate::write::{Deferred, Origin, Sequences, Writer};
-use crate::{Abort, Code, Failure, GlobalId, Input, PathItem, scalar};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError, scalar};
 use serde_json::Value;
 use std::borrow::Cow;
 use vivarium_storage::runtime::{Instant, Runtime, mutant};
 use vivarium_storage::{CollectionId, DocumentId, Version};
 
 /// One attempt at a mutation, in one transaction.
-pub(crate) struct Attempt<'a> {
+pub(crate) struct MutationAttempt<'a> {
     pub(crate) view: View<'a>,
     pub(crate) runtime: &'a Runtime,
     pub(crate) sequences: &'a Sequences,
@@ -31,7 +31,7 @@ pub(crate) struct Attempt<'a> {
     pub(crate) deferred: Deferred,
 }
 
-impl Attempt<'_> {
+impl MutationAttempt<'_> {
     fn resolver(&mut self) -> Resolver<'_> {
         Resolver::new(Reader::new(self.view.reborrow(), self.deadline, self.memory_bytes_max), self.bound)
     }
@@ -56,7 +56,7 @@ impl Attempt<'_> {
         roots: &[Selected<Root>],
         writes: &[Option<BoundWrite<'_>>],
         out: &mut JsonWriter<'_>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         out.answer.data.push(b'{');
         for (root, bound) in roots.iter().zip(writes) {
             out.answer.data.extend_from_slice(&root.prefix);
@@ -70,14 +70,14 @@ impl Attempt<'_> {
                         let (broken, last) =
                             (self.deferred.check(), written.err().map(|abort| abort_at_root(abort, root)));
                         return Err(match (broken, last) {
-                            (Err(broken), Some(Abort::Failed(last))) => broken.and(*last).into(),
-                            (_, Some(abort @ Abort::Consensus(_))) => abort,
+                            (Err(broken), Some(TransactionError::Failed(last))) => broken.and(*last).into(),
+                            (_, Some(abort @ TransactionError::Consensus(_))) => abort,
                             (broken, _) => broken.expect_err("it is broken").into(),
                         });
                     }
                     written.map_err(|abort| match (open, abort_at_root(abort, root)) {
                         // Deferred violations of earlier fields can no longer be resolved, so report them too.
-                        (Some(open), Abort::Failed(failure)) => open.and(*failure).into(),
+                        (Some(open), TransactionError::Failed(failure)) => open.and(*failure).into(),
                         (_, abort) => abort,
                     })?
                 }
@@ -91,7 +91,7 @@ impl Attempt<'_> {
             if written.is_err() || !out.answer.failures.is_empty() {
                 let failures = std::mem::take(&mut out.answer.failures);
                 let failure = failures.into_iter().next();
-                let failure = failure.unwrap_or_else(|| Failure::new(Code::InternalServerError, "a payload is null"));
+                let failure = failure.unwrap_or_else(|| ApiError::new(Code::InternalServerError, "a payload is null"));
                 return Err(abort_at_root(failure.into(), root));
             }
         }
@@ -105,7 +105,7 @@ impl Attempt<'_> {
         plan: &WritePlan,
         bound: &BoundWrite<'_>,
         out: &mut JsonWriter<'_>,
-    ) -> Result<Result<(), Null>, Abort> {
+    ) -> Result<Result<(), Null>, TransactionError> {
         let collection = self.view.collection(plan.collection);
         let path = |argument: &str| [PathItem::Name(argument.to_owned())];
         let ids = |records: &[Record]| records.iter().map(|record| record.id).collect::<Vec<_>>();
@@ -164,7 +164,11 @@ impl Attempt<'_> {
     }
 
     /// The record that a write's key names, if there is one.
-    async fn find_target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Option<Record>, Abort> {
+    async fn find_target(
+        &mut self,
+        collection: &Collection,
+        bound: &BoundWrite<'_>,
+    ) -> Result<Option<Record>, TransactionError> {
         let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
         let Some(id) = self.view.resolve(collection.id, key).await? else { return Ok(None) };
         let found = self.view.unless_mutant(mutant("acc-19")).records(collection.id, &[id]).await?;
@@ -172,7 +176,11 @@ impl Attempt<'_> {
     }
 
     /// Creates the record of an upsert, which has to be the one that its key names.
-    async fn create_at(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<DocumentId, Abort> {
+    async fn create_at(
+        &mut self,
+        collection: &Collection,
+        bound: &BoundWrite<'_>,
+    ) -> Result<DocumentId, TransactionError> {
         let mut data = Cow::Borrowed(bound.data.first().expect("an upsert has what it creates"));
         if let Some(RecordKey::Id(id)) = &bound.by
             && data.field("id").is_none()
@@ -191,11 +199,11 @@ impl Attempt<'_> {
         }
         let message =
             format!("What is created is not the {} that \"by\" names: give both the same key.", collection.name);
-        Err(Failure::new(Code::BadUserInput, message).with("inputPath", vec!["create"]).into())
+        Err(ApiError::new(Code::BadUserInput, message).with("inputPath", vec!["create"]).into())
     }
 
     /// The targets of a bulk write, in id order.
-    async fn bulk_targets(&mut self, plan: &WritePlan) -> Result<Vec<Record>, Abort> {
+    async fn bulk_targets(&mut self, plan: &WritePlan) -> Result<Vec<Record>, TransactionError> {
         let bound = self.bound;
         let list = bound.list(plan.bulk_targets.expect("a write of several says which"));
         let found = self.resolver().reader.root_page(list, list.outputs).await?;
@@ -206,18 +214,18 @@ impl Attempt<'_> {
             let matching = self.resolver().reader.root_page(&all, all.outputs).await?.records.len();
             let (more, shown) = if matching > AFFECTED_MAX { ("More than ", AFFECTED_MAX) } else { ("", matching) };
             let message = format!("{more}{shown} records match, and maxAffected allows {limit}: nothing was written.");
-            let failure = Failure::new(Code::AffectedLimitExceeded, message).with("affected", matching);
+            let failure = ApiError::new(Code::AffectedLimitExceeded, message).with("affected", matching);
             return Err(failure.with("limit", limit).with("inputPath", vec!["maxAffected"]).into());
         }
         Ok(found.records)
     }
 
     /// The target of a write, after checking its preconditions.
-    async fn target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Record, Abort> {
+    async fn target(&mut self, collection: &Collection, bound: &BoundWrite<'_>) -> Result<Record, TransactionError> {
         let not_found = || {
             let message = format!("There is no {} with this key.", collection.name);
-            let failure = Failure::new(Code::NotFound, message).with("type", collection.name.as_str());
-            Abort::from(failure.with("key", bound.key.clone()).with("inputPath", vec!["by"]))
+            let failure = ApiError::new(Code::NotFound, message).with("type", collection.name.as_str());
+            TransactionError::from(failure.with("key", bound.key.clone()).with("inputPath", vec!["by"]))
         };
         let record = self.find_target(collection, bound).await?.ok_or_else(not_found)?;
         let failed = |message: &str, name: &str, version: Version| {
@@ -226,9 +234,9 @@ impl Attempt<'_> {
                 scalar::write_version(version, &mut current);
             }
             let current = String::from_utf8(current).expect("digits are text");
-            let failure = Failure::new(Code::PreconditionFailed, message).with("inputPath", vec![name]);
+            let failure = ApiError::new(Code::PreconditionFailed, message).with("inputPath", vec![name]);
             let current = if current.is_empty() { Value::Null } else { Value::String(current) };
-            Abort::from(failure.with("currentVersion", current))
+            TransactionError::from(failure.with("currentVersion", current))
         };
         let version = record.version();
         if bound.version.is_some_and(|wanted| wanted != version) {
@@ -248,7 +256,7 @@ impl Attempt<'_> {
     }
 
     /// Reads what a payload selects of its records.
-    async fn levels(&mut self, plan: &WritePlan, ids: &[DocumentId]) -> Result<Vec<PayloadLevel>, Abort> {
+    async fn levels(&mut self, plan: &WritePlan, ids: &[DocumentId]) -> Result<Vec<PayloadLevel>, TransactionError> {
         let mut levels = Vec::with_capacity(plan.payload.len());
         for field in &plan.payload {
             levels.push(match &field.kind {
@@ -280,7 +288,7 @@ impl Attempt<'_> {
         AffectedRecords { ids, affected, created }: &AffectedRecords,
         mut levels: Vec<PayloadLevel>,
         out: &mut JsonWriter<'_>,
-    ) -> Result<Result<(), Null>, Abort> {
+    ) -> Result<Result<(), Null>, TransactionError> {
         for (field, level) in plan.payload.iter().zip(&mut levels) {
             if let PayloadField::Query(roots) = &field.kind {
                 *level = PayloadLevel::Query(read_roots(&mut self.resolver(), roots).await?);
@@ -318,13 +326,17 @@ impl Attempt<'_> {
 
 impl Resolver<'_> {
     /// The records that a write was about, all of which the caller must be able to read.
-    async fn payload_records(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+    async fn payload_records(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Record>, TransactionError> {
         let records = self.reader.records_unless_mutant(mutant("acc-12"), collection, ids).await?;
         if records.len() < ids.len() && self.reader.view.hides(collection) {
             let name = self.reader.view.collection(collection).name.as_str();
             let message =
                 format!("You may not read this {name} as written, so nothing was written: select commit instead.");
-            return Err(Failure::new(Code::Forbidden, message).with("type", name).into());
+            return Err(ApiError::new(Code::Forbidden, message).with("type", name).into());
         }
         Ok(records)
     }
@@ -358,18 +370,18 @@ enum PayloadLevel {
 }
 
 /// Attributes an abort to a root field.
-fn abort_at_root(abort: Abort, root: &Selected<Root>) -> Abort {
+fn abort_at_root(abort: TransactionError, root: &Selected<Root>) -> TransactionError {
     match abort {
-        Abort::Failed(mut failure) => {
+        TransactionError::Failed(mut failure) => {
             locate_at_root(&mut failure, root);
-            Abort::Failed(failure)
+            TransactionError::Failed(failure)
         }
         other => other,
     }
 }
 
 /// Adds a root field's path and location to a failure.
-fn locate_at_root(failure: &mut Failure, root: &Selected<Root>) {
+fn locate_at_root(failure: &mut ApiError, root: &Selected<Root>) {
     failure.each(&mut |failure| {
         failure.path.insert(0, PathItem::Name(root.key.to_string()));
         if failure.locations.is_empty() {

@@ -6,7 +6,7 @@ use super::level::{ConnectionLevel, Level, Resolver};
 use crate::plan::tree::{Root, Selected};
 use crate::record_key::RecordKey;
 use crate::view::IndexRef;
-use crate::{Abort, GlobalId, kv};
+use crate::{GlobalId, TransactionError, kv};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, KeyRange, key};
 
@@ -30,7 +30,10 @@ pub(crate) enum RootLevel {
 }
 
 /// Reads the root fields of a query, one after the other.
-pub(crate) async fn read_roots(resolver: &mut Resolver<'_>, roots: &[Selected<Root>]) -> Result<Vec<RootLevel>, Abort> {
+pub(crate) async fn read_roots(
+    resolver: &mut Resolver<'_>,
+    roots: &[Selected<Root>],
+) -> Result<Vec<RootLevel>, TransactionError> {
     let mut levels = Vec::with_capacity(roots.len());
     for root in roots {
         levels.push(resolver.root(&root.kind).await?);
@@ -39,7 +42,7 @@ pub(crate) async fn read_roots(resolver: &mut Resolver<'_>, roots: &[Selected<Ro
 }
 
 impl Resolver<'_> {
-    async fn root(&mut self, root: &Root) -> Result<RootLevel, Abort> {
+    async fn root(&mut self, root: &Root) -> Result<RootLevel, TransactionError> {
         let bound = self.bound;
         Ok(match root {
             Root::Typename(_) | Root::Introspection | Root::Write(_) => RootLevel::Plain,
@@ -77,7 +80,11 @@ impl Resolver<'_> {
     }
 
     /// The document of the next unique entry behind a key, for a planted bug.
-    async fn next_of(&mut self, collection: CollectionId, key: &RecordKey) -> Result<Option<DocumentId>, Abort> {
+    async fn next_of(
+        &mut self,
+        collection: CollectionId,
+        key: &RecordKey,
+    ) -> Result<Option<DocumentId>, TransactionError> {
         let RecordKey::Unique(key) = key else { return Ok(None) };
         let index = IndexRef::new(key::index_id(key)?, collection);
         let range = KeyRange {
@@ -91,7 +98,7 @@ impl Resolver<'_> {
         &mut self,
         ids: &[Option<GlobalId>],
         variants: &[crate::plan::tree::RecordPlan],
-    ) -> Result<RootLevel, Abort> {
+    ) -> Result<RootLevel, TransactionError> {
         let mut levels = Vec::with_capacity(variants.len());
         for variant in variants {
             let own = |id: &Option<GlobalId>| id.filter(|id| id.collection == variant.collection).map(|id| id.document);

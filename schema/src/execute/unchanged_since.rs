@@ -3,14 +3,14 @@
 //! Invariant: the check needs no version counter on the record, so writers that refer to the same record do not
 //! conflict.
 
-use super::mutation::Attempt;
+use super::mutation::MutationAttempt;
 use crate::catalog::{Collection, FieldKind};
 use crate::plan::bind_write::BoundWrite;
 use crate::view::{IndexRef, Record};
 use crate::write::SET_MAX;
-use crate::{Abort, Input};
+use crate::{Input, TransactionError};
 
-impl Attempt<'_> {
+impl MutationAttempt<'_> {
     /// Names what has changed since the given version: the record, or a relation that the write replaces. A relation
     /// larger than `set` can handle counts as changed.
     pub(super) async fn changed_since(
@@ -18,7 +18,7 @@ impl Attempt<'_> {
         collection: &Collection,
         record: &Record,
         bound: &BoundWrite<'_>,
-    ) -> Result<Option<String>, Abort> {
+    ) -> Result<Option<String>, TransactionError> {
         let Some(since) = bound.since else { return Ok(None) };
         if record.version() > since || since > self.view.version() {
             return Ok(Some("The record".to_owned()));

@@ -3,7 +3,7 @@
 use super::layout::pair_key;
 use crate::catalog::AccessOperation;
 use crate::view::View;
-use crate::{Code, Failure, Input};
+use crate::{ApiError, Code, Input};
 use vivarium_storage::KeyRange;
 use vivarium_storage::key::successor;
 
@@ -33,17 +33,17 @@ pub(super) fn ranges(view: &View<'_>, bucket: &str, operation: AccessOperation) 
 }
 
 /// Fails unless the caller may do one of the operations on a pair.
-pub(super) fn require(view: &View<'_>, bucket: &str, pair: &[u8], any_of: &[AccessOperation]) -> Result<(), Failure> {
+pub(super) fn require(view: &View<'_>, bucket: &str, pair: &[u8], any_of: &[AccessOperation]) -> Result<(), ApiError> {
     let allows = |operation: &AccessOperation| {
         ranges(view, bucket, *operation).is_none_or(|ranges| ranges.iter().any(|range| range.covers(pair)))
     };
     if any_of.iter().any(allows) { Ok(()) } else { Err(forbidden(bucket, "this key", any_of)) }
 }
 
-pub(super) fn forbidden(bucket: &str, keys: &str, operations: &[AccessOperation]) -> Failure {
+pub(super) fn forbidden(bucket: &str, keys: &str, operations: &[AccessOperation]) -> ApiError {
     let names: Vec<&str> = operations.iter().map(|operation| operation.name()).collect();
     let message = format!("No rule allows this caller {} on {keys} of the bucket {bucket}.", names.join(" or "));
-    Failure::new(Code::Forbidden, message).with("bucket", bucket)
+    ApiError::new(Code::Forbidden, message).with("bucket", bucket)
 }
 
 /// A value with the separator would reach into another owner's keys, and owns nothing.

@@ -3,7 +3,7 @@
 use super::{Entry, List, Page, access, layout, validate};
 use crate::catalog::AccessOperation;
 use crate::view::{Expiring, UNCOMMITTED, View};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
@@ -18,7 +18,7 @@ const BATCH: usize = 32;
 ///
 /// # Errors
 /// `BAD_USER_INPUT`, `FORBIDDEN`; those of the transaction.
-pub(crate) async fn get(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Option<Entry>, Abort> {
+pub(crate) async fn get(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Option<Entry>, TransactionError> {
     let pair = locate(view, bucket, key)?;
     access::require(view, bucket, &pair, &[AccessOperation::Read])?;
     match stored(view, &pair).await? {
@@ -31,7 +31,7 @@ pub(crate) async fn get(view: &mut View<'_>, bucket: &str, key: &str) -> Result<
 ///
 /// # Errors
 /// As [`get`]; `PAGE_TOO_LARGE`.
-pub(crate) async fn list(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Page, Abort> {
+pub(crate) async fn list(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Page, TransactionError> {
     let (mut page, mut bytes) = (Page::default(), 0);
     for range in ranges(view, bucket, list)? {
         let mut scan = Scan { range, reverse: false, limit: 0 };
@@ -57,33 +57,33 @@ pub(crate) async fn list(view: &mut View<'_>, bucket: &str, list: &List) -> Resu
 }
 
 /// Validates a bucket and a key, and returns the key of their pair.
-pub(super) fn locate(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Key, Failure> {
+pub(super) fn locate(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Key, ApiError> {
     check_readable(view, bucket)?;
     validate::check_key(key)?;
     Ok(layout::pair_key(view.database(), bucket, key))
 }
 
 /// The entry of a pair, even if it has expired.
-pub(super) async fn stored(view: &mut View<'_>, pair: &Key) -> Result<Option<Entry>, Abort> {
+pub(super) async fn stored(view: &mut View<'_>, pair: &Key) -> Result<Option<Entry>, TransactionError> {
     let cell = view.get_kv(pair).await?;
     Ok(cell.map(|cell| layout::entry(pair, &cell)).transpose()?)
 }
 
-pub(super) async fn is_expired(view: &mut View<'_>, entry: &Entry) -> Result<bool, Abort> {
+pub(super) async fn is_expired(view: &mut View<'_>, entry: &Entry) -> Result<bool, TransactionError> {
     let may_be = entry.expires_at.is_some() && entry.version != UNCOMMITTED;
     Ok(may_be && view.horizons().await?.hides(Expiring::Buckets, entry.expires_at))
 }
 
-fn check_readable(view: &mut View<'_>, bucket: &str) -> Result<(), Failure> {
+fn check_readable(view: &mut View<'_>, bucket: &str) -> Result<(), ApiError> {
     if view.is_historical() {
         let message = "Buckets keep no history: read them without @asOf or a SNAPSHOT cursor.";
-        return Err(Failure::new(Code::BadUserInput, message));
+        return Err(ApiError::new(Code::BadUserInput, message));
     }
     super::check_bucket(bucket)
 }
 
 /// The parts of the requested range that the caller may read, ascending.
-fn ranges(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Vec<KeyRange>, Failure> {
+fn ranges(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Vec<KeyRange>, ApiError> {
     check_readable(view, bucket)?;
     validate::check_length("prefix", &list.prefix)?;
     validate::check_page(list.first)?;

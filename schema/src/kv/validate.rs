@@ -3,7 +3,7 @@
 use crate::catalog::Scalar;
 use crate::catalog::limits::BUCKET_PAGE_MAX as PAGE_MAX;
 use crate::error::bad_argument;
-use crate::{Code, Failure, Input, scalar};
+use crate::{ApiError, Code, Input, scalar};
 use serde_json::value::RawValue;
 use std::time::Duration;
 use vivarium_storage::Value;
@@ -21,7 +21,7 @@ const TTL_MAX: Duration = Duration::from_secs(36_500 * 86_400);
 ///
 /// # Errors
 /// `BAD_USER_INPUT`.
-pub fn parse_ttl(text: &str) -> Result<Duration, Failure> {
+pub fn parse_ttl(text: &str) -> Result<Duration, ApiError> {
     let value = scalar::coerce(Scalar::Duration, None, &Input::String(text.to_owned()));
     let Value::Duration(micros) = value.map_err(|reason| bad_argument("ttl", &reason))? else {
         unreachable!("it was coerced")
@@ -31,7 +31,7 @@ pub fn parse_ttl(text: &str) -> Result<Duration, Failure> {
 }
 
 /// The end of a lifetime that begins at `now_micros`.
-pub(super) fn expiry(ttl: Duration, now_micros: i64) -> Result<i64, Failure> {
+pub(super) fn expiry(ttl: Duration, now_micros: i64) -> Result<i64, ApiError> {
     match i64::try_from(ttl.as_micros()) {
         Ok(micros @ 1..) if ttl <= TTL_MAX => Ok(now_micros.saturating_add(micros)),
         _ => Err(bad_argument(
@@ -41,11 +41,11 @@ pub(super) fn expiry(ttl: Duration, now_micros: i64) -> Result<i64, Failure> {
     }
 }
 
-pub(super) fn check_key(key: &str) -> Result<(), Failure> {
+pub(super) fn check_key(key: &str) -> Result<(), ApiError> {
     if key.is_empty() { Err(bad_argument("key", "A key cannot be empty.")) } else { check_length("key", key) }
 }
 
-pub(super) fn check_length(argument: &str, key: &str) -> Result<(), Failure> {
+pub(super) fn check_length(argument: &str, key: &str) -> Result<(), ApiError> {
     if key.len() <= KEY_BYTES_MAX {
         return Ok(());
     }
@@ -53,15 +53,15 @@ pub(super) fn check_length(argument: &str, key: &str) -> Result<(), Failure> {
         .with("limit", KEY_BYTES_MAX))
 }
 
-pub(super) fn check_page(first: usize) -> Result<(), Failure> {
+pub(super) fn check_page(first: usize) -> Result<(), ApiError> {
     if first <= PAGE_MAX {
         return Ok(());
     }
     let message = format!("A page has at most {PAGE_MAX} entries: continue after its last key.");
-    Err(Failure { code: Code::PageTooLarge, ..bad_argument("first", &message) }.with("limit", PAGE_MAX))
+    Err(ApiError { code: Code::PageTooLarge, ..bad_argument("first", &message) }.with("limit", PAGE_MAX))
 }
 
-pub(super) fn check_value(value: &[u8]) -> Result<(), Failure> {
+pub(super) fn check_value(value: &[u8]) -> Result<(), ApiError> {
     if value.len() > VALUE_BYTES_MAX {
         let message = format!("A value has at most {VALUE_BYTES_MAX} bytes, not {}.", value.len());
         return Err(bad_argument("value", &message).with("limit", VALUE_BYTES_MAX));

@@ -4,14 +4,19 @@ use super::{Change, Condition, Entry, Write, Written, access, layout, read, vali
 use crate::catalog::AccessOperation::{Create, Delete, Read, Update};
 use crate::error::bad_argument;
 use crate::view::{UNCOMMITTED, View};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use vivarium_storage::runtime::mutant;
 
 /// Applies one write. Lifetimes begin at `now_micros`.
 ///
 /// # Errors
 /// `BAD_USER_INPUT`, `FORBIDDEN`, `PRECONDITION_FAILED`; those of the transaction.
-pub(crate) async fn write(view: &mut View<'_>, bucket: &str, write: &Write, now_micros: i64) -> Result<Written, Abort> {
+pub(crate) async fn write(
+    view: &mut View<'_>,
+    bucket: &str,
+    write: &Write,
+    now_micros: i64,
+) -> Result<Written, TransactionError> {
     let pair = read::locate(view, bucket, &write.key)?;
     // Before the read, so that a caller without rights cannot tell whether the key exists.
     let any_of: &[_] = if matches!(write.change, Change::Delete) { &[Delete] } else { &[Create, Update] };
@@ -47,7 +52,7 @@ pub(crate) async fn write(view: &mut View<'_>, bucket: &str, write: &Write, now_
     Ok(Written { entry, existed: current.is_some() })
 }
 
-fn check_condition(condition: Condition, current: Option<&Entry>) -> Result<(), Failure> {
+fn check_condition(condition: Condition, current: Option<&Entry>) -> Result<(), ApiError> {
     let version = current.map(|entry| entry.version).filter(|version| *version != UNCOMMITTED);
     let message = match (condition, current) {
         (Condition::Absent, Some(_)) => "The key has an entry already.",
@@ -57,11 +62,11 @@ fn check_condition(condition: Condition, current: Option<&Entry>) -> Result<(), 
         }
         _ => return Ok(()),
     };
-    Err(Failure::new(Code::PreconditionFailed, message)
+    Err(ApiError::new(Code::PreconditionFailed, message)
         .with("currentVersion", version.map(|version| version.to_string())))
 }
 
-fn next_entry(write: &Write, current: Option<&Entry>, now_micros: i64) -> Result<Option<Entry>, Failure> {
+fn next_entry(write: &Write, current: Option<&Entry>, now_micros: i64) -> Result<Option<Entry>, ApiError> {
     let expiry = |ttl: &Option<_>| ttl.map(|ttl| validate::expiry(ttl, now_micros)).transpose();
     let (value, expires_at) = match &write.change {
         Change::Put { value, ttl } => {

@@ -4,7 +4,7 @@ use super::build::{Builder, unplanned};
 use super::collect::CollectedField;
 use super::selection::{json_string, selected};
 use super::tree::*;
-use crate::Failure;
+use crate::ApiError;
 use crate::catalog::{AbstractType, Collection};
 use crate::query::Outputs;
 
@@ -14,7 +14,7 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &CollectedField<'d>,
         abstract_type: &'d AbstractType,
-    ) -> Result<AbstractTypePlan, Failure> {
+    ) -> Result<AbstractTypePlan, ApiError> {
         let members: Vec<&'d Collection> = self.catalog.members(abstract_type).collect();
         let slots = members.iter().map(|member| self.list_slot(field, member, None)).collect();
         let slot = self.slot(Slot::AbstractType(slots));
@@ -63,7 +63,7 @@ impl<'d> Builder<'d> {
         abstract_type: &'d AbstractType,
         members: &[&'d Collection],
         plan: &mut AbstractTypePlan,
-    ) -> Result<Vec<Selected<EdgeField>>, Failure> {
+    ) -> Result<Vec<Selected<EdgeField>>, ApiError> {
         let collected = self.collect(&abstract_type.edge_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
@@ -85,7 +85,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         members: &[&'d Collection],
         plan: &mut AbstractTypePlan,
-    ) -> Result<usize, Failure> {
+    ) -> Result<usize, ApiError> {
         let of = |member: &&'d Collection| self.record(member, &field.selections());
         plan.views.push(members.iter().map(of).collect::<Result<_, _>>()?);
         Ok(plan.views.len() - 1)

@@ -5,7 +5,7 @@ use super::collect::CollectedField;
 use super::selection::{json_string, location, selected};
 use super::template::Template;
 use super::tree::{Leaf, RecordPlan, Selected, Slot};
-use crate::Failure;
+use crate::ApiError;
 use crate::catalog::{Collection, FieldKind};
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::FieldAggregate;
@@ -115,7 +115,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         aggregations: &mut Vec<FieldAggregate>,
-    ) -> Result<Vec<Selected<AggregateField>>, Failure> {
+    ) -> Result<Vec<Selected<AggregateField>>, ApiError> {
         let collected = self.collect(&collection.aggregate_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
@@ -138,7 +138,7 @@ impl<'d> Builder<'d> {
         Ok(fields)
     }
 
-    fn aggregation_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<AggregationField>>, Failure> {
+    fn aggregation_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<AggregationField>>, ApiError> {
         self.simple(field, |name| match name {
             "__typename" => Some(AggregationField::Typename),
             "count" => Some(AggregationField::Count),
@@ -157,7 +157,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         list: usize,
-    ) -> Result<(AggregateNode, Vec<Selected<GroupField>>), Failure> {
+    ) -> Result<(AggregateNode, Vec<Selected<GroupField>>), ApiError> {
         let arguments = field.field();
         let argument = |name| self.argument(arguments, name);
         let groups = GroupTemplates {
@@ -220,7 +220,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         relations: &mut Vec<RelationPlan>,
-    ) -> Result<Vec<Selected<KeyField>>, Failure> {
+    ) -> Result<Vec<Selected<KeyField>>, ApiError> {
         let catalog = self.catalog;
         let collected = self.collect(&collection.group_values_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());

@@ -17,7 +17,7 @@ use crate::query::read::merge::input_window;
 use crate::query::{Aggregate, Order, Planner, Select, SelectPlan, Window};
 use crate::record_key::RecordKey;
 use crate::view::Policy;
-use crate::{Code, Failure, GlobalId, Input, PathItem, scalar};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar};
 use std::borrow::Cow;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, IndexId, Version};
@@ -45,7 +45,7 @@ impl Binder<'_> {
     ///
     /// # Errors
     /// `BAD_USER_INPUT`, `PAGE_TOO_LARGE`, `INVALID_CURSOR`, `QUERY_TOO_COMPLEX`.
-    pub(crate) fn bind(&self, plan: &Plan) -> Result<Bound, Vec<Failure>> {
+    pub(crate) fn bind(&self, plan: &Plan) -> Result<Bound, Vec<ApiError>> {
         let level = plan.consistency.as_ref().and_then(|asked| asked.level.bind(self.variables));
         let mut bound = Bound {
             slots: Vec::with_capacity(plan.slots.len()),
@@ -82,8 +82,8 @@ impl Binder<'_> {
         slot: &Slot,
         earlier: &[BoundSlot],
         warnings: &mut Vec<String>,
-    ) -> Result<BoundSlot, Failure> {
-        let at = |location| move |failure| Failure { locations: vec![location], ..failure };
+    ) -> Result<BoundSlot, ApiError> {
+        let at = |location| move |failure| ApiError { locations: vec![location], ..failure };
         Ok(match slot {
             Slot::List(slot) => BoundSlot::List(Box::new(self.list(plan, slot, warnings).map_err(at(slot.location))?)),
             Slot::Aggregate(slot) => {
@@ -124,7 +124,7 @@ impl Binder<'_> {
     }
 
     /// A connection is one select, its `aggregate` and `groups` fields included.
-    fn list(&self, plan: &Plan, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, Failure> {
+    fn list(&self, plan: &Plan, slot: &ListSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         let predicate = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
         let mut select = self.select(slot, self.order(slot)?, predicate)?;
         // An aggregate with bad arguments is reported by its own slot.
@@ -136,14 +136,14 @@ impl Binder<'_> {
         self.plan(select, &slot.name, warnings)
     }
 
-    fn select(&self, slot: &ListSlot, order: Order, predicate: Option<Filter>) -> Result<Select, Failure> {
+    fn select(&self, slot: &ListSlot, order: Order, predicate: Option<Filter>) -> Result<Select, ApiError> {
         let window = paging::window(slot, &order, self.limits, self.variables)?;
         let ListSlot { collection, via, outputs, .. } = *slot;
         Ok(Select { collection, via, predicate, order, window, outputs, aggregates: Vec::new() })
     }
 
     /// Plans the select of the field `name`.
-    fn plan(&self, select: Select, name: &str, warnings: &mut Vec<String>) -> Result<SelectPlan, Failure> {
+    fn plan(&self, select: Select, name: &str, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         self.warn_of_hidden(select.collection, warnings);
         let plan = self.planner.plan(select);
         if plan.reads_window() {
@@ -152,13 +152,13 @@ impl Binder<'_> {
         Ok(plan)
     }
 
-    fn order(&self, slot: &ListSlot) -> Result<Order, Failure> {
+    fn order(&self, slot: &ListSlot) -> Result<Order, ApiError> {
         let order = slot.order.as_ref().and_then(|order| order.bind(self.variables));
         order_by::compile(self.catalog, self.collection(slot.collection), order.as_deref())
     }
 
     /// The lists of all members, with cursors that fit each of them.
-    fn abstract_type(&self, slots: &[ListSlot], warnings: &mut Vec<String>) -> Result<BoundAbstractType, Failure> {
+    fn abstract_type(&self, slots: &[ListSlot], warnings: &mut Vec<String>) -> Result<BoundAbstractType, ApiError> {
         let orders = slots.iter().map(|slot| self.order(slot)).collect::<Result<Vec<_>, _>>()?;
         let hash = Order::merged_hash(orders.iter());
         let mut lists = Vec::with_capacity(slots.len());
@@ -178,7 +178,7 @@ impl Binder<'_> {
         Ok(BoundAbstractType { lists, window })
     }
 
-    fn aggregate(&self, slot: &AggregateSlot) -> Result<Aggregate, Failure> {
+    fn aggregate(&self, slot: &AggregateSlot) -> Result<Aggregate, ApiError> {
         let mut aggregations = slot.aggregations.clone();
         let Some(templates) = &slot.groups else { return Ok(Aggregate { aggregations, ..Aggregate::default() }) };
         let Binder { catalog, limits, variables, .. } = *self;
@@ -193,7 +193,7 @@ impl Binder<'_> {
         slot: &AggregateSlot,
         list: &BoundSlot,
         warnings: &mut Vec<String>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         let Some(plan) = list.selects().first().and_then(|list| list.aggregates.get(slot.position)) else {
             self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
             return self.aggregate(slot).map(drop);
@@ -206,7 +206,7 @@ impl Binder<'_> {
     }
 
     /// The select for the targets of a bulk write. A next page means that too many match.
-    fn bulk_targets(&self, slot: &BulkWriteSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, Failure> {
+    fn bulk_targets(&self, slot: &BulkWriteSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         let collection = self.collection(slot.collection);
         let Some(filter) = self.filter(collection, Some(&slot.filter), "where")? else {
             return Err(bad_input("A write of several records says which: give it a where.", &[name("where")]));
@@ -232,7 +232,7 @@ impl Binder<'_> {
         &self,
         collection: &Collection,
         template: Option<&Template>,
-    ) -> Result<Option<Filter>, Failure> {
+    ) -> Result<Option<Filter>, ApiError> {
         match template.and_then(|template| template.bind_condition(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
             Some(input) => Filter::of_query(self.catalog, collection, input, &[name("where")]),
@@ -245,7 +245,7 @@ impl Binder<'_> {
         collection: &Collection,
         template: Option<&Template>,
         argument: &'static str,
-    ) -> Result<Option<Filter>, Failure> {
+    ) -> Result<Option<Filter>, ApiError> {
         let Some(template) = template else { return Ok(None) };
         if let Some(missing) = template.missing(self.variables) {
             let path: Vec<PathItem> = std::iter::once(name(argument)).chain(missing).collect();
@@ -267,7 +267,7 @@ impl Binder<'_> {
         collection: &Collection,
         by: &Template,
         index: Option<IndexId>,
-    ) -> Result<RecordKey, Failure> {
+    ) -> Result<RecordKey, ApiError> {
         if let (Template::Object(fields), Some(index)) = (by, index)
             && let [(key_name, value)] = fields.as_slice()
             && let Some(value) = value.bind(self.variables)
@@ -292,13 +292,13 @@ impl Binder<'_> {
         &'t self,
         template: Option<&'t Template>,
         argument: &str,
-    ) -> Result<Cow<'t, Input>, Failure> {
+    ) -> Result<Cow<'t, Input>, ApiError> {
         self.value(template)
             .ok_or_else(|| bad_argument(argument, &format!("{argument} cannot be null: give it a value.")))
     }
 
     /// An argument of the type `CommitVersion`.
-    pub(super) fn version(&self, template: Option<&Template>, argument: &str) -> Result<Option<Version>, Failure> {
+    pub(super) fn version(&self, template: Option<&Template>, argument: &str) -> Result<Option<Version>, ApiError> {
         let text = match self.value(template).as_deref().map(Input::source) {
             None => return Ok(None),
             Some(Input::String(text)) => text.clone(),
@@ -320,7 +320,7 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn ids(&self, template: &Template) -> Result<Vec<Option<GlobalId>>, Failure> {
+    pub(super) fn ids(&self, template: &Template) -> Result<Vec<Option<GlobalId>>, ApiError> {
         let own = |id: GlobalId| self.catalog.collection(id.collection).map(|_| id);
         let id = |input: &Input| match input {
             Input::String(text) => GlobalId::parse(text).and_then(own),
@@ -336,7 +336,7 @@ impl Binder<'_> {
         match template.bind(self.variables).as_deref() {
             Some(Input::List(list)) if list.len() > limit => {
                 let message = format!("At most {limit} records can be asked for by id at once.");
-                Err(Failure::new(Code::PageTooLarge, message).with("limit", limit))
+                Err(ApiError::new(Code::PageTooLarge, message).with("limit", limit))
             }
             Some(Input::List(list)) => Ok(list.iter().map(id).collect()),
             Some(one) => Ok(vec![id(one)]),
@@ -353,7 +353,7 @@ impl Binder<'_> {
         collection: &Collection,
         input: &Input,
         path: &[PathItem],
-    ) -> Result<RecordKey, Failure> {
+    ) -> Result<RecordKey, ApiError> {
         RecordKey::read(self.catalog, self.planner.database, collection, input, &InputPath::Root(path))
     }
 

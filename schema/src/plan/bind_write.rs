@@ -9,7 +9,7 @@ use crate::error::{bad_argument, bad_input};
 use crate::filter::Filter;
 use crate::record_key::RecordKey;
 use crate::write::{Conflict, Edit, Overwrite};
-use crate::{Code, Failure, GlobalId, Input, PathItem};
+use crate::{ApiError, Code, GlobalId, Input, PathItem};
 use std::borrow::Cow;
 use vivarium_storage::{DocumentId, Version};
 
@@ -37,14 +37,14 @@ pub(crate) fn bind<'a>(
     binder: &Binder<'_>,
     plan: &'a WritePlan,
     variables: &'a Variables,
-) -> Result<BoundWrite<'a>, Failure> {
+) -> Result<BoundWrite<'a>, ApiError> {
     let (catalog, limits, collection) = (binder.catalog, binder.limits, binder.collection(plan.collection));
     let value = |template: &'a Option<Template>| template.as_ref().and_then(|template| template.bind(variables));
     let creates = matches!(plan.action, Action::Create | Action::CreateMany | Action::Upsert);
     let data = creates.then(|| value(&plan.data)).flatten().map(records).unwrap_or_default();
     if plan.action == Action::CreateMany && data.len() > limits.page_max {
         let message = format!("At most {} records are created at once.", limits.page_max);
-        return Err(Failure::new(Code::PageTooLarge, message).with("limit", limits.page_max));
+        return Err(ApiError::new(Code::PageTooLarge, message).with("limit", limits.page_max));
     }
     let edits = &plan.edits;
     let given = |template: &'a Option<Template>| value(template).filter(|input| **input != Input::Null);
@@ -104,7 +104,7 @@ fn conflict(
     collection: &Collection,
     template: &Template,
     variables: &Variables,
-) -> Result<Option<Conflict>, Failure> {
+) -> Result<Option<Conflict>, ApiError> {
     let path = |name: &str| [PathItem::Name("onConflict".to_owned()), PathItem::Name(name.to_owned())];
     let Some(input) = template.bind(variables).filter(|input| **input != Input::Null) else { return Ok(None) };
     let named = |input: &Input| match input {
@@ -158,7 +158,7 @@ fn restore(
     binder: &Binder<'_>,
     collection: &Collection,
     (ids, version): &(Template, Template),
-) -> Result<(Vec<DocumentId>, Version), Failure> {
+) -> Result<(Vec<DocumentId>, Version), ApiError> {
     let own = |(at, id): (usize, Option<GlobalId>)| match id {
         Some(id) if id.collection == collection.id => Ok(id.document),
         _ => {

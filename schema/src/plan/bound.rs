@@ -9,7 +9,7 @@ use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
 use crate::record_key::RecordKey;
-use crate::{Code, Failure, GlobalId};
+use crate::{ApiError, Code, GlobalId};
 use vivarium_storage::{CollectionId, Version};
 
 /// A plan's slots, filled in.
@@ -67,14 +67,14 @@ impl Bound {
 
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when it costs more than `limit`, the value of `setting`.
-    pub(crate) fn check_cost(&self, limit: u64, setting: &str) -> Result<(), Failure> {
+    pub(crate) fn check_cost(&self, limit: u64, setting: &str) -> Result<(), ApiError> {
         let cost = self.cost;
         if cost <= limit {
             return Ok(());
         }
         let message =
             format!("The operation may answer {cost} records, more than {limit} ({setting}): ask for smaller pages.");
-        Err(Failure::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
+        Err(ApiError::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
     }
 
     /// The collection and the `after` argument, if the operation is a change stream.

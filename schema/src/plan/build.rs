@@ -10,7 +10,7 @@ use super::variables::Variables;
 use super::{Limits, mutation};
 use crate::api::federation::{ENTITIES, SERVICE, SERVICE_TYPE};
 use crate::catalog::{Catalog, Collection};
-use crate::{Code, Failure, Input};
+use crate::{ApiError, Code, Input};
 use apollo_compiler::executable::{Field, Operation, OperationType, SelectionSet};
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{ExecutableDocument, Node, Schema};
@@ -81,7 +81,7 @@ impl<'d> Builder<'d> {
     }
 
     /// The plan of the operation.
-    pub(super) fn plan(mut self, operation: &'d Operation) -> Result<Plan, Vec<Failure>> {
+    pub(super) fn plan(mut self, operation: &'d Operation) -> Result<Plan, Vec<ApiError>> {
         let sets = [&operation.selection_set];
         let roots = match operation.operation_type {
             OperationType::Query => self.query_roots(&sets),
@@ -91,12 +91,12 @@ impl<'d> Builder<'d> {
         let roots = roots.map_err(|failure| vec![failure])?;
         if operation.is_subscription() && roots.len() != 1 {
             let message = "A subscription has exactly one root field: subscribe to each field separately.";
-            return Err(vec![Failure::new(Code::GraphqlValidationFailed, message)]);
+            return Err(vec![ApiError::new(Code::GraphqlValidationFailed, message)]);
         }
         if roots.len() > self.limits.root_fields_max {
             let limit = self.limits.root_fields_max;
             let message = format!("The operation has more than {limit} root fields (limits.root_fields_max).");
-            return Err(vec![Failure::new(Code::QueryTooComplex, message).with("limit", limit)]);
+            return Err(vec![ApiError::new(Code::QueryTooComplex, message).with("limit", limit)]);
         }
         let directive = |name: &str, argument: &str| {
             let directive = operation.directives.get(name)?;
@@ -125,17 +125,17 @@ impl<'d> Builder<'d> {
     }
 
     /// The fields of `Query`, at the root or in a payload.
-    pub(super) fn query_roots(&mut self, sets: &[&'d SelectionSet]) -> Result<Vec<Selected<Root>>, Failure> {
+    pub(super) fn query_roots(&mut self, sets: &[&'d SelectionSet]) -> Result<Vec<Selected<Root>>, ApiError> {
         self.members("Query", sets, Self::query_root)
     }
 
-    fn query_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
+    fn query_root(&mut self, field: &CollectedField<'d>) -> Result<Root, ApiError> {
         Ok(match field.name() {
             "__typename" => Root::Typename(json_string("Query")),
             "__schema" | "__type" | SERVICE => {
                 if self.conditions.operation.is_mutation() {
                     let message = "Introspection is answered in queries only: ask for it apart from the mutation.";
-                    let mut failure = Failure::new(Code::GraphqlValidationFailed, message);
+                    let mut failure = ApiError::new(Code::GraphqlValidationFailed, message);
                     failure.locations = vec![super::selection::location(self.lines, field)];
                     return Err(failure);
                 }
@@ -193,7 +193,7 @@ impl<'d> Builder<'d> {
         })
     }
 
-    fn mutation_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
+    fn mutation_root(&mut self, field: &CollectedField<'d>) -> Result<Root, ApiError> {
         Ok(match mutation::action_named(self.catalog, field.name()) {
             Some((collection, action)) => Root::Write(Box::new(self.write(field, collection, action)?)),
             None if field.name() == "__typename" => Root::Typename(json_string("Mutation")),
@@ -201,7 +201,7 @@ impl<'d> Builder<'d> {
         })
     }
 
-    fn subscription_root(&mut self, field: &CollectedField<'d>) -> Result<Root, Failure> {
+    fn subscription_root(&mut self, field: &CollectedField<'d>) -> Result<Root, ApiError> {
         let (catalog, name) = (self.catalog, field.name());
         match catalog.collections.iter().find(|each| each.operations.subscribe && each.changes_field() == name) {
             Some(collection) if catalog.root_field_owner(name).is_none() => {
@@ -212,7 +212,7 @@ impl<'d> Builder<'d> {
     }
 
     /// What is selected of a Node, for each collection.
-    fn variants(&mut self, slot: usize, field: &CollectedField<'d>) -> Result<Vec<super::tree::RecordPlan>, Failure> {
+    fn variants(&mut self, slot: usize, field: &CollectedField<'d>) -> Result<Vec<super::tree::RecordPlan>, ApiError> {
         let catalog = self.catalog;
         self.within.push(slot);
         let of = |collection: &'d Collection| self.record(collection, &field.selections());
@@ -250,6 +250,6 @@ impl<'d> Builder<'d> {
 }
 
 /// An internal error: the API has a field that the plan builder does not know.
-pub(super) fn unplanned(field: &Field) -> Failure {
-    Failure::new(Code::InternalServerError, format!("no plan for the field {}", field.name))
+pub(super) fn unplanned(field: &Field) -> ApiError {
+    ApiError::new(Code::InternalServerError, format!("no plan for the field {}", field.name))
 }

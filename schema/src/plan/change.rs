@@ -11,7 +11,7 @@ use crate::catalog::{ChangeKind, Collection};
 use crate::error::bad_argument;
 use crate::filter::Filter;
 use crate::record_key::RecordKey;
-use crate::{Code, Failure, Input};
+use crate::{ApiError, Code, Input};
 use vivarium_storage::{CollectionId, FieldId, Version};
 
 /// A selection over changes of one collection's records.
@@ -79,7 +79,7 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &CollectedField<'d>,
         collection: &'d Collection,
-    ) -> Result<ChangePlan, Failure> {
+    ) -> Result<ChangePlan, ApiError> {
         let [filter, kinds, after] = ["where", "kinds", "after"].map(|name| self.argument(field.field(), name));
         let slot =
             ChangesSlot { location: location(self.lines, field), collection: collection.id, filter, kinds, after };
@@ -90,7 +90,7 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &CollectedField<'d>,
         collection: &'d Collection,
-    ) -> Result<ChangePlan, Failure> {
+    ) -> Result<ChangePlan, ApiError> {
         let [by, first, before] = ["by", "first", "before"].map(|name| self.argument(field.field(), name));
         let by = by.expect("by is required");
         let slot = HistorySlot { location: location(self.lines, field), collection: collection.id, by, first, before };
@@ -105,7 +105,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         slot: Slot,
-    ) -> Result<ChangePlan, Failure> {
+    ) -> Result<ChangePlan, ApiError> {
         let slot = self.slot(slot);
         self.within.push(slot);
         let fields = self.object(field, |builder, member| {
@@ -131,7 +131,7 @@ impl<'d> Builder<'d> {
 }
 
 impl Binder<'_> {
-    pub(super) fn changes(&self, slot: &ChangesSlot) -> Result<BoundChanges, Failure> {
+    pub(super) fn changes(&self, slot: &ChangesSlot) -> Result<BoundChanges, ApiError> {
         let filter = self.condition(self.collection(slot.collection), slot.filter.as_ref())?;
         let mut kinds = ChangeKind::ALL.to_vec();
         if let Some(Input::List(given)) = self.value(slot.kinds.as_ref()).as_deref() {
@@ -144,11 +144,11 @@ impl Binder<'_> {
         }
         let after = self
             .version(slot.after.as_ref(), "after")
-            .map_err(|failure| Failure { code: Code::InvalidCursor, ..failure })?;
+            .map_err(|failure| ApiError { code: Code::InvalidCursor, ..failure })?;
         Ok(BoundChanges { collection: slot.collection, filter, kinds, after })
     }
 
-    pub(super) fn history(&self, slot: &HistorySlot) -> Result<BoundHistory, Failure> {
+    pub(super) fn history(&self, slot: &HistorySlot) -> Result<BoundHistory, ApiError> {
         let first = paging::number("first", slot.first.as_ref(), self.variables)?;
         Ok(BoundHistory {
             key: self.key(self.collection(slot.collection), &slot.by, None)?,

@@ -2,7 +2,7 @@
 
 use super::build::Builder;
 use crate::api::federation::ENTITY_TYPE;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use apollo_compiler::Node;
 use apollo_compiler::ast::DirectiveList;
 use apollo_compiler::executable::{Field, Selection, SelectionSet, Value};
@@ -41,7 +41,7 @@ impl<'d> Builder<'d> {
         &mut self,
         type_name: &str,
         sets: &[&'d SelectionSet],
-    ) -> Result<Vec<CollectedField<'d>>, Failure> {
+    ) -> Result<Vec<CollectedField<'d>>, ApiError> {
         let mut collected = Vec::new();
         let mut spread = Vec::new();
         for set in sets {
@@ -56,7 +56,7 @@ impl<'d> Builder<'d> {
         set: &'d SelectionSet,
         spread: &mut Vec<&'d str>,
         collected: &mut Vec<CollectedField<'d>>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         for selection in &set.selections {
             if !self.included(selection.directives()) {
                 continue;
@@ -66,7 +66,7 @@ impl<'d> Builder<'d> {
                     self.fields += 1;
                     if self.fields > FIELDS_MAX {
                         let message = format!("The operation selects more than {FIELDS_MAX} fields.");
-                        return Err(Failure::new(Code::QueryTooComplex, message).with("limit", FIELDS_MAX));
+                        return Err(ApiError::new(Code::QueryTooComplex, message).with("limit", FIELDS_MAX));
                     }
                     let key = field.response_name().as_str();
                     match collected.iter_mut().find(|known| known.key == key) {

@@ -7,7 +7,7 @@ use super::rules::{self, Violation};
 use super::variables::Variables;
 use super::{Limits, Plan};
 use crate::suggest::did_you_mean;
-use crate::{Catalog, Code, Failure, Input};
+use crate::{ApiError, Catalog, Code, Input};
 use apollo_compiler::diagnostic::{Diagnostic, ToCliReport};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet};
 use apollo_compiler::parser::Parser;
@@ -47,14 +47,14 @@ impl PreparedDocument {
         limits: &Limits,
         query: &str,
         operation_name: Option<&str>,
-    ) -> Result<PreparedDocument, Vec<Failure>> {
+    ) -> Result<PreparedDocument, Vec<ApiError>> {
         if query.trim().is_empty() {
-            return Err(vec![Failure::new(Code::GraphqlParseFailed, "The query is empty.")]);
+            return Err(vec![ApiError::new(Code::GraphqlParseFailed, "The query is empty.")]);
         }
         let mut parser = Parser::new().token_limit(limits.tokens_max).recursion_limit(RECURSION_MAX);
         let lines = Lines::of(query);
         let mistaken = |code: Code, mistake: Violation| {
-            located(Failure::new(code, short(&mistake.message)), mistake.offset, &lines)
+            located(ApiError::new(code, short(&mistake.message)), mistake.offset, &lines)
         };
         rules::check_grammar(query, limits.tokens_max)
             .map_err(|mistake| vec![mistaken(Code::GraphqlParseFailed, mistake)])?;
@@ -83,7 +83,7 @@ impl PreparedDocument {
         let operation = operation_named(&document, operation_name).map_err(|failure| vec![failure])?;
         check_size(&document, &operation, limits).map_err(|failure| vec![failure])?;
         introspection::check_max_depth(&document, &operation)
-            .map_err(|_| vec![Failure::new(Code::QueryTooComplex, INTROSPECTION_TOO_DEEP)])?;
+            .map_err(|_| vec![ApiError::new(Code::QueryTooComplex, INTROSPECTION_TOO_DEEP)])?;
         let conditions = condition_variables(&document, &operation);
         Ok(PreparedDocument { document, operation, lines, conditions, variants: Mutex::default() })
     }
@@ -98,7 +98,7 @@ impl PreparedDocument {
         catalog: &Catalog,
         limits: &Limits,
         variables: &Variables,
-    ) -> Result<Arc<Plan>, Vec<Failure>> {
+    ) -> Result<Arc<Plan>, Vec<ApiError>> {
         let holds = |variable: &usize| variables.get(*variable) == Some(&Input::Bool(true));
         let held: Vec<bool> = self.conditions.iter().map(holds).collect();
         // A panic while planning leaves the map as it was.
@@ -120,46 +120,46 @@ impl PreparedDocument {
 }
 
 /// The error for an exceeded limit, naming its setting if there is one.
-fn too_many(what: &str, limit: usize, setting: &str) -> Failure {
+fn too_many(what: &str, limit: usize, setting: &str) -> ApiError {
     let setting = if setting.is_empty() { String::new() } else { format!(" ({setting})") };
     let message = format!("The document has more than {limit} {what}{setting}: ask for less at once.");
-    Failure::new(Code::QueryTooComplex, message).with("limit", limit)
+    ApiError::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 
 /// The first syntax error. Later ones are usually its consequences.
-fn syntax_error(errors: &DiagnosticList, lines: &Lines) -> Vec<Failure> {
+fn syntax_error(errors: &DiagnosticList, lines: &Lines) -> Vec<ApiError> {
     let one = |error: Diagnostic<'_, DiagnosticData>| {
         let message = error.error.to_string();
         let quotes = if message.ends_with("\"'\"") { " Write text in double quotes." } else { "" };
-        let failure = Failure::new(Code::GraphqlParseFailed, sentence(&message) + quotes);
+        let failure = ApiError::new(Code::GraphqlParseFailed, sentence(&message) + quotes);
         located(failure, ToCliReport::location(error.error).map(|place| place.offset()), lines)
     };
     errors.iter().take(1).map(one).collect()
 }
 
 /// The validation errors of a document.
-fn validation_errors(errors: &DiagnosticList, hints: &Hints<'_>, lines: &Lines) -> Vec<Failure> {
+fn validation_errors(errors: &DiagnosticList, hints: &Hints<'_>, lines: &Lines) -> Vec<ApiError> {
     let one = |error: Diagnostic<'_, DiagnosticData>| {
         let message = error.error.to_string();
         let offset = ToCliReport::location(error.error).map(|place| place.offset());
         let text = short(&hints.describe(&message, offset.unwrap_or_default()));
         let offset = offset.map(|offset| word(hints.text, offset, &message));
-        (hints.weight(&message), located(Failure::new(Code::GraphqlValidationFailed, text), offset, lines))
+        (hints.weight(&message), located(ApiError::new(Code::GraphqlValidationFailed, text), offset, lines))
     };
-    let mut failures: Vec<(Rank, Failure)> = errors.iter().take(ERRORS_MAX).map(one).collect();
+    let mut failures: Vec<(Rank, ApiError)> = errors.iter().take(ERRORS_MAX).map(one).collect();
     failures.sort_by_key(|(weight, _)| *weight);
     let causes = failures.iter().filter(|(weight, _)| *weight < Rank::Follows).count();
     failures.truncate(causes.max(1));
     failures.into_iter().map(|(_, failure)| failure).collect()
 }
 
-fn located(mut failure: Failure, offset: Option<usize>, lines: &Lines) -> Failure {
+fn located(mut failure: ApiError, offset: Option<usize>, lines: &Lines) -> ApiError {
     failure.locations = offset.map(|offset| lines.place(offset)).into_iter().collect();
     failure
 }
 
 /// The operation that a request is about.
-fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<Node<Operation>, Failure> {
+fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<Node<Operation>, ApiError> {
     let name = name.filter(|name| !name.is_empty());
     document.operations.get(name).cloned().map_err(|_| {
         let known: Vec<&str> = document.operations.named.keys().map(|name| name.as_str()).collect();
@@ -175,12 +175,12 @@ fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<
                 format!("The document has several operations: say with operationName which, {}.", known.join(" or "))
             }
         };
-        Failure::new(Code::OperationResolutionFailure, short(&message))
+        ApiError::new(Code::OperationResolutionFailure, short(&message))
     })
 }
 
 /// Checks the limits that depend only on the operation's shape.
-fn check_size(document: &ExecutableDocument, operation: &Operation, limits: &Limits) -> Result<(), Failure> {
+fn check_size(document: &ExecutableDocument, operation: &Operation, limits: &Limits) -> Result<(), ApiError> {
     let mut size = Size { directives: operation.directives.len(), ..Size::default() };
     size.add(&operation.selection_set);
     for fragment in document.fragments.values() {

@@ -8,7 +8,7 @@ use super::plan_node::{Estimate, PlanNode};
 use super::tree::*;
 use crate::catalog::{Catalog, Collection, FieldKind};
 use crate::kv::{Change, Operation};
-use crate::query::order::{OrderLeaf, Step};
+use crate::query::order::{OrderLeaf, OrderStep};
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
 use crate::query::planner::index_advice::suggestion;
 use crate::query::read::analysis::Analysis;
@@ -352,8 +352,8 @@ impl SelectExplainer<'_> {
             let mut fields = collection.fields.as_slice();
             let mut names: Vec<&str> = Vec::new();
             for step in &key.steps {
-                let (Step::Embedded(id) | Step::Reference { field: id, .. }) = step else {
-                    let Step::OneToOne { target, .. } = step else { unreachable!("the others have a field") };
+                let (OrderStep::Embedded(id) | OrderStep::Reference { field: id, .. }) = step else {
+                    let OrderStep::OneToOne { target, .. } = step else { unreachable!("the others have a field") };
                     names.push(&self.collection(*target).singular);
                     fields = &self.collection(*target).fields;
                     continue;
@@ -364,7 +364,7 @@ impl SelectExplainer<'_> {
                     (FieldKind::Embedded(type_id), _) => {
                         &self.catalog.embedded(type_id).expect("a catalog resolves its own types").fields
                     }
-                    (_, Step::Reference { target, .. }) => &self.collection(*target).fields,
+                    (_, OrderStep::Reference { target, .. }) => &self.collection(*target).fields,
                     _ => unreachable!("steps lead through embedded values and references"),
                 };
             }

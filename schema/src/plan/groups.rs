@@ -9,7 +9,7 @@ use crate::error::bad_input;
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
 use crate::scalar::Bucket;
-use crate::{Code, Failure, Input, PathItem};
+use crate::{ApiError, Code, Input, PathItem};
 use std::borrow::Cow;
 use vivarium_storage::key::Direction;
 
@@ -34,7 +34,7 @@ impl GroupBinder<'_> {
         &self,
         templates: &GroupTemplates,
         aggregations: &mut Vec<FieldAggregate>,
-    ) -> Result<(Vec<GroupKey>, Grouping), Failure> {
+    ) -> Result<(Vec<GroupKey>, Grouping), ApiError> {
         let keys = self.keys(&templates.by)?;
         let having = match templates.having.as_ref().and_then(|having| having.bind(self.variables)).as_deref() {
             None | Some(Input::Null) => None,
@@ -52,7 +52,7 @@ impl GroupBinder<'_> {
             let limit = self.limits.page_max;
             let message =
                 format!("A page holds at most {limit} groups (limits.page_max): ask for fewer and go on with offset.");
-            let failure = Failure::new(Code::PageTooLarge, message);
+            let failure = ApiError::new(Code::PageTooLarge, message);
             return Err(failure.with("limit", limit).with("inputPath", vec!["first"]));
         }
         let offset = self.number("offset", templates.offset.as_ref())?.unwrap_or(0);
@@ -68,7 +68,7 @@ impl GroupBinder<'_> {
         &'t self,
         argument: &'static str,
         template: Option<&'t Template>,
-    ) -> Result<Option<Cow<'t, Input>>, Failure> {
+    ) -> Result<Option<Cow<'t, Input>>, ApiError> {
         let Some(template) = template else { return Ok(None) };
         if let Some(missing) = template.missing(self.variables) {
             let path: Vec<PathItem> = std::iter::once(name(argument)).chain(missing).collect();
@@ -78,7 +78,7 @@ impl GroupBinder<'_> {
         Ok(template.bind(self.variables).filter(|input| **input != Input::Null))
     }
 
-    fn number(&self, argument: &'static str, template: Option<&Template>) -> Result<Option<i64>, Failure> {
+    fn number(&self, argument: &'static str, template: Option<&Template>) -> Result<Option<i64>, ApiError> {
         match template.and_then(|template| template.bind(self.variables)).as_deref() {
             None | Some(Input::Null) => Ok(None),
             Some(&Input::Int(number)) if number >= 0 => Ok(Some(number)),
@@ -86,7 +86,7 @@ impl GroupBinder<'_> {
         }
     }
 
-    fn keys(&self, by: &Template) -> Result<Vec<GroupKey>, Failure> {
+    fn keys(&self, by: &Template) -> Result<Vec<GroupKey>, ApiError> {
         let input = self.given("by", Some(by))?.unwrap_or(Cow::Owned(Input::Null));
         let elements = one_or_many(&input);
         if elements.is_empty() {
@@ -131,7 +131,7 @@ impl GroupBinder<'_> {
         input: &Input,
         keys: &[GroupKey],
         aggregations: &mut Vec<FieldAggregate>,
-    ) -> Result<Vec<GroupOrder>, Failure> {
+    ) -> Result<Vec<GroupOrder>, ApiError> {
         let elements = one_or_many(input);
         if elements.len() > ORDER_MAX {
             let message = format!("The order has more than {ORDER_MAX} keys.");
@@ -196,7 +196,7 @@ fn one_or_many(input: &Input) -> &[Input] {
     }
 }
 
-fn single<'i>(element: &'i Input, path: &[PathItem]) -> Result<(&'i str, &'i Input), Failure> {
+fn single<'i>(element: &'i Input, path: &[PathItem]) -> Result<(&'i str, &'i Input), ApiError> {
     match element {
         Input::Object(fields) if fields.len() == 1 => Ok((&fields[0].0, &fields[0].1)),
         _ => Err(bad_input("Give one field in each element of the list.", path)),

@@ -6,7 +6,7 @@ use crate::filter::Test;
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::{FieldAggregate, add_field_aggregate};
 use crate::query::having::{Having, Statistic};
-use crate::{Failure, Input, PathItem};
+use crate::{ApiError, Input, PathItem};
 
 /// The maximum nesting depth.
 const DEPTH_MAX: usize = 32;
@@ -21,7 +21,7 @@ pub(super) fn compile(
     collection: &Collection,
     input: &Input,
     aggregations: &mut Vec<FieldAggregate>,
-) -> Result<Option<Having>, Failure> {
+) -> Result<Option<Having>, ApiError> {
     let path = vec![PathItem::Name("having".to_owned())];
     Compiler { catalog, collection, aggregations, path, depth: 0 }.object(input)
 }
@@ -35,7 +35,7 @@ struct Compiler<'a> {
 }
 
 impl Compiler<'_> {
-    fn object(&mut self, input: &Input) -> Result<Option<Having>, Failure> {
+    fn object(&mut self, input: &Input) -> Result<Option<Having>, ApiError> {
         if self.depth == DEPTH_MAX {
             return Err(self.failure(&format!("having is nested deeper than {DEPTH_MAX} levels.")));
         }
@@ -45,7 +45,7 @@ impl Compiler<'_> {
         Ok(all(parts))
     }
 
-    fn member(&mut self, name: &str, value: &Input) -> Result<Option<Having>, Failure> {
+    fn member(&mut self, name: &str, value: &Input) -> Result<Option<Having>, ApiError> {
         match name {
             "and" => Ok(all(self.objects(value)?)),
             "or" => {
@@ -64,7 +64,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn part(&mut self, plan: &FieldAggregate, name: &str, value: &Input) -> Result<Option<Having>, Failure> {
+    fn part(&mut self, plan: &FieldAggregate, name: &str, value: &Input) -> Result<Option<Having>, ApiError> {
         let aggregation = plan.aggregation;
         let average = if aggregation == Aggregation::Float { Scalar::Float } else { Scalar::Decimal };
         let (part, scalar) = match name {
@@ -81,7 +81,7 @@ impl Compiler<'_> {
         Ok(Some(Having::Aggregation { aggregation, part, test }))
     }
 
-    fn objects(&mut self, input: &Input) -> Result<Vec<Having>, Failure> {
+    fn objects(&mut self, input: &Input) -> Result<Vec<Having>, ApiError> {
         let one = std::slice::from_ref(input);
         let list = if let Input::List(list) = input { list.as_slice() } else { one };
         if list.is_empty() && self.path.last() == Some(&PathItem::Name("or".to_owned())) {
@@ -96,7 +96,7 @@ impl Compiler<'_> {
         Ok(parts)
     }
 
-    fn test(&self, scalar: Scalar, input: &Input) -> Result<Option<Test>, Failure> {
+    fn test(&self, scalar: Scalar, input: &Input) -> Result<Option<Test>, ApiError> {
         Test::of_query(self.catalog, scalar, input, &self.path)
     }
 
@@ -104,8 +104,8 @@ impl Compiler<'_> {
     fn each(
         &mut self,
         input: &Input,
-        mut one: impl FnMut(&mut Self, &str, &Input) -> Result<Option<Having>, Failure>,
-    ) -> Result<Vec<Having>, Failure> {
+        mut one: impl FnMut(&mut Self, &str, &Input) -> Result<Option<Having>, ApiError>,
+    ) -> Result<Vec<Having>, ApiError> {
         let Input::Object(fields) = input else { return Err(self.failure("Expected an object.")) };
         let mut compiled = Vec::with_capacity(fields.len());
         for (name, value) in fields.iter().filter(|(_, value)| *value != Input::Null) {
@@ -116,7 +116,7 @@ impl Compiler<'_> {
         Ok(compiled)
     }
 
-    fn failure(&self, message: &str) -> Failure {
+    fn failure(&self, message: &str) -> ApiError {
         bad_input(message, &self.path)
     }
 }

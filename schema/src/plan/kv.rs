@@ -10,7 +10,7 @@ use super::tree::{CommitField, Selected, Slot};
 use crate::catalog::Scalar;
 use crate::error::bad_argument;
 use crate::kv::{self, Change, Condition, List, Operation, Write};
-use crate::{Failure, Input, scalar};
+use crate::{ApiError, Input, scalar};
 use std::time::Duration;
 use vivarium_storage::Value;
 
@@ -70,7 +70,7 @@ impl BoundKv {
 
 impl<'d> Builder<'d> {
     /// A root field that belongs to no declared type.
-    pub(super) fn kv(&mut self, field: &CollectedField<'d>) -> Result<KvPlan, Failure> {
+    pub(super) fn kv(&mut self, field: &CollectedField<'d>) -> Result<KvPlan, ApiError> {
         let action = match field.name() {
             "kv" => KvAction::Get,
             "kvs" => KvAction::List,
@@ -85,7 +85,7 @@ impl<'d> Builder<'d> {
         Ok(KvPlan { slot: self.slot(Slot::Kv(Box::new(slot))), fields: self.kv_fields(field)? })
     }
 
-    fn kv_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<KvField>>, Failure> {
+    fn kv_fields(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<KvField>>, ApiError> {
         self.object(field, |builder, member| {
             Ok(match member.name() {
                 "__typename" => KvField::Typename(json_string(field.type_name())),
@@ -105,7 +105,7 @@ impl<'d> Builder<'d> {
 }
 
 impl Binder<'_> {
-    pub(super) fn kv(&self, KvSlot { action, arguments, .. }: &KvSlot) -> Result<BoundKv, Failure> {
+    pub(super) fn kv(&self, KvSlot { action, arguments, .. }: &KvSlot) -> Result<BoundKv, ApiError> {
         let text = |name: &str| match self.value(arguments.field(name)).as_deref() {
             Some(Input::String(text)) => Some(text.clone()),
             _ => None,
@@ -139,7 +139,7 @@ impl Binder<'_> {
         })
     }
 
-    fn kv_ttl(&self, arguments: &Template) -> Result<Option<Duration>, Failure> {
+    fn kv_ttl(&self, arguments: &Template) -> Result<Option<Duration>, ApiError> {
         match self.value(arguments.field("ttl")).as_deref().map(Input::source) {
             None => Ok(None),
             Some(Input::String(text)) => kv::parse_ttl(text).map(Some),
@@ -147,7 +147,7 @@ impl Binder<'_> {
         }
     }
 
-    fn kv_condition(&self, arguments: &Template) -> Result<Condition, Failure> {
+    fn kv_condition(&self, arguments: &Template) -> Result<Condition, ApiError> {
         let if_absent = self.value(arguments.field("ifAbsent")).as_deref() == Some(&Input::Bool(true));
         match (self.version(arguments.field("ifVersion"), "ifVersion")?, if_absent) {
             (Some(_), true) => Err(bad_argument("ifAbsent", "Give ifAbsent or ifVersion, not both.")),

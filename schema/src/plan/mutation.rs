@@ -4,7 +4,7 @@ use super::build::{Builder, unplanned};
 use super::collect::CollectedField;
 use super::selection::{json_string, location};
 use super::tree::*;
-use crate::Failure;
+use crate::ApiError;
 use crate::catalog::{AccessOperation, Catalog, Collection};
 
 /// What a root field of `Mutation` does, and to which collection.
@@ -40,7 +40,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         action: Action,
-    ) -> Result<WritePlan, Failure> {
+    ) -> Result<WritePlan, ApiError> {
         let argument = |name| self.argument(field.field(), name);
         let data = argument(if action == Action::Upsert { "create" } else { "data" });
         let (by, condition) = (argument("by"), argument("if"));
@@ -87,7 +87,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         type_name: &str,
-    ) -> Result<PayloadField, Failure> {
+    ) -> Result<PayloadField, ApiError> {
         Ok(match field.name() {
             "__typename" => PayloadField::Typename(json_string(type_name)),
             "affectedCount" => PayloadField::AffectedCount,

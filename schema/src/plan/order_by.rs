@@ -2,9 +2,9 @@
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::query::Order;
-use crate::query::order::{OrderKey, OrderLeaf, Step};
+use crate::query::order::{OrderKey, OrderLeaf, OrderStep};
 use crate::view::IndexRef;
-use crate::{Code, Failure, Input, PathItem};
+use crate::{ApiError, Code, Input, PathItem};
 use vivarium_storage::CollectionId;
 use vivarium_storage::key::Direction;
 
@@ -18,7 +18,7 @@ const STEPS_MAX: usize = 8;
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
-pub(crate) fn compile(catalog: &Catalog, collection: &Collection, input: Option<&Input>) -> Result<Order, Failure> {
+pub(crate) fn compile(catalog: &Catalog, collection: &Collection, input: Option<&Input>) -> Result<Order, ApiError> {
     let elements = match input {
         None | Some(Input::Null) => &[],
         Some(Input::List(elements)) => elements.as_slice(),
@@ -43,13 +43,13 @@ enum Owner<'a> {
 struct Compiler<'a> {
     catalog: &'a Catalog,
     path: Vec<PathItem>,
-    steps: Vec<Step>,
+    steps: Vec<OrderStep>,
     /// Nothing on the way here can be null.
     required: bool,
 }
 
 impl<'a> Compiler<'a> {
-    fn key(&mut self, owner: Owner<'a>, input: &Input) -> Result<OrderKey, Failure> {
+    fn key(&mut self, owner: Owner<'a>, input: &Input) -> Result<OrderKey, ApiError> {
         let Input::Object(fields) = input else {
             return Err(failure(&self.path, "Expected an object with one field to sort by.".to_owned()));
         };
@@ -75,14 +75,14 @@ impl<'a> Compiler<'a> {
             }
             FieldKind::Embedded(type_id) => {
                 let embedded = self.catalog.embedded(type_id).expect("a catalog resolves its own types");
-                self.step(Step::Embedded(field.id), field.is_non_null(), Owner::Fields(&embedded.fields), value)
+                self.step(OrderStep::Embedded(field.id), field.is_non_null(), Owner::Fields(&embedded.fields), value)
             }
             FieldKind::ToOne { target, .. } => {
-                let step = Step::Reference { field: field.id, target };
+                let step = OrderStep::Reference { field: field.id, target };
                 self.step(step, field.is_non_null(), Owner::Collection(self.target(target)), value)
             }
             FieldKind::OneToOne { target, index, .. } => {
-                let step = Step::OneToOne { index, target };
+                let step = OrderStep::OneToOne { index, target };
                 self.step(step, field.is_non_null(), Owner::Collection(self.target(target)), value)
             }
             FieldKind::OneToMany { index, target, .. } | FieldKind::ManyToMany { links: index, target, .. } => {
@@ -95,13 +95,13 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    fn step(&mut self, step: Step, required: bool, owner: Owner<'a>, value: &Input) -> Result<OrderKey, Failure> {
+    fn step(&mut self, step: OrderStep, required: bool, owner: Owner<'a>, value: &Input) -> Result<OrderKey, ApiError> {
         self.steps.push(step);
         self.required &= required;
         self.key(owner, value)
     }
 
-    fn leaf(&mut self, leaf: OrderLeaf, required: bool, value: &Input) -> Result<OrderKey, Failure> {
+    fn leaf(&mut self, leaf: OrderLeaf, required: bool, value: &Input) -> Result<OrderKey, ApiError> {
         let (Input::Enum(name) | Input::String(name)) = value else {
             return Err(failure(&self.path, "Give a direction: ASC or DESC.".to_owned()));
         };
@@ -122,9 +122,9 @@ impl<'a> Compiler<'a> {
     }
 }
 
-fn failure(path: &[PathItem], message: String) -> Failure {
+fn failure(path: &[PathItem], message: String) -> ApiError {
     let mut full = vec![PathItem::Name("orderBy".to_owned())];
     full.extend_from_slice(path);
     let path = serde_json::to_value(full).expect("names and numbers are JSON");
-    Failure::new(Code::BadUserInput, message).with("inputPath", path)
+    ApiError::new(Code::BadUserInput, message).with("inputPath", path)
 }

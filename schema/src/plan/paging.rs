@@ -6,7 +6,7 @@ use super::tree::ListSlot;
 use super::variables::Variables;
 use crate::error::bad_argument;
 use crate::query::{Cursor, Order, Window};
-use crate::{Code, Failure, Input};
+use crate::{ApiError, Code, Input};
 
 /// Records that a page may skip: further ones cost as much to pass as to read. Use a cursor.
 const OFFSET_MAX: i64 = 1_000_000;
@@ -20,7 +20,7 @@ pub(super) fn window(
     order: &Order,
     limits: &Limits,
     variables: &Variables,
-) -> Result<Window, Failure> {
+) -> Result<Window, ApiError> {
     let first = number("first", slot.first.as_ref(), variables)?;
     let last = number("last", slot.last.as_ref(), variables)?;
     let offset = number("offset", slot.offset.as_ref(), variables)?.unwrap_or(0);
@@ -40,13 +40,13 @@ pub(super) fn window(
 }
 
 /// The size that the argument `name` asks for, or the default.
-pub(super) fn page_size(name: &str, asked: Option<i64>, limits: &Limits) -> Result<usize, Failure> {
+pub(super) fn page_size(name: &str, asked: Option<i64>, limits: &Limits) -> Result<usize, ApiError> {
     let count = asked.and_then(|count| usize::try_from(count).ok()).unwrap_or(limits.page_default);
     if count > limits.page_max {
         let most = limits.page_max;
         let message =
             format!("A page holds at most {most} records (limits.page_max): ask for fewer and page with a cursor.");
-        let failure = Failure::new(Code::PageTooLarge, message);
+        let failure = ApiError::new(Code::PageTooLarge, message);
         return Err(failure.with("limit", limits.page_max).with("inputPath", vec![name]));
     }
     Ok(count)
@@ -57,7 +57,7 @@ pub(super) fn number(
     name: &'static str,
     template: Option<&Template>,
     variables: &Variables,
-) -> Result<Option<i64>, Failure> {
+) -> Result<Option<i64>, ApiError> {
     match template.and_then(|template| template.bind(variables)).as_deref() {
         None | Some(Input::Null) => Ok(None),
         Some(&Input::Int(number)) if number < 0 => Err(bad_argument(name, &format!("{name} cannot be negative."))),
@@ -71,7 +71,7 @@ fn cursor(
     template: Option<&Template>,
     order: &Order,
     variables: &Variables,
-) -> Result<Option<Cursor>, Failure> {
+) -> Result<Option<Cursor>, ApiError> {
     match template.and_then(|template| template.bind(variables)).as_deref() {
         None | Some(Input::Null) => Ok(None),
         // Clients that merge pages (Apollo's relayStylePagination) keep "" as the cursor of a list that has no records yet.

@@ -8,7 +8,7 @@ use super::tree::*;
 use crate::catalog::{Collection, Field, FieldKind, Scalar};
 use crate::query::aggregate::FieldAggregate;
 use crate::query::{Outputs, RelationPath};
-use crate::{Failure, scalar};
+use crate::{ApiError, scalar};
 use apollo_compiler::executable::SelectionSet;
 use vivarium_storage::FieldId;
 
@@ -18,7 +18,7 @@ impl<'d> Builder<'d> {
         &mut self,
         collection: &'d Collection,
         sets: &[&'d SelectionSet],
-    ) -> Result<RecordPlan, Failure> {
+    ) -> Result<RecordPlan, ApiError> {
         let mut children = Vec::new();
         let place = SelectionScope { type_name: &collection.name, path: &[], collection: Some(collection) };
         let fields = self.fields_of(&place, &collection.fields, sets, &mut children)?;
@@ -31,7 +31,7 @@ impl<'d> Builder<'d> {
         known: &'d [Field],
         sets: &[&'d SelectionSet],
         children: &mut Vec<ChildPlan>,
-    ) -> Result<Vec<Selected<RecordField>>, Failure> {
+    ) -> Result<Vec<Selected<RecordField>>, ApiError> {
         let collected = self.collect(place.type_name, sets)?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
@@ -56,7 +56,7 @@ impl<'d> Builder<'d> {
         known: &'d Field,
         field: &CollectedField<'d>,
         children: &mut Vec<ChildPlan>,
-    ) -> Result<RecordField, Failure> {
+    ) -> Result<RecordField, ApiError> {
         let (id, required) = (known.id, known.is_non_null());
         let path = || [place.path, &[id]].concat();
         let catalog = self.catalog;
@@ -113,7 +113,7 @@ impl<'d> Builder<'d> {
         &mut self,
         target: &'d Collection,
         field: &CollectedField<'d>,
-    ) -> Result<RecordPlan, Failure> {
+    ) -> Result<RecordPlan, ApiError> {
         let before = std::mem::replace(&mut self.shared, true);
         let record = self.record(target, &field.selections());
         self.shared = before;
@@ -134,7 +134,7 @@ impl<'d> Builder<'d> {
         }
     }
 
-    fn meta(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<MetaField>>, Failure> {
+    fn meta(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<MetaField>>, ApiError> {
         self.simple(field, |name| match name {
             "__typename" => Some(MetaField::Typename),
             "version" => Some(MetaField::Version),
@@ -145,7 +145,7 @@ impl<'d> Builder<'d> {
         })
     }
 
-    pub(super) fn commit(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<CommitField>>, Failure> {
+    pub(super) fn commit(&mut self, field: &CollectedField<'d>) -> Result<Vec<Selected<CommitField>>, ApiError> {
         self.simple(field, |name| match name {
             "__typename" => Some(CommitField::Typename),
             "version" => Some(CommitField::Version),
@@ -159,7 +159,7 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &CollectedField<'d>,
         kind: impl Fn(&str) -> Option<T>,
-    ) -> Result<Vec<Selected<T>>, Failure> {
+    ) -> Result<Vec<Selected<T>>, ApiError> {
         self.object(field, |_, member| kind(member.name()).ok_or_else(|| unplanned(member.field())))
     }
 
@@ -167,8 +167,8 @@ impl<'d> Builder<'d> {
     pub(super) fn object<T>(
         &mut self,
         field: &CollectedField<'d>,
-        kind: impl Fn(&mut Self, &CollectedField<'d>) -> Result<T, Failure>,
-    ) -> Result<Vec<Selected<T>>, Failure> {
+        kind: impl Fn(&mut Self, &CollectedField<'d>) -> Result<T, ApiError>,
+    ) -> Result<Vec<Selected<T>>, ApiError> {
         self.members(field.type_name(), &field.selections(), kind)
     }
 
@@ -177,8 +177,8 @@ impl<'d> Builder<'d> {
         &mut self,
         type_name: &str,
         sets: &[&'d SelectionSet],
-        kind: impl Fn(&mut Self, &CollectedField<'d>) -> Result<T, Failure>,
-    ) -> Result<Vec<Selected<T>>, Failure> {
+        kind: impl Fn(&mut Self, &CollectedField<'d>) -> Result<T, ApiError>,
+    ) -> Result<Vec<Selected<T>>, ApiError> {
         let collected = self.collect(type_name, sets)?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
@@ -194,7 +194,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         via: Option<RelationPath>,
-    ) -> Result<ConnectionPlan, Failure> {
+    ) -> Result<ConnectionPlan, ApiError> {
         let slot = self.list_slot(field, collection, via);
         let slot = self.slot(Slot::List(Box::new(slot)));
         self.within.push(slot);
@@ -244,7 +244,7 @@ impl<'d> Builder<'d> {
         outputs: &mut Outputs,
         views: &mut Vec<RecordPlan>,
         aggregates: &mut Vec<AggregateNode>,
-    ) -> Result<Vec<Selected<ConnectionField>>, Failure> {
+    ) -> Result<Vec<Selected<ConnectionField>>, ApiError> {
         let collected = self.collect(&collection.connection_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
         let mut ungrouped: Option<usize> = None;
@@ -305,7 +305,7 @@ impl<'d> Builder<'d> {
         field: &CollectedField<'d>,
         collection: &'d Collection,
         views: &mut Vec<RecordPlan>,
-    ) -> Result<Vec<Selected<EdgeField>>, Failure> {
+    ) -> Result<Vec<Selected<EdgeField>>, ApiError> {
         let collected = self.collect(&collection.edge_type(), &field.selections())?;
         let mut fields = Vec::with_capacity(collected.len());
         for (at, field) in collected.iter().enumerate() {
@@ -329,7 +329,7 @@ impl<'d> Builder<'d> {
         &mut self,
         field: &CollectedField<'d>,
         outputs: &mut Outputs,
-    ) -> Result<Vec<Selected<PageInfoField>>, Failure> {
+    ) -> Result<Vec<Selected<PageInfoField>>, ApiError> {
         let fields = self.simple(field, |name| match name {
             "__typename" => Some(PageInfoField::Typename),
             "hasNextPage" => Some(PageInfoField::HasNextPage),

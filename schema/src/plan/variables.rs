@@ -1,10 +1,10 @@
 //! The values of an operation's variables: from JSON to inputs of their declared types.
 
 use crate::catalog::{Scalar, is_create_input};
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
-use crate::{Code, Failure, Input, PathItem, scalar, surrogate};
+use crate::{ApiError, Code, Input, PathItem, scalar, surrogate};
 use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
@@ -38,7 +38,7 @@ impl Variables {
         schema: &Schema,
         operation: &Operation,
         json: Option<&str>,
-    ) -> Result<Variables, Vec<Failure>> {
+    ) -> Result<Variables, Vec<ApiError>> {
         let definitions = operation.variables.as_slice();
         if definitions.is_empty() && json.is_none() {
             return Ok(Variables::default());
@@ -96,7 +96,7 @@ impl Variables {
 }
 
 /// Rewrites `inputPath` to start at the argument: clients know their arguments, but not always the variable names.
-fn placed(mut failure: Failure, argument: Option<&[PathItem]>) -> Failure {
+fn placed(mut failure: ApiError, argument: Option<&[PathItem]>) -> ApiError {
     let path = failure.extra.iter_mut().find(|(name, _)| *name == "inputPath");
     if let (Some((_, Value::Array(path))), Some(argument)) = (path, argument) {
         let argument = argument.iter().map(|item| serde_json::to_value(item).expect("names and numbers are JSON"));
@@ -144,7 +144,7 @@ fn named(item: &PathItem) -> Option<String> {
     }
 }
 
-fn parse(json: Option<&str>) -> Result<Map<String, Value>, Failure> {
+fn parse(json: Option<&str>) -> Result<Map<String, Value>, ApiError> {
     let text = json.unwrap_or_default().trim();
     if text.is_empty() {
         return Ok(Map::new());
@@ -152,8 +152,8 @@ fn parse(json: Option<&str>) -> Result<Map<String, Value>, Failure> {
     match serde_json::from_str(text) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(Value::Null) => Ok(Map::new()),
-        Ok(_) => Err(Failure::new(Code::BadUserInput, "The variables are not a JSON object.")),
-        Err(error) => Err(Failure::new(Code::BadUserInput, format!("The variables are not valid JSON: {error}."))),
+        Ok(_) => Err(ApiError::new(Code::BadUserInput, "The variables are not a JSON object.")),
+        Err(error) => Err(ApiError::new(Code::BadUserInput, format!("The variables are not valid JSON: {error}."))),
     }
 }
 
@@ -168,7 +168,7 @@ impl Coercion<'_> {
         &mut self,
         definition: &Node<VariableDefinition>,
         given: Option<&mut Value>,
-    ) -> Result<Option<Input>, Failure> {
+    ) -> Result<Option<Input>, ApiError> {
         self.path.clear();
         self.path.push(PathItem::Name(definition.name.to_string()));
         match (given, &definition.default_value) {
@@ -182,7 +182,7 @@ impl Coercion<'_> {
         }
     }
 
-    fn value(&mut self, ty: &Type, value: &mut Value) -> Result<Input, Failure> {
+    fn value(&mut self, ty: &Type, value: &mut Value) -> Result<Input, ApiError> {
         if value.is_null() {
             return if ty.is_non_null() {
                 Err(self.failure(format!("is null, but its type is {ty}")))
@@ -193,7 +193,7 @@ impl Coercion<'_> {
         match ty {
             Type::List(inner) | Type::NonNullList(inner) => match value {
                 Value::Array(elements) => {
-                    let (mut list, mut wrong) = (Vec::with_capacity(elements.len()), FailureCollector::default());
+                    let (mut list, mut wrong) = (Vec::with_capacity(elements.len()), ApiErrorCollector::default());
                     for (at, element) in elements.iter_mut().enumerate() {
                         self.path.push(PathItem::Index(at));
                         list.extend(wrong.take(self.value(inner, element)));
@@ -207,7 +207,7 @@ impl Coercion<'_> {
         }
     }
 
-    fn named(&mut self, name: &Name, value: &mut Value) -> Result<Input, Failure> {
+    fn named(&mut self, name: &Name, value: &mut Value) -> Result<Input, ApiError> {
         match self.schema.types.get(name) {
             Some(ExtendedType::InputObject(definition)) => self.object(definition, value),
             Some(ExtendedType::Enum(definition)) => match value {
@@ -225,7 +225,7 @@ impl Coercion<'_> {
         }
     }
 
-    fn scalar(&self, name: &Name, value: &mut Value) -> Result<Input, Failure> {
+    fn scalar(&self, name: &Name, value: &mut Value) -> Result<Input, ApiError> {
         let input = match (name.as_str(), &*value) {
             // GraphQL takes a whole number however it is written: 1.0 is an Int.
             ("Int", Value::Number(number)) if number.as_i64().is_none() => {
@@ -239,13 +239,13 @@ impl Coercion<'_> {
         scalar::coerce_variable(kind, input).map_err(|message| self.failure(format!("does not fit. {message}")))
     }
 
-    fn object(&mut self, definition: &InputObjectType, value: &mut Value) -> Result<Input, Failure> {
+    fn object(&mut self, definition: &InputObjectType, value: &mut Value) -> Result<Input, ApiError> {
         let name = &definition.name;
         let Value::Object(given) = value else {
             let form = object_form(definition, value.as_str().unwrap_or_default());
             return Err(self.failure(format!("is {}, but {name} is an object.{form}", shown(value))));
         };
-        let (mut fields, mut wrong) = (Vec::with_capacity(given.len()), FailureCollector::default());
+        let (mut fields, mut wrong) = (Vec::with_capacity(given.len()), ApiErrorCollector::default());
         for (field, value) in given.iter_mut() {
             self.path.push(PathItem::Name(field.clone()));
             let read = match definition.fields.get(field.as_str()) {
@@ -290,7 +290,7 @@ impl Coercion<'_> {
         wrong.end().map(|()| Input::Object(fields))
     }
 
-    fn failure(&self, what: impl std::fmt::Display) -> Failure {
+    fn failure(&self, what: impl std::fmt::Display) -> ApiError {
         let mut place = String::from("$");
         for item in &self.path {
             match item {
@@ -305,7 +305,7 @@ impl Coercion<'_> {
         let what = what.to_string();
         let stop = if what.ends_with(['.', '?']) { "" } else { "." };
         let path = serde_json::to_value(&self.path).expect("names and numbers are JSON");
-        let failure = Failure::new(Code::BadUserInput, format!("The variable {place} {what}{stop}"));
+        let failure = ApiError::new(Code::BadUserInput, format!("The variable {place} {what}{stop}"));
         let failure = failure.with("inputPath", path);
         let field = self.path.iter().skip(1).rev().find_map(|item| match item {
             PathItem::Name(name) => Some(name.as_str()),

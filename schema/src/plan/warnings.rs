@@ -4,7 +4,7 @@ use super::bind::Binder;
 use crate::query::Order;
 use crate::query::planner::access_path::AccessPath;
 use crate::query::planner::index_advice::suggestion;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use vivarium_storage::CollectionId;
 
 impl Binder<'_> {
@@ -28,7 +28,7 @@ impl Binder<'_> {
         order: Option<&Order>,
         name: &str,
         warnings: &mut Vec<String>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         if access_path.scans {
             let what = match access_path.residual {
                 Some(_) if access_path.leaves_only_read_rule() => "access rule",
@@ -47,7 +47,7 @@ impl Binder<'_> {
         access_path: &AccessPath,
         name: &str,
         warnings: &mut Vec<String>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         for part in access_path.parts() {
             if part.scans {
                 let what = format!("A relation's filter within \"{name}\"");
@@ -65,10 +65,10 @@ impl Binder<'_> {
         access_path: &AccessPath,
         order: Option<&Order>,
         warnings: &mut Vec<String>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         if self.limits.refuse_scans && self.planner.policy.is_some_and(|policy| !policy.diagnostics) {
             // The advice could name what the caller may not see.
-            return Err(Failure::new(Code::QueryTooComplex, format!("{what} is not served by an index.")));
+            return Err(ApiError::new(Code::QueryTooComplex, format!("{what} is not served by an index.")));
         }
         let catalog = self.planner.catalog;
         let collection = catalog.collection(access_path.collection).expect("a plan is used with its own catalog");
@@ -81,7 +81,7 @@ impl Binder<'_> {
             if suggested.is_none() {
                 message.push_str(" Declare an index with @index, or filter by a field that has one.");
             }
-            return Err(Failure::new(Code::QueryTooComplex, message));
+            return Err(ApiError::new(Code::QueryTooComplex, message));
         }
         if !warnings.contains(&message) {
             warnings.push(message);

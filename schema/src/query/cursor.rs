@@ -1,7 +1,7 @@
 //! Opaque cursors: a position in one order, and optionally a snapshot version. See docs/internals/format.md for the layout.
 
 use super::order::Order;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use vivarium_storage::Version;
@@ -53,8 +53,8 @@ impl Cursor {
     ///
     /// # Errors
     /// `INVALID_CURSOR` if it is malformed or belongs to another order.
-    pub(crate) fn parse(order: &Order, text: &str) -> Result<Cursor, Failure> {
-        let invalid = |message: &str| Failure::new(Code::InvalidCursor, message);
+    pub(crate) fn parse(order: &Order, text: &str) -> Result<Cursor, ApiError> {
+        let invalid = |message: &str| ApiError::new(Code::InvalidCursor, message);
         if text.len() > CURSOR_CHARS_MAX {
             return Err(invalid("This is not a cursor of this server: use one that a page gave."));
         }

@@ -22,7 +22,7 @@ pub struct Order {
 #[derive(Clone, Debug)]
 pub(crate) struct OrderKey {
     /// From the record to where the leaf is.
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<OrderStep>,
     pub(crate) leaf: OrderLeaf,
     pub(crate) direction: Direction,
     /// Nulls sort as the key encoding has them: first when ascending, last when descending.
@@ -31,7 +31,7 @@ pub(crate) struct OrderKey {
 
 /// A step towards the value that is sorted by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum OrderStep {
     Embedded(FieldId),
     Reference { field: FieldId, target: CollectionId },
     OneToOne { index: IndexId, target: CollectionId },
@@ -109,8 +109,8 @@ impl OrderKey {
     /// The field that is sorted by, when it lies in the record's own document.
     pub(crate) fn own_path(&self) -> Option<Vec<FieldId>> {
         let OrderLeaf::Field(leaf) = self.leaf else { return None };
-        let embedded = |step: &Step| match step {
-            Step::Embedded(field) => Some(*field),
+        let embedded = |step: &OrderStep| match step {
+            OrderStep::Embedded(field) => Some(*field),
             _ => None,
         };
         let mut path = self.steps.iter().map(embedded).collect::<Option<Vec<FieldId>>>()?;
@@ -151,9 +151,9 @@ fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
     for key in keys {
         for step in &key.steps {
             match step {
-                Step::Embedded(field) => hasher.update([1, (field.0 >> 8) as u8, field.0 as u8]),
-                Step::Reference { field, .. } => hasher.update([2, (field.0 >> 8) as u8, field.0 as u8]),
-                Step::OneToOne { index, .. } => {
+                OrderStep::Embedded(field) => hasher.update([1, (field.0 >> 8) as u8, field.0 as u8]),
+                OrderStep::Reference { field, .. } => hasher.update([2, (field.0 >> 8) as u8, field.0 as u8]),
+                OrderStep::OneToOne { index, .. } => {
                     hasher.update([3]);
                     hasher.update(index.0.to_be_bytes());
                 }

@@ -3,7 +3,7 @@
 //! Invariant: the same records are visible before and after the sweeper deletes a hidden one.
 
 use super::{Expiring, Horizons, UNCOMMITTED, View};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::{Collection, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ impl<'a> View<'a> {
     }
 
     /// The horizons of the snapshot.
-    pub(crate) async fn horizons(&mut self) -> Result<Horizons, Abort> {
+    pub(crate) async fn horizons(&mut self) -> Result<Horizons, TransactionError> {
         let mut horizons = Horizons::read(self.transaction, self.database).await?;
         if mutant("ttl-01") {
             let collections = self.catalog.collections.iter().map(|each| Expiring::Collection(each.id));
@@ -35,7 +35,7 @@ impl<'a> View<'a> {
     }
 
     /// The horizons, if one of them hides records of the collection from this view.
-    pub(crate) async fn backlog(&mut self, collection: CollectionId) -> Result<Option<Horizons>, Abort> {
+    pub(crate) async fn backlog(&mut self, collection: CollectionId) -> Result<Option<Horizons>, TransactionError> {
         if !self.may_hide_expired(collection) {
             return Ok(None);
         }
@@ -48,7 +48,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: CollectionId,
         ids: &[DocumentId],
-    ) -> Result<BTreeSet<DocumentId>, Abort> {
+    ) -> Result<BTreeSet<DocumentId>, TransactionError> {
         match self.backlog(collection).await? {
             Some(horizons) => Box::pin(self.expired_under(&horizons, collection, ids)).await,
             None => Ok(BTreeSet::new()),
@@ -61,7 +61,7 @@ impl<'a> View<'a> {
         horizons: &Horizons,
         collection: CollectionId,
         ids: &[DocumentId],
-    ) -> Result<BTreeSet<DocumentId>, Abort> {
+    ) -> Result<BTreeSet<DocumentId>, TransactionError> {
         let stored = self.cells(collection, ids).await?;
         self.expired_among(horizons, collection, self.upgraded(collection, stored)?).await
     }
@@ -71,7 +71,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: CollectionId,
         stored: &mut Vec<(DocumentId, Cell)>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         if let Some(horizons) = self.backlog(collection).await? {
             let expired = self.expired_among(&horizons, collection, stored.clone()).await?;
             if !expired.is_empty() {
@@ -94,7 +94,7 @@ impl<'a> View<'a> {
         horizons: &Horizons,
         collection: CollectionId,
         stored: Vec<(DocumentId, Cell)>,
-    ) -> Result<BTreeSet<DocumentId>, Abort> {
+    ) -> Result<BTreeSet<DocumentId>, TransactionError> {
         let mut references = foreign_keys(self.catalog);
         references.retain(|key| key.on_delete == OnDelete::Cascade && self.is_affected(horizons, key.target));
         let asked: BTreeSet<DocumentId> = stored.iter().map(|(id, _)| *id).collect();
@@ -135,7 +135,7 @@ impl<'a> View<'a> {
         collection: &Collection,
         id: DocumentId,
         cell: &Cell,
-    ) -> Result<bool, Abort> {
+    ) -> Result<bool, TransactionError> {
         let is_behind = |cell: &Cell| {
             horizons.hides(Expiring::Collection(collection.id), collection.expiry(Document::trusted(&cell.value)))
         };

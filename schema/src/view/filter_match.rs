@@ -1,7 +1,7 @@
 //! Evaluates a filter for a batch of records: each relation is one batch of reads, whatever the number of records.
 
 use super::{IndexRef, Record, View};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::filter::{Condition, Filter, Quantifier, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ impl View<'_> {
     ///
     /// # Errors
     /// Those of the transaction.
-    pub async fn matches(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, Abort> {
+    pub async fn matches(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
         let mut matches = self.evaluate_filter(filter, records).await?;
         if let Some(operation) = filter.requires.filter(|_| self.policy().is_some()) {
             let ids =
@@ -24,7 +24,7 @@ impl View<'_> {
         Ok(matches)
     }
 
-    async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, Abort> {
+    async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
         let first = |record: &Record| filter.root.truth(&scope(record), &Unresolved);
         let mut truths: Vec<Truth> = records.iter().map(first).collect();
         if filter.relations.is_empty() {
@@ -70,7 +70,7 @@ impl Resolution for Resolved {
 }
 
 /// Follows every relation of the filter for all records.
-async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, Abort> {
+async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, TransactionError> {
     let mut relations = Vec::with_capacity(filter.relations.len());
     for (number, relation) in filter.relations.iter().enumerate() {
         let leaks = if matches!(relation.condition, Condition::Count(_)) { mutant("acc-07") } else { mutant("acc-06") };
@@ -107,7 +107,7 @@ impl RelationReader<'_> {
         relation: &Relation,
         field: FieldId,
         ids: Vec<DocumentId>,
-    ) -> Result<RelationTruth, Abort> {
+    ) -> Result<RelationTruth, TransactionError> {
         Ok(match &relation.condition {
             // Referential integrity guarantees that the target exists.
             Condition::Exists(wanted) => {
@@ -122,7 +122,7 @@ impl RelationReader<'_> {
         })
     }
 
-    async fn by_record(&mut self, relation: &Relation, records: &[&Record]) -> Result<RelationTruth, Abort> {
+    async fn by_record(&mut self, relation: &Relation, records: &[&Record]) -> Result<RelationTruth, TransactionError> {
         let parents = ascending(records.iter().map(|record| record.id).collect());
         let relatives = match relation.kind {
             RelationKind::Unique { index, .. } => {
@@ -156,7 +156,7 @@ impl RelationReader<'_> {
         quantifier: Quantifier,
         filter: &Filter,
         relatives: &[Vec<DocumentId>],
-    ) -> Result<Vec<Truth>, Abort> {
+    ) -> Result<Vec<Truth>, TransactionError> {
         let matching = self.matching(target, filter, relatives.concat()).await?;
         let truth = |id: &DocumentId| Truth::of(matching.binary_search(id).is_ok());
         Ok(relatives.iter().map(|ids| quantifier.over(ids.iter().map(truth))).collect())
@@ -168,7 +168,7 @@ impl RelationReader<'_> {
         target: CollectionId,
         filter: &Filter,
         ids: Vec<DocumentId>,
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         let ids = ascending(ids);
         let found = self.view.records(target, &ids).await?;
         let records: Vec<Record> = found.into_iter().flatten().collect();

@@ -5,7 +5,7 @@
 
 use super::policy::CollectionPolicy;
 use super::{Policy, Record, View};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::filter::Filter;
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -14,7 +14,7 @@ use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, ValueRef};
 /// Documents that are held in memory at once to evaluate a rule.
 pub(super) const BATCH: usize = 1_000;
 
-pub(super) type Evaluation<'f, T> = BoxFuture<'f, Result<T, Abort>>;
+pub(super) type Evaluation<'f, T> = BoxFuture<'f, Result<T, TransactionError>>;
 
 impl<'a> View<'a> {
     /// The same view for a caller with this policy.
@@ -23,13 +23,13 @@ impl<'a> View<'a> {
     }
 
     /// The same view without rules: for rules themselves.
-    pub(crate) fn unrestricted(&mut self) -> View<'_> {
+    pub(crate) fn without_rules(&mut self) -> View<'_> {
         View { policy: None, shows_expired: false, ..self.reborrow() }
     }
 
     /// All that is stored: for constraints, which hold of hidden and expired records too.
-    pub(crate) fn unfiltered(&mut self) -> View<'_> {
-        self.unrestricted().including_expired()
+    pub(crate) fn including_hidden(&mut self) -> View<'_> {
+        self.without_rules().including_expired()
     }
 
     /// Changes the policy, and returns the previous one.
@@ -39,7 +39,7 @@ impl<'a> View<'a> {
 
     /// The view, which is unrestricted if the planted bug is active.
     pub(crate) fn unless_mutant(&mut self, is_active: bool) -> View<'_> {
-        if is_active { self.unrestricted() } else { self.reborrow() }
+        if is_active { self.without_rules() } else { self.reborrow() }
     }
 
     pub(crate) fn policy(&self) -> Option<&'a Policy> {
@@ -62,7 +62,7 @@ impl<'a> View<'a> {
         operation: AccessOperation,
         collection: CollectionId,
         ids: &[DocumentId],
-    ) -> Result<Vec<Option<Record>>, Abort> {
+    ) -> Result<Vec<Option<Record>>, TransactionError> {
         let mut records = self.records(collection, ids).await?;
         let permitted =
             self.permitted(collection, operation, records.iter().flatten().map(|record| record.id).collect()).await?;
@@ -77,7 +77,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: &Collection,
         stored: Vec<(DocumentId, Cell)>,
-    ) -> Result<Vec<Record>, Abort> {
+    ) -> Result<Vec<Record>, TransactionError> {
         let mut stored = self.upgraded(collection.id, stored)?;
         if self.may_hide_expired(collection.id) {
             Box::pin(self.drop_expired(collection.id, &mut stored)).await?;
@@ -108,7 +108,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: &Collection,
         id: DocumentId,
-    ) -> Result<Vec<FieldId>, Abort> {
+    ) -> Result<Vec<FieldId>, TransactionError> {
         let (Some(policy), mut unreadable) = (self.policy, Vec::new()) else { return Ok(Vec::new()) };
         for field in &collection.fields {
             let is_shown = match policy.of(collection.id).masks.iter().find(|(masked, _)| *masked == field.id) {
@@ -120,7 +120,7 @@ impl<'a> View<'a> {
         Ok(unreadable)
     }
 
-    async fn mask_fields(&mut self, policy: &CollectionPolicy, records: &mut [Record]) -> Result<(), Abort> {
+    async fn mask_fields(&mut self, policy: &CollectionPolicy, records: &mut [Record]) -> Result<(), TransactionError> {
         // One field's rule may read another masked field, so all are evaluated first.
         let mut shown = Vec::with_capacity(policy.masks.len());
         for (field, rule) in &policy.masks {
@@ -138,7 +138,7 @@ impl<'a> View<'a> {
         collection: CollectionId,
         operation: AccessOperation,
         mut ids: Vec<DocumentId>,
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         ids.sort_unstable();
         ids.dedup();
         let ids = self.screened(collection, ids).await?;
@@ -153,7 +153,7 @@ impl<'a> View<'a> {
         Box::pin(async move {
             let mut found = Vec::new();
             for ids in ids.chunks(BATCH) {
-                let records = self.unfiltered().visible(rule.collection, ids).await?;
+                let records = self.including_hidden().visible(rule.collection, ids).await?;
                 let matches = self.evaluate(rule, &records).await?;
                 found.extend(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id));
             }
@@ -167,7 +167,7 @@ impl<'a> View<'a> {
         collection: CollectionId,
         fields: &[FieldId],
         records: &mut [Record],
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         for field in self.collection(collection).fields.iter().filter(|field| fields.contains(&field.id)) {
             let FieldKind::ToOne { target, .. } = field.kind else { continue };
             if !self.hides(target) {
@@ -190,6 +190,6 @@ impl<'a> View<'a> {
 
     /// Whether each record satisfies a rule's condition. Boxed: this closes the cycle through `Filter::matches`.
     pub(crate) fn evaluate<'f>(&'f mut self, rule: &'f Filter, records: &'f [Record]) -> Evaluation<'f, Vec<bool>> {
-        Box::pin(async move { self.unrestricted().matches(rule, records).await })
+        Box::pin(async move { self.without_rules().matches(rule, records).await })
     }
 }

@@ -4,7 +4,7 @@
 
 use super::View;
 use super::scan::ScanSource;
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::{AccessOperation, Catalog, Field, FieldKind};
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::key::Direction;
@@ -54,14 +54,18 @@ impl IndexEntry {
     }
 
     /// The record that it points to.
-    pub(crate) fn id(&self) -> Result<DocumentId, Abort> {
+    pub(crate) fn id(&self) -> Result<DocumentId, TransactionError> {
         entry_id(self.key(), &self.0.1)
     }
 }
 
 impl View<'_> {
     /// The record that holds each key of a unique index.
-    pub(crate) async fn unique(&mut self, index: IndexRef, keys: &[Key]) -> Result<Vec<Option<DocumentId>>, Abort> {
+    pub(crate) async fn unique(
+        &mut self,
+        index: IndexRef,
+        keys: &[Key],
+    ) -> Result<Vec<Option<DocumentId>>, TransactionError> {
         debug_assert!(index.is_declared(self.catalog), "{index:?} is in the catalog");
         assert!(keys.iter().all(|key| key::index_id(key).is_ok_and(|id| id == index.id)), "keys lie in their index");
         let cells = self.transaction.get_many(Space::Index, keys).await?;
@@ -80,7 +84,7 @@ impl View<'_> {
         &mut self,
         index: IndexRef,
         parents: &[DocumentId],
-    ) -> Result<Vec<Option<DocumentId>>, Abort> {
+    ) -> Result<Vec<Option<DocumentId>>, TransactionError> {
         let key = |parent: &DocumentId| relation_prefix(self.database, index.id, *parent).into_boxed_slice();
         let keys: Vec<Key> = parents.iter().map(key).collect();
         let mut found = self.unique(index, &keys).await?;
@@ -98,7 +102,7 @@ impl View<'_> {
         index: IndexRef,
         parents: &[DocumentId],
         limit: usize,
-    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
+    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
         let ranges = parents.iter().map(|parent| self.relation_range(index, *parent)).collect();
         if !self.rules_hide(index.target) {
             return self.ids_in_ranges(index, ranges, limit).await;
@@ -119,7 +123,7 @@ impl View<'_> {
         parent: DocumentId,
         since: Version,
         limit: usize,
-    ) -> Result<Option<bool>, Abort> {
+    ) -> Result<Option<bool>, TransactionError> {
         let range = self.relation_range(index, parent);
         Ok(self.transaction.has_changed(&range, since, limit).await?)
     }
@@ -131,7 +135,7 @@ impl View<'_> {
         index: IndexRef,
         ranges: Vec<KeyRange>,
         each: usize,
-    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
+    ) -> Result<Vec<Vec<DocumentId>>, TransactionError> {
         let limit = (BATCH_ENTRIES_MAX / ranges.len().max(1)).max(RANGE_ENTRIES_MIN).min(each);
         let mut scans: Vec<Scan> = ranges.into_iter().map(|range| Scan { range, reverse: false, limit }).collect();
         let first = self.entries(index, &scans).await?;
@@ -154,7 +158,11 @@ impl View<'_> {
     }
 
     /// The entries of several ranges of one index.
-    pub(crate) async fn entries(&mut self, index: IndexRef, scans: &[Scan]) -> Result<Vec<Vec<IndexEntry>>, Abort> {
+    pub(crate) async fn entries(
+        &mut self,
+        index: IndexRef,
+        scans: &[Scan],
+    ) -> Result<Vec<Vec<IndexEntry>>, TransactionError> {
         self.assert_within(ScanSource::Index(index), scans.iter().map(|scan| &scan.range));
         let found = self.rows(ScanSource::Index(index), scans).await?;
         Ok(found.into_iter().map(|rows| rows.into_iter().map(IndexEntry).collect()).collect())
@@ -173,6 +181,6 @@ pub(crate) fn relation_prefix(database: DatabaseId, index: IndexId, parent: Docu
 }
 
 /// Unique entries have the record's id in their value, others at the end of their key.
-pub(super) fn entry_id(key: &[u8], cell: &Cell) -> Result<DocumentId, Abort> {
+pub(super) fn entry_id(key: &[u8], cell: &Cell) -> Result<DocumentId, TransactionError> {
     Ok(key::document_id(if cell.value.is_empty() { key } else { &cell.value })?)
 }

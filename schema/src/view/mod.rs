@@ -14,15 +14,15 @@ mod past;
 mod policy;
 mod record;
 mod scan;
-mod screen;
 mod statistics;
+mod visibility;
 mod write;
 
 use crate::catalog::{Catalog, Collection, Index};
 use crate::input_path::InputPath;
 use crate::migrate::Upgrades;
 use crate::record_key::RecordKey;
-use crate::{Abort, Input, PathItem};
+use crate::{Input, PathItem, TransactionError};
 
 use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, Space, Version, key};
@@ -111,7 +111,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: CollectionId,
         ids: &[DocumentId],
-    ) -> Result<Vec<Option<Record>>, Abort> {
+    ) -> Result<Vec<Option<Record>>, TransactionError> {
         if is_ascending(ids) {
             let mut found = self.fetch(collection, ids).await?.into_iter().peekable();
             return Ok(ids.iter().map(|id| found.next_if(|record| record.id == *id)).collect());
@@ -124,7 +124,11 @@ impl<'a> View<'a> {
     }
 
     /// As [`View::records`], without the gaps.
-    pub(crate) async fn visible(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+    pub(crate) async fn visible(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Record>, TransactionError> {
         if ids.len() <= UNSORTED_MAX || is_ascending(ids) {
             return self.fetch(collection, ids).await;
         }
@@ -132,7 +136,7 @@ impl<'a> View<'a> {
     }
 
     /// Reads the documents in the order of `ids`, and passes them through the gate.
-    async fn fetch(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+    async fn fetch(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, TransactionError> {
         if ids.is_empty() {
             return Ok(Vec::new());
         }
@@ -141,7 +145,11 @@ impl<'a> View<'a> {
     }
 
     /// The stored documents in the order of `ids`.
-    async fn cells(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<(DocumentId, Cell)>, Abort> {
+    async fn cells(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<(DocumentId, Cell)>, TransactionError> {
         let keys: Vec<Key> = ids.iter().map(|id| key::document(self.database, collection, *id)).collect();
         let cells = self.transaction.get_many(Space::Document, &keys).await?;
         let mut stored = Vec::with_capacity(cells.len());
@@ -154,7 +162,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: CollectionId,
         key: &RecordKey,
-    ) -> Result<Option<DocumentId>, Abort> {
+    ) -> Result<Option<DocumentId>, TransactionError> {
         Ok(match key {
             RecordKey::Id(id) => Some(*id),
             RecordKey::Unique(key) => {
@@ -174,7 +182,7 @@ impl<'a> View<'a> {
         collection: &Collection,
         key: &Input,
         path: &[PathItem],
-    ) -> Result<Option<DocumentId>, Abort> {
+    ) -> Result<Option<DocumentId>, TransactionError> {
         let key = RecordKey::read(self.catalog, self.database, collection, key, &InputPath::Root(path))?;
         match self.resolve(collection.id, &key).await? {
             Some(id) if key == RecordKey::Id(id) || self.hides(collection.id) => {
@@ -185,7 +193,7 @@ impl<'a> View<'a> {
     }
 
     /// How many records a collection has, including those that rules hide.
-    pub(crate) async fn count(&mut self, collection: CollectionId) -> Result<u64, Abort> {
+    pub(crate) async fn count(&mut self, collection: CollectionId) -> Result<u64, TransactionError> {
         if self.screens(collection).await? {
             return self.full_scan(ScanSource::Collection(collection)).count(self).await;
         }

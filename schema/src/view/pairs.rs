@@ -1,17 +1,17 @@
 //! The view's side for buckets: rows of the key-value space. `kv/` applies their rules and their expiry.
 
 use super::View;
-use crate::{Abort, feature_level};
+use crate::{TransactionError, feature_level};
 use vivarium_consensus::FeatureLevel;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::{Cell, Key, Space};
 
 impl View<'_> {
-    pub(crate) async fn get_kv(&mut self, key: &Key) -> Result<Option<Cell>, Abort> {
+    pub(crate) async fn get_kv(&mut self, key: &Key) -> Result<Option<Cell>, TransactionError> {
         Ok(self.transaction.get_many(Space::KeyValue, std::slice::from_ref(key)).await?.pop().flatten())
     }
 
-    pub(crate) async fn scan_kv(&mut self, scan: &Scan) -> Result<Vec<(Bytes, Cell)>, Abort> {
+    pub(crate) async fn scan_kv(&mut self, scan: &Scan) -> Result<Vec<(Bytes, Cell)>, TransactionError> {
         Ok(self.transaction.scan_many(Space::KeyValue, std::slice::from_ref(scan)).await?.pop().unwrap_or_default())
     }
 
@@ -24,7 +24,7 @@ impl View<'_> {
     }
 
     /// Fails while a member runs a release without buckets. Once the transaction commits, no such node can join.
-    pub(crate) async fn require_buckets(&mut self) -> Result<(), Abort> {
+    pub(crate) async fn require_buckets(&mut self) -> Result<(), TransactionError> {
         if self.transaction.required_level()? >= FeatureLevel::LIVE_DATA {
             return Ok(());
         }

@@ -1,7 +1,7 @@
 //! Views of older versions, in today's schema and under today's rules.
 
 use super::{Policy, Record, View};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::Collection;
 use crate::migrate::Upgrades;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ impl<'a> View<'a> {
     }
 
     /// An older version of the same snapshot, without the transaction's writes.
-    pub(crate) fn fork(&self, version: Version) -> Result<Fork, Abort> {
+    pub(crate) fn fork(&self, version: Version) -> Result<Fork, TransactionError> {
         Ok(Fork(self.transaction.at(version)?))
     }
 
@@ -40,7 +40,7 @@ impl<'a> View<'a> {
         id: DocumentId,
         through: Version,
         limit: usize,
-    ) -> Result<Vec<CommitChanges>, Abort> {
+    ) -> Result<Vec<CommitChanges>, TransactionError> {
         Ok(self.transaction.versions(self.database, collection, id, through, limit).await?)
     }
 
@@ -70,7 +70,7 @@ impl<'a> View<'a> {
         &self,
         collection: CollectionId,
         stored: Vec<(DocumentId, Cell)>,
-    ) -> Result<Vec<(DocumentId, Cell)>, Abort> {
+    ) -> Result<Vec<(DocumentId, Cell)>, TransactionError> {
         let Some(upgrades) = self.upgrades else { return Ok(stored) };
         stored.into_iter().map(|(id, cell)| Ok((id, upgrades.apply(collection, cell, self.version())?))).collect()
     }
@@ -80,7 +80,7 @@ impl<'a> View<'a> {
         &mut self,
         collection: &Collection,
         records: &mut Vec<Record>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let view = self.reborrow();
         let (Some(transaction), Some(policy)) = (view.newest, view.policy) else { return Ok(()) };
         let policy = policy.of(collection.id);

@@ -3,7 +3,7 @@
 use super::View;
 use super::index::{IndexEntry, IndexRef, entry_id};
 use super::record::Record;
-use crate::Abort;
+use crate::TransactionError;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Document, DocumentId, KeyRange, Space, key};
@@ -71,7 +71,7 @@ impl ScanSource {
     }
 
     /// The id of a row's record.
-    pub(super) fn id(self, key: &[u8], cell: &Cell) -> Result<DocumentId, Abort> {
+    pub(super) fn id(self, key: &[u8], cell: &Cell) -> Result<DocumentId, TransactionError> {
         match self {
             ScanSource::Collection(_) => Ok(key::document_id(key)?),
             ScanSource::Index(_) => entry_id(key, cell),
@@ -95,7 +95,7 @@ impl ScanSource {
 
 impl RangeScan {
     /// The next rows, at most `limit`; none at the end.
-    pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, Abort> {
+    pub(crate) async fn next(&mut self, view: &mut View<'_>, limit: usize) -> Result<RowBatch, TransactionError> {
         let source = self.source;
         if self.ended || limit == 0 {
             return Ok(RowBatch { source, rows: Vec::new() });
@@ -114,7 +114,7 @@ impl RangeScan {
         view: &mut View<'_>,
         limit: usize,
         visit: &mut (impl FnMut(&[u8]) + Send),
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         if view.screens(self.source.collection()).await? {
             Box::pin(self.next(view, limit)).await?.rows.iter().for_each(|(key, _)| visit(key));
             return Ok(());
@@ -127,7 +127,7 @@ impl RangeScan {
     }
 
     /// Skips up to `count` rows and returns how many there were.
-    pub(crate) async fn skip(&mut self, view: &mut View<'_>, count: usize) -> Result<usize, Abort> {
+    pub(crate) async fn skip(&mut self, view: &mut View<'_>, count: usize) -> Result<usize, TransactionError> {
         let mut skipped = 0;
         while skipped < count && !self.ended {
             self.visit_keys(view, (count - skipped).min(SKIP_BATCH), &mut |_| skipped += 1).await?;
@@ -136,7 +136,7 @@ impl RangeScan {
     }
 
     /// Counts the remaining rows.
-    pub(crate) async fn count(mut self, view: &mut View<'_>) -> Result<u64, Abort> {
+    pub(crate) async fn count(mut self, view: &mut View<'_>) -> Result<u64, TransactionError> {
         Ok(self.skip(view, usize::MAX).await? as u64)
     }
 
@@ -171,12 +171,12 @@ impl RowBatch {
     }
 
     /// The id of each row's record.
-    pub(crate) fn ids(&self) -> impl Iterator<Item = Result<DocumentId, Abort>> {
+    pub(crate) fn ids(&self) -> impl Iterator<Item = Result<DocumentId, TransactionError>> {
         self.rows.iter().map(|(key, cell)| self.source.id(key, cell))
     }
 
     /// The rows' records. Those of index entries are fetched in one batch.
-    pub(crate) async fn records(self, view: &mut View<'_>) -> Result<Vec<Record>, Abort> {
+    pub(crate) async fn records(self, view: &mut View<'_>) -> Result<Vec<Record>, TransactionError> {
         match self.source {
             ScanSource::Collection(collection) => {
                 let mut stored = Vec::with_capacity(self.rows.len());
@@ -189,7 +189,7 @@ impl RowBatch {
                 view.unless_mutant(mutant("acc-03")).admit(collection, stored).await
             }
             ScanSource::Index(index) => {
-                let ids = self.ids().collect::<Result<Vec<_>, Abort>>()?;
+                let ids = self.ids().collect::<Result<Vec<_>, TransactionError>>()?;
                 view.unless_mutant(mutant("acc-03")).visible(index.target, &ids).await
             }
         }

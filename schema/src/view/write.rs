@@ -2,7 +2,7 @@
 
 use super::View;
 use super::index::{IndexRef, entry_id, relation_prefix};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::{Field, FieldKind};
 use vivarium_consensus::TombstoneId;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, Key, Space, key};
@@ -60,7 +60,7 @@ impl View<'_> {
     pub(crate) async fn stored_documents(
         &mut self,
         ids: &[(CollectionId, DocumentId)],
-    ) -> Result<Vec<Option<Cell>>, Abort> {
+    ) -> Result<Vec<Option<Cell>>, TransactionError> {
         let keys: Vec<Key> =
             ids.iter().map(|(collection, id)| key::document(self.database, *collection, *id)).collect();
         Ok(self.transaction.get_many(Space::Document, &keys).await?)
@@ -70,7 +70,7 @@ impl View<'_> {
     pub(crate) async fn probe_entries(
         &mut self,
         entries: Vec<EntryKey>,
-    ) -> Result<Vec<(Key, Option<DocumentId>)>, Abort> {
+    ) -> Result<Vec<(Key, Option<DocumentId>)>, TransactionError> {
         let is_declared = |entry: &EntryKey| {
             key::index_id(&entry.key).is_ok_and(|id| IndexRef::new(id, entry.target).is_declared(self.catalog))
         };
@@ -101,7 +101,7 @@ impl View<'_> {
     }
 
     /// What forbids [`View::put_tombstone`], if anything. May ask other nodes, so call it only when a tombstone is due.
-    pub(crate) async fn tombstone_obstacle(&mut self) -> Result<Option<TombstoneObstacle>, Abort> {
+    pub(crate) async fn tombstone_obstacle(&mut self) -> Result<Option<TombstoneObstacle>, TransactionError> {
         if self.catalog.pending.is_some() {
             return Ok(Some(TombstoneObstacle::SchemaChange));
         }
@@ -110,7 +110,7 @@ impl View<'_> {
     }
 
     /// Hides all links of a record in one relation with a single write. The sweep removes them later.
-    pub(crate) fn put_tombstone(&mut self, indexes: LinkIndexes, record: DocumentId) -> Result<(), Abort> {
+    pub(crate) fn put_tombstone(&mut self, indexes: LinkIndexes, record: DocumentId) -> Result<(), TransactionError> {
         let (links, inverse_links) = (indexes.forward.id, indexes.inverse.id);
         Ok(self.transaction.unlink(&TombstoneId { database: self.database, links, inverse_links, record })?)
     }

@@ -8,7 +8,7 @@ use crate::catalog::{AccessOperation, Collection, Field};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::view::{BoundCondition, BoundRule, Record};
-use crate::{Abort, Code, Input};
+use crate::{Code, Input, TransactionError};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
@@ -43,7 +43,7 @@ impl<'a> WorkingSet<'a> {
         operation: AccessOperation,
         collection: CollectionId,
         id: DocumentId,
-    ) -> Result<bool, Abort> {
+    ) -> Result<bool, TransactionError> {
         let is_open = !self.is_restricted() && !self.view.may_hide_expired(collection);
         Ok(is_open || !self.view.permitted(collection, operation, vec![id]).await?.is_empty())
     }
@@ -57,11 +57,11 @@ impl<'a> WorkingSet<'a> {
         operation: AccessOperation,
         (collection, id): (CollectionId, DocumentId),
         fields: &[FieldId],
-        place: &InputPath<'_>,
-    ) -> Result<Permit<'a>, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Permit<'a>, TransactionError> {
         let mut permit = Permit { collection, id, operation, candidates: Vec::new() };
         if self.is_restricted() {
-            Box::pin(self.find_candidates(&mut permit, fields, place)).await?;
+            Box::pin(self.find_candidates(&mut permit, fields, path)).await?;
         }
         Ok(permit)
     }
@@ -75,26 +75,26 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         permit: &Permit<'a>,
         revision: &Revision<'_>,
-        place: &InputPath<'_>,
-    ) -> Result<(), Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
         if !self.is_restricted() {
             return Ok(());
         }
-        let record = self.view.unrestricted().admit(revision.collection, vec![(revision.id, revision.cell())]).await?;
-        Box::pin(self.check(permit, record.first(), place)).await
+        let record = self.view.without_rules().admit(revision.collection, vec![(revision.id, revision.cell())]).await?;
+        Box::pin(self.check(permit, record.first(), path)).await
     }
 
     /// As [`WorkingSet::confirm_revision`], of a record whose links have changed.
-    pub(super) async fn confirm(&mut self, permit: &Permit<'a>, place: &InputPath<'_>) -> Result<(), Abort> {
+    pub(super) async fn confirm(&mut self, permit: &Permit<'a>, path: &InputPath<'_>) -> Result<(), TransactionError> {
         let record = self.stored(permit).await?;
-        Box::pin(self.check(permit, record.as_ref(), place)).await
+        Box::pin(self.check(permit, record.as_ref(), path)).await
     }
 
     /// Keeps the permit of a record that is now written, for the changes of its links that follow.
     ///
     /// # Errors
     /// As [`WorkingSet::stop_if_invalid`].
-    pub(super) fn keep(&mut self, permit: Permit<'a>) -> Result<(), Abort> {
+    pub(super) fn keep(&mut self, permit: Permit<'a>) -> Result<(), TransactionError> {
         if self.is_restricted() {
             self.permits.insert((permit.collection, permit.id), permit);
         }
@@ -102,7 +102,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Ends a restricted caller's mutation with the violations so far, if there are any.
-    pub(super) fn stop_if_invalid(&mut self) -> Result<(), Abort> {
+    pub(super) fn stop_if_invalid(&mut self) -> Result<(), TransactionError> {
         if self.is_restricted() { Ok(self.deferred.take_broken()?) } else { Ok(()) }
     }
 
@@ -110,10 +110,10 @@ impl<'a> WorkingSet<'a> {
     pub(super) async fn reconfirm(
         &mut self,
         record: (CollectionId, DocumentId),
-        place: &InputPath<'_>,
-    ) -> Result<(), Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
         match self.permits.get(&record).cloned() {
-            Some(permit) => self.confirm(&permit, place).await,
+            Some(permit) => self.confirm(&permit, path).await,
             None => Ok(()),
         }
     }
@@ -123,11 +123,11 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         collection: CollectionId,
         ids: &'i [DocumentId],
-        place: &InputPath<'_>,
-    ) -> Result<Deletable<'i>, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Deletable<'i>, TransactionError> {
         for id in ids {
             // Nothing is left to check after a delete.
-            drop(self.permit(AccessOperation::Delete, (collection, *id), &[], place).await?);
+            drop(self.permit(AccessOperation::Delete, (collection, *id), &[], path).await?);
         }
         Ok(Deletable(ids))
     }
@@ -136,8 +136,8 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         permit: &mut Permit<'a>,
         fields: &[FieldId],
-        place: &InputPath<'_>,
-    ) -> Result<(), Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
         let policy = self.view.policy().expect("only a restricted caller has rules");
         let (compiled, operation) = (policy.of(permit.collection), permit.operation);
         let account = self.catalog.account.filter(|account| policy.signs_up && account.collection == permit.collection);
@@ -165,7 +165,7 @@ impl<'a> WorkingSet<'a> {
                 }
             }
             if candidates.is_empty() {
-                return Err(self.forbidden(permit, record.as_ref(), field, failed, place).await?);
+                return Err(self.forbidden(permit, record.as_ref(), field, failed, path).await?);
             }
             permit.candidates.push((field, candidates));
         }
@@ -176,8 +176,8 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         permit: &Permit<'a>,
         record: Option<&Record>,
-        place: &InputPath<'_>,
-    ) -> Result<(), Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
         self.stop_if_invalid()?;
         if permit.operation == AccessOperation::Update && mutant("acc-14") {
             return Ok(());
@@ -189,23 +189,27 @@ impl<'a> WorkingSet<'a> {
             }
             if !holds {
                 let failed = rules.iter().map(|rule| (rule.number, "check", postcondition(rule, permit.operation)));
-                return Err(self.forbidden(permit, record, *field, failed.collect(), place).await?);
+                return Err(self.forbidden(permit, record, *field, failed.collect(), path).await?);
             }
         }
         Ok(())
     }
 
     /// A permit's record as rules see it.
-    async fn stored(&mut self, permit: &Permit<'_>) -> Result<Option<Record>, Abort> {
-        Ok(self.view.unrestricted().records(permit.collection, &[permit.id]).await?.pop().flatten())
+    async fn stored(&mut self, permit: &Permit<'_>) -> Result<Option<Record>, TransactionError> {
+        Ok(self.view.without_rules().records(permit.collection, &[permit.id]).await?.pop().flatten())
     }
 
-    async fn holds(&mut self, condition: Option<&BoundCondition>, record: Option<&Record>) -> Result<bool, Abort> {
+    async fn holds(
+        &mut self,
+        condition: Option<&BoundCondition>,
+        record: Option<&Record>,
+    ) -> Result<bool, TransactionError> {
         let Some(condition) = condition else { return Ok(true) };
         self.satisfies(&condition.filter, record).await
     }
 
-    async fn satisfies(&mut self, filter: &Filter, record: Option<&Record>) -> Result<bool, Abort> {
+    async fn satisfies(&mut self, filter: &Filter, record: Option<&Record>) -> Result<bool, TransactionError> {
         let Some(record) = record else { return Ok(false) };
         Ok(self.view.evaluate(filter, std::slice::from_ref(record)).await? == [true])
     }
@@ -217,8 +221,8 @@ impl<'a> WorkingSet<'a> {
         record: Option<&Record>,
         field: Option<&Field>,
         failed: Vec<(usize, &'static str, Option<&BoundCondition>)>,
-        place: &InputPath<'_>,
-    ) -> Result<Abort, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<TransactionError, TransactionError> {
         let policy = self.view.policy().expect("only a restricted caller is refused");
         let collection = self.collection(permit.collection);
         let field = field.filter(|field| policy.diagnostics || policy.names(collection, field));
@@ -242,7 +246,7 @@ impl<'a> WorkingSet<'a> {
                 message += &format!(" Rule {number} of {owner}: {argument} fails at {members}.");
             }
         }
-        Ok(place.fail(Code::Forbidden, message).with("type", collection.name.as_str()).into())
+        Ok(path.fail(Code::Forbidden, message).with("type", collection.name.as_str()).into())
     }
 
     /// The top-level members of a condition that a record does not satisfy.
@@ -251,7 +255,7 @@ impl<'a> WorkingSet<'a> {
         collection: &Collection,
         condition: Option<&BoundCondition>,
         record: Option<&Record>,
-    ) -> Result<Vec<String>, Abort> {
+    ) -> Result<Vec<String>, TransactionError> {
         let Some(BoundCondition { source: Input::Object(members), .. }) = condition else { return Ok(Vec::new()) };
         let mut failing = Vec::new();
         for member in members {

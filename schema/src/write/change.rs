@@ -13,7 +13,7 @@ use crate::catalog::{Collection, Field, FieldKind};
 use crate::input_path::InputPath;
 use crate::view::relation_prefix;
 use crate::view::{IndexRef, LinkIndexes};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
@@ -34,7 +34,7 @@ pub(super) enum ChangeEffect {
 pub(super) async fn load_holders(
     working_set: &mut WorkingSet<'_>,
     changes: &[(&Collection, &Change)],
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let mut holders: BTreeSet<(CollectionId, DocumentId)> = BTreeSet::new();
     for (collection, change) in changes {
         let kind = collection.field(change.field).map(|field| field.kind);
@@ -54,11 +54,11 @@ pub(super) async fn apply(
     collection: &Collection,
     id: DocumentId,
     changes: &[Change],
-) -> Result<ChangeEffect, Abort> {
+) -> Result<ChangeEffect, TransactionError> {
     let mut touched = ChangeEffect::Links;
     for change in changes {
         let field = collection.field(change.field).expect("a change is of one of the collection's fields");
-        let place = InputPath::Whole(&change.path);
+        let path = InputPath::Whole(&change.path);
         if working_set.is_restricted() {
             // The writes so far may have changed which targets are visible.
             working_set.load_targets(change.action.targets()).await?;
@@ -67,20 +67,19 @@ pub(super) async fn apply(
             (Action::One(one), FieldKind::OneToOne { index, .. }) => {
                 let (target, reference) = holder(working_set, &field.kind).expect("the other side is in the catalog");
                 let inverse_side = InverseHolder { collection: target, reference, index: IndexRef::new(index, target) };
-                change_one(working_set, &inverse_side, id, one, (collection, field, &place)).await?;
+                change_one(working_set, &inverse_side, id, one, (collection, field, &path)).await?;
                 touched = ChangeEffect::Records;
             }
             (Action::Many(many), FieldKind::OneToMany { index, .. }) => {
                 let (target, reference) = holder(working_set, &field.kind).expect("the other side is in the catalog");
                 let side =
                     Side::Holders(InverseHolder { collection: target, reference, index: IndexRef::new(index, target) });
-                change_many(working_set, &side, id, many, (collection, field, &place)).await?;
+                change_many(working_set, &side, id, many, (collection, field, &path)).await?;
                 touched = ChangeEffect::Records;
             }
             (Action::Many(many), FieldKind::ManyToMany { .. }) => {
                 let side = Side::Links(LinkIndexes::of(collection.id, field));
-                if change_many(working_set, &side, id, many, (collection, field, &place)).await?
-                    == ChangeEffect::Records
+                if change_many(working_set, &side, id, many, (collection, field, &path)).await? == ChangeEffect::Records
                 {
                     touched = ChangeEffect::Records;
                 }
@@ -97,13 +96,13 @@ pub(super) async fn ensure_not_deleted(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     id: DocumentId,
-    place: &InputPath<'_>,
-) -> Result<(), Abort> {
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
     working_set.load_documents(collection.id, [id]).await?;
     if working_set.exists(collection.id, id) {
         Ok(())
     } else {
-        Err(place.blame(violation::self_deleted(collection, id)).into())
+        Err(path.blame(violation::self_deleted(collection, id)).into())
     }
 }
 
@@ -144,8 +143,8 @@ struct ResolvedTargets<'m> {
 }
 
 impl<'m> ResolvedTargets<'m> {
-    fn of(working_set: &mut WorkingSet<'_>, many: &'m Many) -> Result<ResolvedTargets<'m>, Abort> {
-        let mut all = |targets: &'m [Target]| -> Result<Vec<(DocumentId, &'m Target)>, Abort> {
+    fn of(working_set: &mut WorkingSet<'_>, many: &'m Many) -> Result<ResolvedTargets<'m>, TransactionError> {
+        let mut all = |targets: &'m [Target]| -> Result<Vec<(DocumentId, &'m Target)>, TransactionError> {
             let named = targets.iter().map(|target| Ok(working_set.find_or_defer(target)?.map(|id| (id, target))));
             named.filter_map(Result::transpose).collect()
         };
@@ -166,7 +165,7 @@ impl<'m> ResolvedTargets<'m> {
     }
 
     /// Refuses contradictory actions on one record.
-    fn check_consistent(&self, working_set: &WorkingSet<'_>) -> Result<(), Failure> {
+    fn check_consistent(&self, working_set: &WorkingSet<'_>) -> Result<(), ApiError> {
         let refuse = |what: &str, id: DocumentId, target: &Target| {
             let failure = violation::contradiction(what, working_set.collection(target.collection), id);
             InputPath::Root(&target.path).blame(failure)
@@ -199,7 +198,7 @@ impl<'m> ResolvedTargets<'m> {
     }
 
     /// Refuses to connect a record that a cascade has deleted.
-    async fn ensure_targets_exist(&self, working_set: &mut WorkingSet<'_>) -> Result<(), Abort> {
+    async fn ensure_targets_exist(&self, working_set: &mut WorkingSet<'_>) -> Result<(), TransactionError> {
         for (id, target) in &self.connect_targets {
             working_set.load_documents(target.collection, [*id]).await?;
             if !working_set.exists(target.collection, *id) {
@@ -220,7 +219,7 @@ async fn change_one(
     id: DocumentId,
     one: &One,
     at: At<'_, '_>,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let (collection, field, place) = at;
     let wanted = match one {
         One::To(target) => match working_set.find_or_defer(target)? {
@@ -275,7 +274,7 @@ fn change_many<'f>(
     id: DocumentId,
     many: &'f Many,
     at: At<'f, 'f>,
-) -> BoxFuture<'f, Result<ChangeEffect, Abort>> {
+) -> BoxFuture<'f, Result<ChangeEffect, TransactionError>> {
     Box::pin(async move {
         let mut touched = ChangeEffect::Links;
         let wanted = ResolvedTargets::of(working_set, many)?;
@@ -313,8 +312,8 @@ async fn change_related(
     id: DocumentId,
     wanted: &ResolvedTargets<'_>,
     at: At<'_, '_>,
-) -> Result<(), Abort> {
-    let (collection, field, place) = at;
+) -> Result<(), TransactionError> {
+    let (collection, field, path) = at;
     let target = working_set.collection(side.index().target);
     let mut unrelated = BTreeSet::new();
     let named = wanted.update.iter().map(|(other, key, _)| (*other, *key));
@@ -326,8 +325,8 @@ async fn change_related(
         }
     }
     for (other, key, changes) in wanted.update.iter().filter(|(other, ..)| !unrelated.contains(other)) {
-        let place = InputPath::Root(&key.path);
-        working_set.spend(1, &place)?;
+        let path = InputPath::Root(&key.path);
+        working_set.spend(1, &path)?;
         sometimes("a record is updated through a relation");
         update_one(working_set, target, *other, changes).await?;
     }
@@ -342,14 +341,14 @@ async fn change_related(
         return Ok(());
     }
     let to_delete: Vec<DocumentId> = to_delete.into_iter().collect();
-    working_set.spend(to_delete.len(), place)?;
+    working_set.spend(to_delete.len(), path)?;
     sometimes("records are deleted through a relation");
-    let deletable = working_set.permit_delete(target.id, &to_delete, place).await?;
+    let deletable = working_set.permit_delete(target.id, &to_delete, path).await?;
     // Unlink first: links may restrict the deletion of their ends.
     if let Side::Links(indexes) = side {
         links::update(working_set, *indexes, id, &to_delete, &[]).await?;
     }
-    delete::delete(working_set, target, deletable, place).await
+    delete::delete(working_set, target, deletable, path).await
 }
 
 impl Side<'_> {
@@ -367,7 +366,7 @@ async fn is_related(
     side: &Side<'_>,
     id: DocumentId,
     other: DocumentId,
-) -> Result<bool, Abort> {
+) -> Result<bool, TransactionError> {
     match side {
         Side::Holders(inverse_side) => Ok(referenced_id(working_set, inverse_side, other).await? == Some(id)),
         Side::Links(indexes) => {
@@ -384,7 +383,7 @@ async fn change_holders(
     id: DocumentId,
     wanted: &ResolvedTargets<'_>,
     at: At<'_, '_>,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let there = match &wanted.set {
         Some(_) => relatives(working_set, inverse_side.index, id, at).await?,
         None => Vec::new(),
@@ -411,7 +410,7 @@ async fn referenced_id(
     working_set: &mut WorkingSet<'_>,
     inverse_side: &InverseHolder<'_>,
     holder: DocumentId,
-) -> Result<Option<DocumentId>, Abort> {
+) -> Result<Option<DocumentId>, TransactionError> {
     let Some(cell) = working_set.document(inverse_side.collection, holder).await? else { return Ok(None) };
     Ok(match Document::trusted(&cell.value).field(inverse_side.reference.id) {
         ValueRef::Uuid(id) => Some(id),
@@ -425,7 +424,7 @@ async fn change_links(
     id: DocumentId,
     wanted: &ResolvedTargets<'_>,
     at @ (.., place): At<'_, '_>,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let mut linked = Vec::new();
     if wanted.set.is_some() && working_set.is_restricted() {
         // Each link needs a permit, and hidden ones stay, so a tombstone is of no use.
@@ -448,7 +447,7 @@ async fn relatives(
     index: IndexRef,
     id: DocumentId,
     (collection, field, place): At<'_, '_>,
-) -> Result<Vec<DocumentId>, Abort> {
+) -> Result<Vec<DocumentId>, TransactionError> {
     let there = working_set.view.unless_mutant(mutant("acc-18")).relatives(index, &[id], SET_MAX + 1).await?.concat();
     if there.len() > SET_MAX {
         let message = format!(

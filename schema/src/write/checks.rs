@@ -2,11 +2,11 @@
 
 use super::violation;
 use crate::catalog::{Catalog, Check, Collection, Field, FieldKind, TypeId};
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::filter::CompiledCheck;
 use crate::input_path::InputPath;
 use crate::view::Policy;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use vivarium_storage::runtime::mutant;
@@ -26,9 +26,9 @@ impl Checks {
         (catalog, policy): (&Catalog, Option<&Policy>),
         collection: &Collection,
         document: Document<'_>,
-        place: &InputPath<'_>,
-        broken: &mut FailureCollector,
-    ) -> Result<(), Failure> {
+        path: &InputPath<'_>,
+        broken: &mut ApiErrorCollector,
+    ) -> Result<(), ApiError> {
         if !collection.checks.is_empty() {
             let compile = |check: &Check| CompiledCheck::compile(catalog, collection, check);
             if let Entry::Vacant(vacant) = self.collections.entry(collection.id) {
@@ -43,16 +43,16 @@ impl Checks {
                     .iter()
                     .any(|field| is_closed(field) && violation::mentions(&check.predicate, &field.name))
                 {
-                    broken.take::<()>(Err(place.blame(violation::check_over_hidden(check))));
+                    broken.take::<()>(Err(path.blame(violation::check_over_hidden(check))));
                     continue;
                 }
                 let held = |field: &Field| !document.field(field.id).is_null();
-                broken.take::<()>(Err(blamed((&collection.name, &collection.fields), check, held, place)));
+                broken.take::<()>(Err(blamed((&collection.name, &collection.fields), check, held, path)));
             }
         }
         for field in &collection.fields {
             if let FieldKind::Embedded(id) = field.kind {
-                self.evaluate_embedded(catalog, id, document.field(field.id), &place.name(&field.name), broken)?;
+                self.evaluate_embedded(catalog, id, document.field(field.id), &path.name(&field.name), broken)?;
             }
         }
         Ok(())
@@ -64,16 +64,16 @@ impl Checks {
         catalog: &Catalog,
         id: TypeId,
         value: ValueRef<'_>,
-        place: &InputPath<'_>,
-        broken: &mut FailureCollector,
-    ) -> Result<(), Failure> {
+        path: &InputPath<'_>,
+        broken: &mut ApiErrorCollector,
+    ) -> Result<(), ApiError> {
         let record = match value {
             ValueRef::Record(record) => record,
             ValueRef::List(items) => {
                 return items
                     .iter()
                     .enumerate()
-                    .try_for_each(|(at, item)| self.evaluate_embedded(catalog, id, item, &place.at(at), broken));
+                    .try_for_each(|(at, item)| self.evaluate_embedded(catalog, id, item, &path.at(at), broken));
             }
             _ => return Ok(()),
         };
@@ -86,12 +86,12 @@ impl Checks {
             let compiled = &self.embedded[&id];
             for (check, _) in embedded.checks.iter().zip(compiled).filter(|(_, compiled)| !compiled.holds_in(record)) {
                 let held = |field: &Field| !record.field(field.id).is_null();
-                broken.take::<()>(Err(blamed((&embedded.name, &embedded.fields), check, held, place)));
+                broken.take::<()>(Err(blamed((&embedded.name, &embedded.fields), check, held, path)));
             }
         }
         for field in &embedded.fields {
             if let FieldKind::Embedded(inner) = field.kind {
-                self.evaluate_embedded(catalog, inner, record.field(field.id), &place.name(&field.name), broken)?;
+                self.evaluate_embedded(catalog, inner, record.field(field.id), &path.name(&field.name), broken)?;
             }
         }
         Ok(())
@@ -101,10 +101,10 @@ impl Checks {
 fn all(
     checks: &[Check],
     compile: impl Fn(&Check) -> Result<CompiledCheck, String>,
-) -> Result<Vec<CompiledCheck>, Failure> {
+) -> Result<Vec<CompiledCheck>, ApiError> {
     let broken = |reason| {
         let message = format!("A check of the catalog cannot be compiled: {reason}");
-        Failure::new(Code::InternalServerError, message)
+        ApiError::new(Code::InternalServerError, message)
     };
     checks.iter().map(|check| compile(check).map_err(broken)).collect()
 }
@@ -115,8 +115,8 @@ fn blamed(
     (owner, fields): (&str, &[Field]),
     check: &Check,
     held: impl Fn(&Field) -> bool,
-    place: &InputPath<'_>,
-) -> Failure {
+    path: &InputPath<'_>,
+) -> ApiError {
     let is_meant = |field: &&Field| match check.field {
         Some(id) => field.id == id,
         None => violation::mentions(&check.predicate, &field.name),
@@ -124,7 +124,7 @@ fn blamed(
     let meant: Vec<&Field> = fields.iter().filter(is_meant).collect();
     let failure = violation::check(owner, &meant, check);
     match meant.iter().find(|field| held(field)).or(meant.first()) {
-        Some(field) => place.name(&field.name).blame(failure),
-        None => place.blame(failure),
+        Some(field) => path.name(&field.name).blame(failure),
+        None => path.blame(failure),
     }
 }

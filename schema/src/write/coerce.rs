@@ -7,12 +7,12 @@ use super::{Origin, violation};
 use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
 use crate::enum_value::enum_value;
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
 
 use crate::suggest::did_you_mean;
-use crate::{Code, Failure, Input, PathItem, scalar};
+use crate::{ApiError, Code, Input, PathItem, scalar};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
 
 /// The maximum depth of nested writes, which bounds the stack.
@@ -38,7 +38,7 @@ pub(super) struct Draft {
     /// Changes of relations that other records or links hold, and of records that own references lead to.
     pub(super) changes: Vec<relation::Change>,
     /// The errors of invalid fields. The others are still coerced, so that all errors are reported at once.
-    pub(super) errors: Option<Box<Failure>>,
+    pub(super) errors: Option<Box<ApiError>>,
 }
 
 /// A record that a key names.
@@ -80,11 +80,11 @@ pub(super) struct Coercer<'a> {
 
 impl<'a> Coercer<'a> {
     /// The same, one relation further.
-    pub(super) fn below(self, place: &InputPath<'_>) -> Result<Coercer<'a>, Failure> {
+    pub(super) fn below(self, path: &InputPath<'_>) -> Result<Coercer<'a>, ApiError> {
         if self.depth == NESTED_DEPTH_MAX {
             let message =
                 format!("Records are written through at most {NESTED_DEPTH_MAX} relations: write the rest in steps.");
-            return Err(place.fail(Code::BadUserInput, message).with("limit", NESTED_DEPTH_MAX));
+            return Err(path.fail(Code::BadUserInput, message).with("limit", NESTED_DEPTH_MAX));
         }
         Ok(Coercer { depth: self.depth + 1, ..self })
     }
@@ -94,33 +94,33 @@ impl<'a> Coercer<'a> {
         &self,
         collection: &Collection,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         without: Option<FieldId>,
-    ) -> Result<Draft, Failure> {
+    ) -> Result<Draft, ApiError> {
         let without = without.and_then(|field| collection.field(field));
         let type_name = without.map_or_else(|| collection.create_type(), |field| collection.create_without_type(field));
-        let given = fields_of(&type_name, input, place)?;
+        let given = fields_of(&type_name, input, path)?;
         let known = |name: &str| {
             name == "id"
                 || collection
                     .field_named(name)
                     .is_some_and(|field| without.is_none_or(|without| without.id != field.id))
         };
-        let mut errors = FailureCollector::default();
+        let mut errors = ApiErrorCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
-        errors.take(refuse_unknown(&type_name, given, known, names, place));
+        errors.take(refuse_unknown(&type_name, given, known, names, path));
         let mut draft = Draft::default();
         if let Some(id) = input.field("id").filter(|id| **id != Input::Null) {
-            let place = place.name("id");
-            let id = record_key::global_id(collection, id, &place).map_err(|failure| failure.of_field("id"));
-            draft.id = errors.take(id).map(|id| (id, place.path()));
+            let path = path.name("id");
+            let id = record_key::global_id(collection, id, &path).map_err(|failure| failure.of_field("id"));
+            draft.id = errors.take(id).map(|id| (id, path.items()));
         }
         let from_here = |field: &&Field| without.is_none_or(|without| without.id != field.id);
         for field in collection.fields.iter().filter(from_here) {
-            let place = place.name(&field.name);
+            let path = path.name(&field.name);
             let read = match input.field(&field.name) {
-                Some(value) => self.given((collection, field), true, value, &place, &mut draft),
-                None => self.absent(&collection.name, field, &place, &mut draft),
+                Some(value) => self.given((collection, field), true, value, &path, &mut draft),
+                None => self.absent(&collection.name, field, &path, &mut draft),
             };
             errors.take(read.map_err(|failure| failure.of_field(&field.name)));
         }
@@ -133,18 +133,18 @@ impl<'a> Coercer<'a> {
         &self,
         collection: &Collection,
         input: &Input,
-        place: &InputPath<'_>,
-    ) -> Result<Draft, Failure> {
-        let given = fields_of(&collection.update_type(), input, place)?;
-        let mut errors = FailureCollector::default();
+        path: &InputPath<'_>,
+    ) -> Result<Draft, ApiError> {
+        let given = fields_of(&collection.update_type(), input, path)?;
+        let mut errors = ApiErrorCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some();
-        errors.take(refuse_unknown(&collection.update_type(), given, known, names, place));
+        errors.take(refuse_unknown(&collection.update_type(), given, known, names, path));
         let mut draft = Draft::default();
         for field in &collection.fields {
-            let place = place.name(&field.name);
+            let path = path.name(&field.name);
             if let Some(value) = input.field(&field.name) {
-                let read = self.given((collection, field), false, value, &place, &mut draft);
+                let read = self.given((collection, field), false, value, &path, &mut draft);
                 errors.take(read.map_err(|failure| failure.of_field(&field.name)));
             }
         }
@@ -158,21 +158,21 @@ impl<'a> Coercer<'a> {
         (collection, field): (&Collection, &Field),
         is_new: bool,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         draft: &mut Draft,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         let is_given = field.is_written() || self.origin == Origin::Copy && field.computed.is_none();
         if !is_given {
             let message = format!("{}.{} is set by the server: leave it out.", collection.name, field.name);
-            return Err(place.fail(Code::BadUserInput, message));
+            return Err(path.fail(Code::BadUserInput, message));
         }
         draft.given.extend(self.caller.map(|_| field.id));
         match field.kind {
             FieldKind::ToOne { .. } => {
-                let change = |one| relation::Change { field: field.id, path: place.path(), action: Action::One(one) };
-                match relation::one(*self, Related::of(*self, field, is_new), input, place)? {
+                let change = |one| relation::Change { field: field.id, path: path.items(), action: Action::One(one) };
+                match relation::one(*self, Related::of(*self, field, is_new), input, path)? {
                     One::To(target) => draft.connects.push((field.id, *target)),
-                    One::Nothing => draft.values.push((field.id, null(&collection.name, field, place)?)),
+                    One::Nothing => draft.values.push((field.id, null(&collection.name, field, path)?)),
                     One::Create(nested) => draft.creates.push((field.id, nested)),
                     One::Delete => {
                         draft.values.push((field.id, Value::Null));
@@ -182,10 +182,10 @@ impl<'a> Coercer<'a> {
                 }
             }
             FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {
-                draft.changes.push(relation::change(*self, field, is_new, input, place)?);
+                draft.changes.push(relation::change(*self, field, is_new, input, path)?);
             }
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => {
-                let value = self.value(&collection.name, field, input, place, &mut draft.references)?;
+                let value = self.value(&collection.name, field, input, path, &mut draft.references)?;
                 draft.values.push((field.id, value));
             }
         }
@@ -193,7 +193,7 @@ impl<'a> Coercer<'a> {
     }
 
     /// A field that a Create input leaves out.
-    fn absent(&self, owner: &str, field: &Field, place: &InputPath<'_>, draft: &mut Draft) -> Result<(), Failure> {
+    fn absent(&self, owner: &str, field: &Field, path: &InputPath<'_>, draft: &mut Draft) -> Result<(), ApiError> {
         if field.computed.is_some() {
             return Ok(());
         }
@@ -202,11 +202,11 @@ impl<'a> Coercer<'a> {
             return Ok(());
         }
         if let (FieldKind::ToOne { target, .. }, Some(id)) = (field.kind, self.caller_default(field)) {
-            let target = self.target(target, &Input::Object(vec![("id".to_owned(), id.clone())]), place)?;
+            let target = self.target(target, &Input::Object(vec![("id".to_owned(), id.clone())]), path)?;
             draft.connects.push((field.id, Target { is_default: true, ..target }));
             return Ok(());
         }
-        match self.default_value(owner, field, place, &mut draft.references)? {
+        match self.default_value(owner, field, path, &mut draft.references)? {
             Value::Null => {}
             value => draft.values.push((field.id, value)),
         }
@@ -224,26 +224,26 @@ impl<'a> Coercer<'a> {
         &self,
         owner: &str,
         field: &Field,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         references: &mut Vec<Reference>,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ApiError> {
         match &field.default {
             _ if field.updated_at => Ok(now(field, self.now_micros)),
             Some(Default::Now) => Ok(now(field, self.now_micros)),
-            Some(Default::Value(default)) => self.value(owner, field, default, place, references),
+            Some(Default::Value(default)) => self.value(owner, field, default, path, references),
             Some(Default::Caller(parameter)) => match self.caller_default(field) {
-                Some(value) => self.value(owner, field, value, place, references),
+                Some(value) => self.value(owner, field, value, path, references),
                 None if field.required => {
                     let message = format!(
                         "{owner}.{} is required, and this caller has no {parameter} to fill it with.",
                         field.name
                     );
-                    Err(place.fail(Code::BadUserInput, message))
+                    Err(path.fail(Code::BadUserInput, message))
                 }
                 None => Ok(Value::Null),
             },
             None if field.required && field.is_stored() => {
-                Err(place.fail(Code::BadUserInput, format!("{owner}.{} is required: say what it is.", field.name)))
+                Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required: say what it is.", field.name)))
             }
             None => Ok(Value::Null),
         }
@@ -255,32 +255,32 @@ impl<'a> Coercer<'a> {
         owner: &str,
         field: &Field,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         references: &mut Vec<Reference>,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ApiError> {
         let Some(list) = field.list else {
             return match input {
-                Input::Null => null(owner, field, place),
-                input => self.one(owner, field, input, place, references),
+                Input::Null => null(owner, field, path),
+                input => self.one(owner, field, input, path, references),
             };
         };
         match input {
-            Input::Null => null(owner, field, place),
+            Input::Null => null(owner, field, path),
             Input::List(items) => {
                 let mut item = |(at, item): (usize, &Input)| match item {
                     Input::Null if list.element_required => {
                         let message = format!("{owner}.{} takes no null among its elements.", field.name);
-                        Err(place.at(at).fail(Code::BadUserInput, message))
+                        Err(path.at(at).fail(Code::BadUserInput, message))
                     }
                     Input::Null => Ok(Value::Null),
-                    item => self.one(owner, field, item, &place.at(at), references),
+                    item => self.one(owner, field, item, &path.at(at), references),
                 };
-                let mut errors = FailureCollector::default();
+                let mut errors = ApiErrorCollector::default();
                 let values = items.iter().enumerate().filter_map(|each| errors.take(item(each))).collect();
                 errors.end().map(|()| Value::List(values))
             }
             // GraphQL coerces a single value to a list.
-            item => Ok(Value::List(vec![self.one(owner, field, item, place, references)?])),
+            item => Ok(Value::List(vec![self.one(owner, field, item, path, references)?])),
         }
     }
 
@@ -290,16 +290,16 @@ impl<'a> Coercer<'a> {
         owner: &str,
         field: &Field,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         references: &mut Vec<Reference>,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ApiError> {
         match field.kind {
             FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
-                .map_err(|message| place.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name))),
-            FieldKind::Enum(id) => enum_value(self.catalog, id, input, place),
+                .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name))),
+            FieldKind::Enum(id) => enum_value(self.catalog, id, input, path),
             FieldKind::Embedded(id) => {
                 let embedded = self.catalog.embedded(id).expect("a field's type is in the catalog");
-                self.record(embedded, input, place, references)
+                self.record(embedded, input, path, references)
             }
             _ => unreachable!("relations of a record are read by `given`, those of embedded values by `record`"),
         }
@@ -310,20 +310,20 @@ impl<'a> Coercer<'a> {
         &self,
         embedded: &Embedded,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         references: &mut Vec<Reference>,
-    ) -> Result<Value, Failure> {
-        let given = fields_of(&embedded.input_type(), input, place)?;
-        let mut errors = FailureCollector::default();
+    ) -> Result<Value, ApiError> {
+        let given = fields_of(&embedded.input_type(), input, path)?;
+        let mut errors = ApiErrorCollector::default();
         let names = || embedded.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| embedded.field_named(name).is_some();
-        errors.take(refuse_unknown(&embedded.input_type(), given, known, names, place));
+        errors.take(refuse_unknown(&embedded.input_type(), given, known, names, path));
         let mut record = Vec::with_capacity(embedded.fields.len());
         for field in &embedded.fields {
-            let place = place.name(&field.name);
+            let path = path.name(&field.name);
             let value = match input.field(&field.name) {
-                None => self.default_value(&embedded.name, field, &place, references),
-                Some(input) => self.member(embedded, field, input, &place, references),
+                None => self.default_value(&embedded.name, field, &path, references),
+                Some(input) => self.member(embedded, field, input, &path, references),
             };
             let value = errors.take(value.map_err(|failure| failure.of_field(&field.name)));
             record.extend(value.filter(|value| !value.is_null()).map(|value| (field.id, value)));
@@ -341,13 +341,13 @@ impl<'a> Coercer<'a> {
         input: &Input,
         place: &InputPath<'_>,
         references: &mut Vec<Reference>,
-    ) -> Result<Value, Failure> {
+    ) -> Result<Value, ApiError> {
         match (input, field.kind) {
             (Input::Null, _) => null(&embedded.name, field, place),
             (input, FieldKind::ToOne { target, .. }) => {
                 let collection = self.catalog.collection(target).expect("a relation leads to a collection");
                 let id = record_key::global_id(collection, input, place)?;
-                let path = place.path();
+                let path = place.items();
                 references.push(Reference { embedded: embedded.id, field: field.id, target, id, path });
                 Ok(Value::Uuid(id))
             }
@@ -356,15 +356,15 @@ impl<'a> Coercer<'a> {
     }
 
     /// The record that a Key input names.
-    pub(super) fn target(&self, target: CollectionId, key: &Input, place: &InputPath<'_>) -> Result<Target, Failure> {
+    pub(super) fn target(&self, target: CollectionId, key: &Input, path: &InputPath<'_>) -> Result<Target, ApiError> {
         let collection = self.catalog.collection(target).expect("a relation leads to a collection");
-        let record = RecordKey::read(self.catalog, self.database, collection, key, place)?;
+        let record = RecordKey::read(self.catalog, self.database, collection, key, path)?;
         Ok(Target {
             collection: target,
             record,
             is_default: false,
             key: violation::input_json(key),
-            path: place.path(),
+            path: path.items(),
         })
     }
 }
@@ -381,9 +381,9 @@ pub(super) fn now(field: &Field, now_micros: i64) -> Value {
     }
 }
 
-fn null(owner: &str, field: &Field, place: &InputPath<'_>) -> Result<Value, Failure> {
+fn null(owner: &str, field: &Field, path: &InputPath<'_>) -> Result<Value, ApiError> {
     if field.required {
-        return Err(place.fail(Code::BadUserInput, format!("{owner}.{} is required and cannot be null.", field.name)));
+        return Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required and cannot be null.", field.name)));
     }
     Ok(Value::Null)
 }
@@ -391,13 +391,13 @@ fn null(owner: &str, field: &Field, place: &InputPath<'_>) -> Result<Value, Fail
 pub(super) fn fields_of<'i>(
     type_name: &str,
     input: &'i Input,
-    place: &InputPath<'_>,
-) -> Result<&'i [(String, Input)], Failure> {
+    path: &InputPath<'_>,
+) -> Result<&'i [(String, Input)], ApiError> {
     match input {
         Input::Object(fields) => Ok(fields),
         other => {
             let message = format!("{type_name} is an object, not {}.", scalar::found(other));
-            Err(place.fail(Code::BadUserInput, message))
+            Err(path.fail(Code::BadUserInput, message))
         }
     }
 }
@@ -408,13 +408,13 @@ pub(super) fn refuse_unknown<'n, N: Iterator<Item = &'n str>>(
     given: &[(String, Input)],
     known: impl Fn(&str) -> bool,
     names: impl Fn() -> N,
-    place: &InputPath<'_>,
-) -> Result<(), Failure> {
-    let mut errors = FailureCollector::default();
+    path: &InputPath<'_>,
+) -> Result<(), ApiError> {
+    let mut errors = ApiErrorCollector::default();
     for (name, _) in given.iter().filter(|(name, _)| !known(name)) {
         let meant = did_you_mean(name, names().filter(|name| known(name)));
         let message = format!("{type_name} has no field {name}.{meant}");
-        errors.take::<()>(Err(place.name(name).fail(Code::BadUserInput, message).of_field(name)));
+        errors.take::<()>(Err(path.name(name).fail(Code::BadUserInput, message).of_field(name)));
     }
     errors.end()
 }

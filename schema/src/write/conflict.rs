@@ -12,7 +12,7 @@ use crate::catalog::{AccessOperation, Collection};
 use crate::filter::Filter;
 use crate::input_path::InputPath;
 use crate::view::EntryKey;
-use crate::{Abort, Input};
+use crate::{Input, TransactionError};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, IndexId, Value};
@@ -48,7 +48,7 @@ impl Conflict {
         &self,
         working_set: &mut WorkingSet<'_>,
         pending: impl Iterator<Item = &'l PendingRecord<'c, 'p>>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let mut keys = Vec::new();
         for each in pending {
             keys.extend(self.keys(working_set, each)?);
@@ -61,7 +61,7 @@ impl Conflict {
         &self,
         working_set: &mut WorkingSet<'_>,
         pending: &PendingRecord<'_, '_>,
-    ) -> Result<Option<DocumentId>, Abort> {
+    ) -> Result<Option<DocumentId>, TransactionError> {
         let found = if self.key.is_none() {
             (pending.draft.id.is_some() && working_set.exists(pending.collection.id, pending.id)).then_some(pending.id)
         } else {
@@ -76,7 +76,11 @@ impl Conflict {
 
     /// The entries that a new record would have in the index. References to records that do not exist yet count as
     /// null.
-    fn keys(&self, working_set: &WorkingSet<'_>, pending: &PendingRecord<'_, '_>) -> Result<Vec<EntryKey>, Abort> {
+    fn keys(
+        &self,
+        working_set: &WorkingSet<'_>,
+        pending: &PendingRecord<'_, '_>,
+    ) -> Result<Vec<EntryKey>, TransactionError> {
         let Some(index) = self.key.and_then(|index| pending.collection.index(index)) else { return Ok(Vec::new()) };
         let mut fields = DocumentBuilder::new();
         for (field, value) in &pending.draft.values {
@@ -106,7 +110,7 @@ impl Conflict {
         (collection, there): (&Collection, DocumentId),
         draft: Option<Draft>,
         (input, place): (&Input, &InputPath<'_>),
-    ) -> Result<ConflictOutcome, Abort> {
+    ) -> Result<ConflictOutcome, TransactionError> {
         let (Some(overwrite), Some(draft)) = (&self.overwrite, draft) else { return Ok(ConflictOutcome::Skipped) };
         working_set.load_documents(collection.id, [there]).await?;
         if let Some(filter) = &overwrite.filter
@@ -116,7 +120,7 @@ impl Conflict {
             return Ok(ConflictOutcome::Skipped);
         }
         let draft = overwrite.draft(collection, input, draft);
-        update_one(working_set, collection, there, &Changes::from_draft(draft, place.path())).await?;
+        update_one(working_set, collection, there, &Changes::from_draft(draft, place.items())).await?;
         Ok(ConflictOutcome::Changed)
     }
 }

@@ -10,10 +10,10 @@ use super::revision::Revision;
 use super::working_set::{WorkingSet, check_references};
 use super::{change, links, violation};
 use crate::catalog::{AccessOperation, Collection, FieldKind, Scalar};
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
 use crate::view::LinkIndexes;
-use crate::{Abort, Code, Failure, Input, PathItem};
+use crate::{ApiError, Code, Input, PathItem, TransactionError};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
@@ -71,12 +71,12 @@ pub(super) fn create<'f>(
     collection: &'f Collection,
     data: &'f [(&'f Input, InputPath<'_>)],
     conflict: Option<&'f Conflict>,
-) -> BoxFuture<'f, Result<Created, Abort>> {
+) -> BoxFuture<'f, Result<Created, TransactionError>> {
     Box::pin(async move {
         let collection = working_set.collection(collection.id);
         let mut pending = Vec::with_capacity(data.len());
         let mut groups = Vec::with_capacity(data.len());
-        let (coercer, mut errors) = (working_set.coercer(), FailureCollector::default());
+        let (coercer, mut errors) = (working_set.coercer(), ApiErrorCollector::default());
         let read =
             |(input, place): &(&Input, InputPath<'_>)| errors.take(coercer.create(collection, input, place, None));
         let drafts: Vec<Draft> = data.iter().filter_map(read).collect();
@@ -133,7 +133,7 @@ pub(super) fn create_nested<'f>(
     target: CollectionId,
     nested: Nested,
     link: Option<Link>,
-) -> BoxFuture<'f, Result<DocumentId, Abort>> {
+) -> BoxFuture<'f, Result<DocumentId, TransactionError>> {
     Box::pin(async move {
         let collection = working_set.collection(target);
         let mut pending = Vec::new();
@@ -158,7 +158,7 @@ fn add<'c, 'p>(
     at: InputLocation<'p>,
     link: Option<Link>,
     pending: &mut Vec<PendingRecord<'c, 'p>>,
-) -> Result<usize, Failure> {
+) -> Result<usize, ApiError> {
     draft.errors.take().into_iter().for_each(|errors| working_set.deferred.refuse(*errors));
     let id = draft.id.as_ref().map_or_else(|| working_set.runtime.document_id(), |(id, _)| *id);
     if let Some(Link::Reference(field, to)) = link {
@@ -196,7 +196,7 @@ fn nest<'c>(
     nested: Nested,
     link: Option<Link>,
     pending: &mut Vec<PendingRecord<'c, '_>>,
-) -> Result<usize, Failure> {
+) -> Result<usize, ApiError> {
     working_set.spend(1, &InputPath::Root(&nested.path))?;
     let collection = working_set.collection(target);
     add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, pending)
@@ -207,7 +207,7 @@ fn write<'f>(
     working_set: &'f mut WorkingSet<'_>,
     pending: PendingRecord<'f, 'f>,
     moved: bool,
-) -> BoxFuture<'f, Result<change::ChangeEffect, Abort>> {
+) -> BoxFuture<'f, Result<change::ChangeEffect, TransactionError>> {
     Box::pin(async move {
         let PendingRecord { collection, mut draft, id, at, link, revision } = pending;
         let place = at.place();
@@ -265,7 +265,7 @@ async fn take_first_links<'a>(
     working_set: &mut WorkingSet<'a>,
     collection: &Collection,
     draft: &mut Draft,
-) -> Result<Vec<(LinkIndexes, DocumentId, Permit<'a>)>, Abort> {
+) -> Result<Vec<(LinkIndexes, DocumentId, Permit<'a>)>, TransactionError> {
     let mut links = Vec::new();
     if !working_set.is_restricted() || mutant("acc-17") {
         return Ok(links);
@@ -279,8 +279,8 @@ async fn take_first_links<'a>(
         working_set.load_targets(targets.iter()).await?;
         for target in &targets {
             let Some(other) = working_set.find_or_defer(target)? else { continue };
-            let place = InputPath::Root(&target.path);
-            let permit = working_set.permit(AccessOperation::Link, (target.collection, other), &[], &place).await?;
+            let path = InputPath::Root(&target.path);
+            let permit = working_set.permit(AccessOperation::Link, (target.collection, other), &[], &path).await?;
             links.push((LinkIndexes::of(collection.id, field), other, permit));
         }
     }
@@ -305,7 +305,10 @@ pub(super) fn put_own_links(
 }
 
 /// Gives all records their numbers, and moves sequences past the numbers that clients chose.
-async fn number_all(working_set: &WorkingSet<'_>, pending: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
+async fn number_all(
+    working_set: &WorkingSet<'_>,
+    pending: &mut [PendingRecord<'_, '_>],
+) -> Result<(), TransactionError> {
     let mut collections: BTreeMap<CollectionId, &Collection> = BTreeMap::new();
     for each in pending.iter() {
         collections.entry(each.collection.id).or_insert(each.collection);
@@ -330,7 +333,7 @@ async fn number(
     working_set: &WorkingSet<'_>,
     collection: &Collection,
     pending: &mut [PendingRecord<'_, '_>],
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let mut wanted: BTreeMap<FieldId, usize> = BTreeMap::new();
     for field in drafts(collection, pending).flat_map(|draft| &draft.numbered) {
         *wanted.entry(*field).or_default() += 1;
@@ -342,7 +345,7 @@ async fn number(
         let last = if field.kind == FieldKind::Scalar(Scalar::Int) { i64::from(i32::MAX) } else { i64::MAX };
         if numbers.len() < count || numbers.iter().any(|number| *number > last) {
             let message = format!("{}.{} has no numbers left below {last}.", collection.name, field.name);
-            return Err(Failure::new(Code::CheckViolation, message)
+            return Err(ApiError::new(Code::CheckViolation, message)
                 .with("constraint", format!("{}.{}", collection.name, field.name))
                 .with("fields", vec![field.name.clone()])
                 .into());
@@ -360,7 +363,7 @@ async fn advance_past_given(
     working_set: &WorkingSet<'_>,
     collection: &Collection,
     pending: &[PendingRecord<'_, '_>],
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
         let chosen = drafts(collection, pending).filter(|draft| !draft.numbered.contains(&field.id));
         let numbers = chosen.flat_map(|draft| &draft.values).filter(|(id, _)| *id == field.id);
@@ -374,7 +377,10 @@ async fn advance_past_given(
 }
 
 /// Loads everything that the drafts refer to, one batch for each step, and prepares the revisions that it can.
-async fn fetch(working_set: &mut WorkingSet<'_>, pending: &mut [PendingRecord<'_, '_>]) -> Result<(), Abort> {
+async fn fetch(
+    working_set: &mut WorkingSet<'_>,
+    pending: &mut [PendingRecord<'_, '_>],
+) -> Result<(), TransactionError> {
     for each in pending.iter().filter(|each| each.draft.id.is_some()) {
         working_set.evict_if_expired(each.collection.id, each.id).await?;
     }
@@ -409,8 +415,8 @@ fn revise<'c>(
     collection: &'c Collection,
     id: DocumentId,
     draft: &Draft,
-    place: &InputPath<'_>,
-) -> Result<Revision<'c>, Abort> {
+    path: &InputPath<'_>,
+) -> Result<Revision<'c>, TransactionError> {
     let mut fields = DocumentBuilder::new();
     for (field, value) in &draft.values {
         fields.set(*field, value.clone());
@@ -420,5 +426,5 @@ fn revise<'c>(
             fields.set(*field, Value::Uuid(id));
         }
     }
-    working_set.revise(collection, id, None, fields, place)
+    working_set.revise(collection, id, None, fields, path)
 }

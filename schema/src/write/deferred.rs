@@ -4,7 +4,7 @@
 //! Invariant: the last record to take a shared key has its entry. The others have entries with their id appended, so
 //! that index scans find them all. Such entries are never committed.
 
-use crate::Failure;
+use crate::ApiError;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
@@ -16,7 +16,7 @@ pub struct Deferred {
     /// The records that share each key, in the order in which they took it: at least two.
     shared: BTreeMap<Key, Vec<KeyOwner>>,
     /// The errors for shared keys and failed checks, in write order.
-    failures: Vec<Failure>,
+    failures: Vec<ApiError>,
     /// The positions in `failures` of violations that no later write can resolve.
     broken: Vec<usize>,
     /// Records that were restored with an expiry in the past, and the positions of their errors in `failures`.
@@ -47,21 +47,21 @@ impl Deferred {
     ///
     /// # Errors
     /// `UNIQUE_VIOLATION`, `CHECK_VIOLATION` or another deferred error, with its `inputPath`.
-    pub fn check(&self) -> Result<(), Failure> {
+    pub fn check(&self) -> Result<(), ApiError> {
         let last = self.shared.values().filter_map(|owners| owners.last()?.failure);
         let last = last.filter(|_| !mutant("defer-01"));
         let reported: BTreeSet<usize> = last.chain(self.broken.iter().copied()).collect();
         let mut reported = reported.into_iter().map(|at| self.failures[at].clone());
         match reported.next() {
-            Some(first) => Err(reported.fold(first, Failure::and)),
+            Some(first) => Err(reported.fold(first, ApiError::and)),
             None => Ok(()),
         }
     }
 
     /// Removes the final violations, and fails with them if there are any.
-    pub(super) fn take_broken(&mut self) -> Result<(), Failure> {
+    pub(super) fn take_broken(&mut self) -> Result<(), ApiError> {
         let broken = std::mem::take(&mut self.broken).into_iter().map(|at| self.failures[at].clone());
-        broken.reduce(Failure::and).map_or(Ok(()), Err)
+        broken.reduce(ApiError::and).map_or(Ok(()), Err)
     }
 
     /// True if the mutation will fail regardless of later writes.
@@ -75,7 +75,7 @@ impl Deferred {
     }
 
     /// Records a final violation, unless it repeats the previous one.
-    pub(super) fn refuse(&mut self, failure: Failure) {
+    pub(super) fn refuse(&mut self, failure: ApiError) {
         if self.broken.last().is_some_and(|last| self.failures[*last] == failure) {
             return;
         }
@@ -84,7 +84,7 @@ impl Deferred {
     }
 
     /// Notes a restored record that a later write of the mutation has to prolong.
-    pub(super) fn restore_overdue(&mut self, collection: CollectionId, id: DocumentId, failure: Failure) {
+    pub(super) fn restore_overdue(&mut self, collection: CollectionId, id: DocumentId, failure: ApiError) {
         self.overdue.push((collection, id, self.failures.len()));
         self.failures.push(failure);
     }
@@ -100,19 +100,19 @@ impl Deferred {
     }
 
     /// Edits the failures after a mark, so that the caller can add their location.
-    pub(crate) fn since(&mut self, mark: usize, change: impl FnMut(&mut Failure)) {
+    pub(crate) fn since(&mut self, mark: usize, change: impl FnMut(&mut ApiError)) {
         self.failures[mark..].iter_mut().for_each(change);
     }
 
     /// Notes that a record got a key that another has.
-    pub(super) fn share(&mut self, key: &Key, there: DocumentId, id: DocumentId, failure: Failure) {
+    pub(super) fn share(&mut self, key: &Key, there: DocumentId, id: DocumentId, failure: ApiError) {
         let owners = self.shared.entry(key.clone()).or_insert_with(|| vec![KeyOwner { id: there, failure: None }]);
         owners.push(KeyOwner { id, failure: Some(self.failures.len()) });
         self.failures.push(failure);
     }
 
     /// Replaces the error of a shared key.
-    pub(super) fn blame(&mut self, key: &Key, failure: Failure) {
+    pub(super) fn blame(&mut self, key: &Key, failure: ApiError) {
         if let Some(at) = self.shared.get(key).and_then(|owners| owners.last()?.failure) {
             self.failures[at] = failure;
         }
@@ -145,8 +145,8 @@ mod tests {
     use super::*;
     use crate::Code;
 
-    fn failure(message: &str) -> Failure {
-        Failure::new(Code::UniqueViolation, message)
+    fn failure(message: &str) -> ApiError {
+        ApiError::new(Code::UniqueViolation, message)
     }
 
     #[test]

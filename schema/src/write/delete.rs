@@ -10,7 +10,7 @@ use super::working_set::WorkingSet;
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, ForeignKey, OnDelete, foreign_keys};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, LinkIndexes, View};
-use crate::{Abort, Code};
+use crate::{Code, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Value};
@@ -26,10 +26,10 @@ pub(super) async fn delete_checked(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     ids: &[DocumentId],
-    place: &InputPath<'_>,
-) -> Result<(), Abort> {
-    let deletable = working_set.permit_delete(collection.id, ids, place).await?;
-    delete(working_set, collection, deletable, place).await
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    let deletable = working_set.permit_delete(collection.id, ids, path).await?;
+    delete(working_set, collection, deletable, path).await
 }
 
 /// Deletes records and does to others what their `onDelete` says, whatever the caller may do to those.
@@ -37,32 +37,34 @@ pub(super) fn delete<'f>(
     working_set: &'f mut WorkingSet<'_>,
     collection: &'f Collection,
     deletable: Deletable<'f>,
-    place: &'f InputPath<'_>,
-) -> BoxFuture<'f, Result<(), Abort>> {
+    path: &'f InputPath<'_>,
+) -> BoxFuture<'f, Result<(), TransactionError>> {
     Box::pin(async move {
         let ids = deletable.ids();
         let Some(first) = ids.first() else { return Ok(()) };
         working_set.load_documents(collection.id, ids.iter().copied()).await?;
         if let Some(id) = ids.iter().find(|id| !working_set.exists(collection.id, **id)) {
             let failure = violation::not_found(collection, violation::id_key(collection, *id));
-            return Err(place.blame(failure).into());
+            return Err(path.blame(failure).into());
         }
         let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
         let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
         let is_redacted = working_set.is_restricted() && !mutant("acc-21");
         if is_redacted {
-            Box::pin(restrict_visible(working_set, &to_delete, place)).await?;
+            Box::pin(restrict_visible(working_set, &to_delete, path)).await?;
         }
         let redact = |abort| match abort {
-            Abort::Failed(failure) if is_redacted && failure.code == Code::ReferenceViolation => {
-                place.blame(violation::restricted_by_hidden(collection)).into()
+            TransactionError::Failed(failure) if is_redacted && failure.code == Code::ReferenceViolation => {
+                path.blame(violation::restricted_by_hidden(collection)).into()
             }
-            Abort::Failed(_) if is_redacted => place.blame(violation::too_many_links(collection, *first)).into(),
+            TransactionError::Failed(_) if is_redacted => {
+                path.blame(violation::too_many_links(collection, *first)).into()
+            }
             other => other,
         };
-        restrict(working_set, &to_delete, place).await.map_err(redact)?;
+        restrict(working_set, &to_delete, path).await.map_err(redact)?;
         let set_null = set_null(working_set, &to_delete, &mut budget).await?;
-        let (links, unlinked) = links(working_set, &to_delete, place).await.map_err(redact)?;
+        let (links, unlinked) = links(working_set, &to_delete, path).await.map_err(redact)?;
         for (holder, ids) in &set_null {
             working_set.load_documents(*holder, ids.keys().copied().collect::<Vec<_>>()).await?;
         }
@@ -80,7 +82,7 @@ pub(super) fn delete<'f>(
         }
         for (holder, ids) in set_null {
             for (id, paths) in ids {
-                clear_references(working_set, holder, id, &paths, &to_delete, place).await?;
+                clear_references(working_set, holder, id, &paths, &to_delete, path).await?;
             }
         }
         Ok(())
@@ -95,7 +97,7 @@ struct Budget<'c> {
 }
 
 impl Budget<'_> {
-    fn spend(&mut self, count: usize) -> Result<(), Abort> {
+    fn spend(&mut self, count: usize) -> Result<(), TransactionError> {
         match self.left.checked_sub(count) {
             Some(left) => {
                 self.left = left;
@@ -121,7 +123,7 @@ async fn cascade(
     collection: &Collection,
     ids: &[DocumentId],
     budget: &mut Budget<'_>,
-) -> Result<Records, Abort> {
+) -> Result<Records, TransactionError> {
     let references = foreign_keys(working_set.catalog);
     let mut to_delete = Records::from([(collection.id, BTreeSet::from_iter(ids.iter().copied()))]);
     let mut level = to_delete.clone();
@@ -158,13 +160,13 @@ async fn deleted_along(
     holder: &ForeignKey<'_>,
     targets: &[DocumentId],
     limit: usize,
-) -> Result<Vec<DocumentId>, Abort> {
+) -> Result<Vec<DocumentId>, TransactionError> {
     let collection = holder.collection.id;
     let horizons = if holder.on_delete == OnDelete::Restrict { view.backlog(collection).await? } else { None };
     if holder.on_delete != OnDelete::Cascade && horizons.is_none() {
         return Ok(Vec::new());
     }
-    let ids = view.unfiltered().relatives(index_ref(holder), targets, limit).await?.concat();
+    let ids = view.including_hidden().relatives(index_ref(holder), targets, limit).await?.concat();
     match horizons {
         Some(horizons) => Ok(Vec::from_iter(Box::pin(view.expired_under(&horizons, collection, &ids)).await?)),
         None => Ok(ids),
@@ -172,14 +174,18 @@ async fn deleted_along(
 }
 
 /// Fails if a surviving record has a restricting reference to a deleted one.
-async fn restrict(working_set: &mut WorkingSet<'_>, to_delete: &Records, place: &InputPath<'_>) -> Result<(), Abort> {
+async fn restrict(
+    working_set: &mut WorkingSet<'_>,
+    to_delete: &Records,
+    place: &InputPath<'_>,
+) -> Result<(), TransactionError> {
     for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::Restrict) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
         let targets: Vec<DocumentId> = targets.iter().copied().collect();
         let going = to_delete.get(&holder.collection.id);
         // Read enough rows to get past all records that are being deleted.
         let rows = going.map_or(0, BTreeSet::len) + NAMED_MAX + 1;
-        let found = working_set.view.unfiltered().relatives(index_ref(holder), &targets, rows).await?;
+        let found = working_set.view.including_hidden().relatives(index_ref(holder), &targets, rows).await?;
         for (target, by) in targets.into_iter().zip(found) {
             let stays = by.into_iter().filter(|id| going.is_none_or(|going| !going.contains(id)));
             let stays: Vec<DocumentId> = stays.take(NAMED_MAX + 1).collect();
@@ -203,7 +209,7 @@ async fn restrict_visible(
     working_set: &mut WorkingSet<'_>,
     to_delete: &Records,
     place: &InputPath<'_>,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let (catalog, policy) = (working_set.catalog, working_set.view.policy().expect("only a policy hides records"));
     let references = foreign_keys(catalog)
         .into_iter()
@@ -240,7 +246,7 @@ async fn set_null(
     working_set: &mut WorkingSet<'_>,
     to_delete: &Records,
     budget: &mut Budget<'_>,
-) -> Result<SetNull, Abort> {
+) -> Result<SetNull, TransactionError> {
     let mut set_null = SetNull::new();
     for holder in foreign_keys(working_set.catalog).iter().filter(|holder| holder.on_delete == OnDelete::SetNull) {
         let Some(targets) = to_delete.get(&holder.target) else { continue };
@@ -248,7 +254,7 @@ async fn set_null(
         let going = to_delete.get(&holder.collection.id);
         // Deleted records were already charged to the budget.
         let rows = budget.rows() + going.map_or(0, BTreeSet::len);
-        for id in working_set.view.unfiltered().relatives(index_ref(holder), &targets, rows).await?.concat() {
+        for id in working_set.view.including_hidden().relatives(index_ref(holder), &targets, rows).await?.concat() {
             if going.is_none_or(|going| !going.contains(&id)) {
                 let paths = set_null.entry(holder.collection.id).or_default().entry(id).or_default();
                 if paths.is_empty() {
@@ -265,8 +271,8 @@ async fn set_null(
 async fn links(
     working_set: &mut WorkingSet<'_>,
     to_delete: &Records,
-    place: &InputPath<'_>,
-) -> Result<(BTreeSet<Key>, Vec<(LinkIndexes, DocumentId)>), Abort> {
+    path: &InputPath<'_>,
+) -> Result<(BTreeSet<Key>, Vec<(LinkIndexes, DocumentId)>), TransactionError> {
     let (mut keys, mut unlinked) = (BTreeSet::new(), Vec::new());
     let mut planner = RemovalPlanner::default();
     for side in link_sides(working_set.catalog) {
@@ -276,10 +282,10 @@ async fn links(
         let going = to_delete.get(&side.other);
         // Read enough rows to get past all records that are being deleted.
         let rows = LINKS_EACH_MAX.max(going.map_or(0, BTreeSet::len) + NAMED_MAX) + 1;
-        let found = working_set.view.unfiltered().relatives(indexes.forward, &ids, rows).await?;
+        let found = working_set.view.including_hidden().relatives(indexes.forward, &ids, rows).await?;
         for (id, others) in ids.into_iter().zip(found) {
             let alive = match side.on_delete == OnDelete::Restrict && working_set.catalog.may_expire(side.other) {
-                true => &working_set.view.unrestricted().relatives(indexes.forward, &[id], rows).await?.concat(),
+                true => &working_set.view.without_rules().relatives(indexes.forward, &[id], rows).await?.concat(),
                 false => &others,
             };
             let stays = alive.iter().filter(|other| going.is_none_or(|going| !going.contains(*other)));
@@ -290,9 +296,9 @@ async fn links(
                     (side.declared, side.name),
                     (working_set.collection(side.other), &stays),
                 );
-                return Err(place.blame(failure).into());
+                return Err(path.blame(failure).into());
             }
-            match planner.plan(&mut working_set.view.unfiltered(), indexes, id, others, place).await? {
+            match planner.plan(&mut working_set.view.including_hidden(), indexes, id, others, path).await? {
                 Removal::Tombstone => unlinked.push((indexes, id)),
                 Removal::OneByOne(others) => {
                     let entries = others.into_iter().flat_map(|other| indexes.entries(working_set.database, id, other));
@@ -379,7 +385,7 @@ pub(super) async fn clear_references(
     paths: &BTreeSet<Vec<FieldId>>,
     to_delete: &Records,
     place: &InputPath<'_>,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let collection = working_set.collection(holder);
     let Some(cell) = working_set.document(holder, id).await? else { return Ok(()) };
     let mut roots: BTreeMap<FieldId, Value> = BTreeMap::new();

@@ -4,9 +4,9 @@
 
 use super::coerce::{Coercer, Draft, fields_of, refuse_unknown};
 use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
-use crate::{Code, Failure, Input, PathItem, scalar};
+use crate::{ApiError, Code, Input, PathItem, scalar};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
@@ -78,7 +78,7 @@ enum Merge {
     Members {
         members: Vec<(FieldId, Merge)>,
         /// The result if the stored value is null.
-        fresh: Result<Value, Failure>,
+        fresh: Result<Value, ApiError>,
     },
 }
 
@@ -91,7 +91,7 @@ impl Changes {
         coercer: Coercer<'_>,
         collection: &Collection,
         edit: &Edit<'_>,
-    ) -> Result<Option<Changes>, Failure> {
+    ) -> Result<Option<Changes>, ApiError> {
         let given = [
             (edit.argument, &edit.data),
             ("increment", &edit.increment),
@@ -103,7 +103,7 @@ impl Changes {
         let Some((first, _)) = given.into_iter().find(|(_, input)| input.is_some()) else { return Ok(None) };
         let mut changes = Changes::from_draft(Draft::default(), Vec::new());
         changes.first = first;
-        let mut errors = FailureCollector::default();
+        let mut errors = ApiErrorCollector::default();
         for (part, input) in given {
             if let Some(input) = input {
                 errors.take(changes.part(coercer, collection, part, input));
@@ -124,9 +124,9 @@ impl Changes {
         coercer: Coercer<'_>,
         collection: &Collection,
         input: &Input,
-        place: &InputPath<'_>,
-    ) -> Result<Changes, Failure> {
-        Ok(Changes::from_draft(coercer.update(collection, input, place)?, place.path()))
+        path: &InputPath<'_>,
+    ) -> Result<Changes, ApiError> {
+        Ok(Changes::from_draft(coercer.update(collection, input, path)?, path.items()))
     }
 
     /// What is read already, its fields being at `base`.
@@ -154,7 +154,7 @@ impl Changes {
         collection: &Collection,
         part: &'static str,
         input: &Input,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         let root = InputPath::Root(&[]);
         let place = root.name(part);
         if matches!(part, "data" | "update") {
@@ -171,7 +171,7 @@ impl Changes {
         let given = fields_of(&type_name, input, &place)?;
         let names = || collection.fields.iter().map(|field| field.name.as_str());
         let known = |name: &str| collection.field_named(name).is_some_and(takes);
-        let mut errors = FailureCollector::default();
+        let mut errors = ApiErrorCollector::default();
         errors.take(refuse_unknown(&type_name, given, known, names, &place));
         for field in collection.fields.iter().filter(|field| takes(field)) {
             let Some(input) = input.field(&field.name) else { continue };
@@ -188,21 +188,21 @@ impl Changes {
         (collection, field): (&Collection, &Field),
         part: &'static str,
         input: &Input,
-        place: &InputPath<'_>,
-    ) -> Result<(), Failure> {
-        self.claim(collection, field, part, place)?;
+        path: &InputPath<'_>,
+    ) -> Result<(), ApiError> {
+        self.claim(collection, field, part, path)?;
         self.draft.given.extend(coercer.caller.map(|_| field.id));
         match part {
-            "increment" => self.increments.push((field.id, operand(collection, field, input, place)?)),
+            "increment" => self.increments.push((field.id, operand(collection, field, input, path)?)),
             "merge" => {
-                let merge = Merge::read(coercer, &collection.name, field, input, place, &mut self.draft)?;
+                let merge = Merge::read(coercer, &collection.name, field, input, path, &mut self.draft)?;
                 self.merges.push((field.id, merge));
             }
             _ => {
-                let values = coercer.value(&collection.name, field, input, place, &mut self.draft.references)?;
+                let values = coercer.value(&collection.name, field, input, path, &mut self.draft.references)?;
                 let Value::List(values) = values else {
                     let message = format!("{part} takes a list of elements, not null: leave it out.");
-                    return Err(place.fail(Code::BadUserInput, message));
+                    return Err(path.fail(Code::BadUserInput, message));
                 };
                 if part == "push" { &mut self.pushes } else { &mut self.pulls }.insert(field.id, values);
             }
@@ -216,14 +216,14 @@ impl Changes {
         collection: &Collection,
         field: &Field,
         part: &'static str,
-        place: &InputPath<'_>,
-    ) -> Result<(), Failure> {
+        path: &InputPath<'_>,
+    ) -> Result<(), ApiError> {
         match self.parts.insert(field.id, part) {
             None | Some("push") => Ok(()),
             Some(other) => {
                 let name = format!("{}.{}", collection.name, field.name);
                 let message = format!("{name} is changed by {other} and by {part}: change it in one of them.");
-                Err(place.fail(Code::BadUserInput, message))
+                Err(path.fail(Code::BadUserInput, message))
             }
         }
     }
@@ -237,7 +237,7 @@ impl Changes {
         collection: &Collection,
         before: Document<'_>,
         fields: &mut DocumentBuilder,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         let field_of = |id| collection.field(id).expect("a change is of one of the collection's fields");
         for (id, by) in &self.increments {
             let field = field_of(*id);
@@ -278,11 +278,11 @@ impl Changes {
     }
 
     /// Points a record-level failure at the argument that caused it.
-    pub(super) fn locate(&self, collection: &Collection, failure: &mut Failure) {
+    pub(super) fn locate(&self, collection: &Collection, failure: &mut ApiError) {
         failure.each(&mut |failure| self.locate_one(collection, failure));
     }
 
-    fn locate_one(&self, collection: &Collection, failure: &mut Failure) {
+    fn locate_one(&self, collection: &Collection, failure: &mut ApiError) {
         let named = |name: &serde_json::Value| name.as_str().and_then(|name| collection.field_named(name));
         let is_sent = |name: &&serde_json::Value| named(name).is_some_and(|field| self.changes(field.id));
         let fields = failure.extra.iter().find(|(name, _)| *name == "fields").and_then(|(_, fields)| fields.as_array());
@@ -309,21 +309,21 @@ impl Merge {
         owner: &str,
         field: &Field,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         draft: &mut Draft,
-    ) -> Result<Merge, Failure> {
+    ) -> Result<Merge, ApiError> {
         match field.kind {
             _ if *input == Input::Null => {
-                coercer.value(owner, field, input, place, &mut draft.references).map(Merge::Set)
+                coercer.value(owner, field, input, path, &mut draft.references).map(Merge::Set)
             }
             FieldKind::Scalar(Scalar::Json) if field.list.is_none() => {
                 let patch = scalar::coerce(Scalar::Json, None, input);
-                let named = |message| place.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name));
+                let named = |message| path.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name));
                 patch.map(Merge::Json).map_err(named)
             }
             FieldKind::Embedded(id) if field.list.is_none() => {
                 let embedded = coercer.catalog.embedded(id).expect("a field's type is in the catalog");
-                Merge::members(coercer, embedded, input, place, draft)
+                Merge::members(coercer, embedded, input, path, draft)
             }
             _ => unreachable!("only fields that take merges come here"),
         }
@@ -333,32 +333,32 @@ impl Merge {
         coercer: Coercer<'_>,
         embedded: &Embedded,
         input: &Input,
-        place: &InputPath<'_>,
+        path: &InputPath<'_>,
         draft: &mut Draft,
-    ) -> Result<Merge, Failure> {
+    ) -> Result<Merge, ApiError> {
         let type_name = embedded.patch_type();
-        let given = fields_of(&type_name, input, place)?;
+        let given = fields_of(&type_name, input, path)?;
         let known = |name: &str| embedded.field_named(name).is_some_and(Field::is_written);
         let names = || embedded.fields.iter().map(|field| field.name.as_str());
-        refuse_unknown(&type_name, given, known, names, place)?;
+        refuse_unknown(&type_name, given, known, names, path)?;
         let mut members = Vec::with_capacity(given.len());
         for field in &embedded.fields {
             let Some(input) = input.field(&field.name) else { continue };
-            let place = place.name(&field.name);
+            let path = path.name(&field.name);
             let merge = if field.takes_merges() {
-                Merge::read(coercer, &embedded.name, field, input, &place, draft)?
+                Merge::read(coercer, &embedded.name, field, input, &path, draft)?
             } else {
-                Merge::Set(coercer.member(embedded, field, input, &place, &mut draft.references)?)
+                Merge::Set(coercer.member(embedded, field, input, &path, &mut draft.references)?)
             };
             members.push((field.id, merge));
         }
         // Its references are those of the members.
-        let fresh = coercer.record(embedded, input, place, &mut Vec::new());
+        let fresh = coercer.record(embedded, input, path, &mut Vec::new());
         Ok(Merge::Members { members, fresh })
     }
 
     /// What becomes of a value.
-    fn applied(&self, there: Value) -> Result<Value, Failure> {
+    fn applied(&self, there: Value) -> Result<Value, ApiError> {
         match (self, there) {
             (Merge::Set(value), _) => Ok(value.clone()),
             (Merge::Json(patch), there) => Ok(patched(there, patch)),
@@ -400,12 +400,12 @@ fn patched(there: Value, patch: &Value) -> Value {
 }
 
 /// What is added to a number, of the field's own type.
-fn operand(collection: &Collection, field: &Field, input: &Input, place: &InputPath<'_>) -> Result<Value, Failure> {
+fn operand(collection: &Collection, field: &Field, input: &Input, path: &InputPath<'_>) -> Result<Value, ApiError> {
     let FieldKind::Scalar(scalar) = field.kind else { unreachable!("only numbers take increments") };
     if *input == Input::Null {
-        return Err(place.fail(Code::BadUserInput, "increment takes a number, not null: leave the field out."));
+        return Err(path.fail(Code::BadUserInput, "increment takes a number, not null: leave the field out."));
     }
-    let named = |message| place.fail(Code::BadUserInput, format!("{}.{}: {message}", collection.name, field.name));
+    let named = |message| path.fail(Code::BadUserInput, format!("{}.{}: {message}", collection.name, field.name));
     scalar::coerce(scalar, None, input).map_err(named)
 }
 

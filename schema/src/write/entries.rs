@@ -6,7 +6,7 @@ use crate::catalog::{Catalog, Collection, Index, IndexElement};
 use crate::field_path::{collect, value_at};
 use crate::filter::{JSON_CONTAINER, walk};
 use crate::view::link_key;
-use crate::{Code, Failure, compute};
+use crate::{ApiError, Code, compute};
 use vivarium_storage::key::{self, KEY_BYTES_MAX};
 use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef};
 
@@ -21,7 +21,7 @@ pub fn of_document(
     index: &Index,
     id: DocumentId,
     document: Document<'_>,
-) -> Result<Vec<(Key, Vec<u8>)>, Failure> {
+) -> Result<Vec<(Key, Vec<u8>)>, ApiError> {
     let seen = compute::is_over_virtual(collection, index).then(|| compute::read(collection, document)).flatten();
     let document = seen.as_deref().map_or(document, Document::trusted);
     let mut tuples = vec![Tuple { bytes: key::index(database, index.id), has_null: false }];
@@ -93,7 +93,7 @@ fn element_value<'a>(document: Document<'a>, element: &IndexElement) -> ValueRef
     }
 }
 
-fn too_long(catalog: &Catalog, collection: &Collection, index: &Index, bytes: usize) -> Failure {
+fn too_long(catalog: &Catalog, collection: &Collection, index: &Index, bytes: usize) -> ApiError {
     let fields: Vec<String> = index.elements.iter().map(|element| collection.element_name(catalog, element)).collect();
     let message = format!(
         "{} of {} is indexed, and an index takes at most {KEY_BYTES_MAX} bytes, not {bytes}: shorten it, or drop the index {}.",
@@ -101,7 +101,7 @@ fn too_long(catalog: &Catalog, collection: &Collection, index: &Index, bytes: us
         collection.name,
         index.name
     );
-    Failure::new(Code::BadUserInput, message)
+    ApiError::new(Code::BadUserInput, message)
         .with("constraint", format!("{}.{}", collection.name, index.name))
         .with("fields", fields)
         .with("limit", KEY_BYTES_MAX)

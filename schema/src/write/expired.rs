@@ -5,7 +5,7 @@ use super::{Writer, delete};
 use crate::catalog::{OnDelete, foreign_keys};
 use crate::input_path::InputPath;
 use crate::view::IndexRef;
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::{CollectionId, DocumentId};
@@ -26,12 +26,12 @@ impl Writer<'_> {
         collection: CollectionId,
         id: DocumentId,
         limit: usize,
-    ) -> Result<Dependents, Abort> {
+    ) -> Result<Dependents, TransactionError> {
         let mut working_set = self.working_set();
         for reference in foreign_keys(working_set.catalog).into_iter().filter(|key| key.target == collection) {
             let holder = reference.collection.id;
             let index = IndexRef::new(reference.index.id, holder);
-            let mut ids = working_set.view.unfiltered().relatives(index, &[id], limit + 1).await?.concat();
+            let mut ids = working_set.view.including_hidden().relatives(index, &[id], limit + 1).await?.concat();
             ids.retain(|other| (holder, *other) != (collection, id));
             ids.truncate(limit);
             match reference.on_delete {
@@ -54,12 +54,20 @@ impl Writer<'_> {
 
 impl WorkingSet<'_> {
     /// Whether a stored record is hidden by an expiry horizon.
-    pub(super) async fn is_expired(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, Abort> {
+    pub(super) async fn is_expired(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+    ) -> Result<bool, TransactionError> {
         Ok(self.view.may_hide_expired(collection) && !Box::pin(self.view.expired(collection, &[id])).await?.is_empty())
     }
 
     /// Frees an id if an expired record has it.
-    pub(super) async fn evict_if_expired(&mut self, collection: CollectionId, id: DocumentId) -> Result<(), Abort> {
+    pub(super) async fn evict_if_expired(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+    ) -> Result<(), TransactionError> {
         if self.is_expired(collection, id).await? {
             Box::pin(self.evict(collection, vec![id])).await?;
         }
@@ -68,7 +76,7 @@ impl WorkingSet<'_> {
 
     /// Deletes the expired records whose unique keys were taken. This ends a call: earlier, their `SET_NULL` could rewrite a record
     /// whose next revision is already prepared.
-    pub(super) async fn evict_superseded(&mut self) -> Result<(), Abort> {
+    pub(super) async fn evict_superseded(&mut self) -> Result<(), TransactionError> {
         let mut by_collection: BTreeMap<CollectionId, Vec<DocumentId>> = BTreeMap::new();
         for (collection, id) in std::mem::take(&mut self.superseded) {
             by_collection.entry(collection).or_default().push(id);
@@ -80,7 +88,7 @@ impl WorkingSet<'_> {
     }
 
     /// Deletes expired records as the sweeper would: without rules.
-    async fn evict(&mut self, collection: CollectionId, mut ids: Vec<DocumentId>) -> Result<(), Abort> {
+    async fn evict(&mut self, collection: CollectionId, mut ids: Vec<DocumentId>) -> Result<(), TransactionError> {
         sometimes("a write deletes an expired record that has its key");
         self.load_documents(collection, ids.clone()).await?;
         ids.retain(|id| self.exists(collection, *id));
@@ -92,9 +100,9 @@ impl WorkingSet<'_> {
         let obstacle = || {
             let message =
                 format!("An expired {} has this key and is not deleted yet: try again later.", collection.name);
-            Failure::new(Code::UniqueViolation, message)
+            ApiError::new(Code::UniqueViolation, message)
         };
         self.deferred.since(mark, |failure| *failure = obstacle());
-        deleted.map_err(|abort| if matches!(abort, Abort::Failed(_)) { obstacle().into() } else { abort })
+        deleted.map_err(|abort| if matches!(abort, TransactionError::Failed(_)) { obstacle().into() } else { abort })
     }
 }

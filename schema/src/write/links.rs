@@ -4,7 +4,7 @@
 
 use super::violation;
 use super::working_set::WorkingSet;
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::input_path::InputPath;
 use crate::view::{LinkIndexes, TombstoneObstacle, View};
@@ -23,7 +23,7 @@ pub(super) async fn update(
     id: DocumentId,
     remove: &[DocumentId],
     add: &[DocumentId],
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let database = working_set.database;
     let keys = remove.iter().chain(add).flat_map(|other| indexes.entries(database, id, *other)).collect();
     working_set.load_entries(keys).await?;
@@ -48,8 +48,8 @@ pub(super) async fn update_checked(
     (indexes, id): (LinkIndexes, DocumentId),
     remove: &[DocumentId],
     add: &[DocumentId],
-    place: &InputPath<'_>,
-) -> Result<(), Abort> {
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
     let mut permits = Vec::new();
     if working_set.is_restricted() && !mutant("acc-17") {
         for (others, linked) in [(remove, false), (add, true)] {
@@ -57,17 +57,16 @@ pub(super) async fn update_checked(
                 let [forward, _] = indexes.entries(working_set.database, id, *other);
                 working_set.load_entries(vec![forward.clone()]).await?;
                 if working_set.entry(&forward.key).is_some() != linked {
-                    permits
-                        .push(working_set.permit(AccessOperation::Link, (forward.target, *other), &[], place).await?);
+                    permits.push(working_set.permit(AccessOperation::Link, (forward.target, *other), &[], path).await?);
                 }
             }
         }
     }
     update(working_set, indexes, id, remove, add).await?;
     for permit in &permits {
-        working_set.confirm(permit, place).await?;
+        working_set.confirm(permit, path).await?;
     }
-    working_set.reconfirm((indexes.inverse.target, id), place).await
+    working_set.reconfirm((indexes.inverse.target, id), path).await
 }
 
 /// How all links of a record in one relation are removed.
@@ -98,8 +97,8 @@ impl RemovalPlanner {
         indexes: LinkIndexes,
         id: DocumentId,
         first: Vec<DocumentId>,
-        place: &InputPath<'_>,
-    ) -> Result<Removal, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Removal, TransactionError> {
         let many = first.len() > LINKS_EACH_MAX || self.removed > LINKS_MAX;
         if first.is_empty() || !(many || buggify("buggify: few links are left to a sweep")) {
             return Ok(Removal::OneByOne(first));
@@ -122,7 +121,7 @@ impl RemovalPlanner {
                 violation::links_need_upgrade(collection, id, LINKS_MAX, nodes)
             }
         };
-        Err(place.blame(failure).into())
+        Err(path.blame(failure).into())
     }
 }
 
@@ -139,7 +138,7 @@ mod tests {
         type Post @collection { id: ID! title: String tags: [Tag!]! @relation(inverse: \"posts\") }";
 
     /// Plans the removal of a tag's links on a single node.
-    fn plan(planner: &mut RemovalPlanner, links: usize) -> Result<Removal, Abort> {
+    fn plan(planner: &mut RemovalPlanner, links: usize) -> Result<Removal, TransactionError> {
         tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
             let dir = tempfile::tempdir().unwrap();
             let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
@@ -177,7 +176,9 @@ mod tests {
         let obstacle = Some(Some(TombstoneObstacle::OutdatedNodes(vec![2, 5])));
         let mut planner = RemovalPlanner { removed: LINKS_MAX - 1_500, obstacle };
         assert!(matches!(plan(&mut planner, 1_500), Ok(Removal::OneByOne(all)) if all.len() == 1_500));
-        let Err(Abort::Failed(failure)) = plan(&mut planner, 1_501) else { panic!("one link too many is refused") };
+        let Err(TransactionError::Failed(failure)) = plan(&mut planner, 1_501) else {
+            panic!("one link too many is refused")
+        };
         assert_eq!(failure.code, Code::AffectedLimitExceeded);
         assert!(failure.message.contains("upgrade nodes 2, 5"), "{}", failure.message);
     }

@@ -27,7 +27,7 @@ mod working_set;
 use crate::catalog::Collection;
 use crate::input_path::InputPath;
 use crate::view::{Record, View};
-use crate::{Abort, Input, PathItem};
+use crate::{Input, PathItem, TransactionError};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DocumentId, Version};
 use working_set::WorkingSet;
@@ -81,7 +81,7 @@ impl Writer<'_> {
         collection: &Collection,
         data: &Input,
         path: &[PathItem],
-    ) -> Result<DocumentId, Abort> {
+    ) -> Result<DocumentId, TransactionError> {
         let created =
             create::create(&mut self.working_set(), collection, &[(data, InputPath::Root(path))], None).await?;
         Ok(created.ids[0])
@@ -97,7 +97,7 @@ impl Writer<'_> {
         collection: &Collection,
         data: &[Input],
         path: &[PathItem],
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         Ok(self.create_unless(collection, data, None, path).await?.ids)
     }
     /// As [`Writer::create`], with a policy for existing records.
@@ -110,7 +110,7 @@ impl Writer<'_> {
         data: &[Input],
         conflict: Option<&Conflict>,
         path: &[PathItem],
-    ) -> Result<Created, Abort> {
+    ) -> Result<Created, TransactionError> {
         let root = InputPath::Root(path);
         let placed: Vec<(&Input, InputPath<'_>)> =
             data.iter().enumerate().map(|(at, data)| (data, root.at(at))).collect();
@@ -121,7 +121,12 @@ impl Writer<'_> {
     /// # Errors
     /// As [`Writer::create`], with `inputPath` below the names of [`Edit`]'s parts; `NOT_FOUND` when there is no such
     /// record.
-    pub async fn update(&mut self, collection: &Collection, ids: &[DocumentId], edit: &Edit<'_>) -> Result<(), Abort> {
+    pub async fn update(
+        &mut self,
+        collection: &Collection,
+        ids: &[DocumentId],
+        edit: &Edit<'_>,
+    ) -> Result<(), TransactionError> {
         update::update(&mut self.working_set(), collection, ids, edit).await
     }
     /// As [`Writer::update`], of records that this transaction has read.
@@ -130,7 +135,7 @@ impl Writer<'_> {
         collection: &Collection,
         records: Vec<Record>,
         edit: &Edit<'_>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
         let mut working_set = self.working_set();
         working_set.preload(collection.id, records);
@@ -145,7 +150,7 @@ impl Writer<'_> {
         collection: &Collection,
         ids: &[DocumentId],
         path: &[PathItem],
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         delete::delete_checked(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
     }
     /// As [`Writer::delete`], of records that this transaction has read.
@@ -154,7 +159,7 @@ impl Writer<'_> {
         collection: &Collection,
         records: Vec<Record>,
         path: &[PathItem],
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let ids: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
         let mut working_set = self.working_set();
         working_set.preload(collection.id, records);
@@ -170,7 +175,7 @@ impl Writer<'_> {
         collection: &Collection,
         ids: &[DocumentId],
         version: Version,
-    ) -> Result<Created, Abort> {
+    ) -> Result<Created, TransactionError> {
         Box::pin(restore::restore(&mut self.working_set(), collection, ids, version)).await
     }
 
@@ -178,7 +183,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION`, `PRECONDITION_FAILED` of the writes that are to blame.
-    pub async fn check_deferred(&mut self) -> Result<(), Abort> {
+    pub async fn check_deferred(&mut self) -> Result<(), TransactionError> {
         if !self.deferred.overdue.is_empty() {
             Box::pin(restore::refuse_overdue(&mut self.working_set())).await?;
         }

@@ -5,10 +5,10 @@
 use super::coerce::{Coercer, Draft, Target, fields_of, refuse_unknown};
 use super::edit::Changes;
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind};
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::filter::Filter;
 use crate::input_path::InputPath;
-use crate::{Code, Failure, Input, PathItem, scalar};
+use crate::{ApiError, Code, Input, PathItem, scalar};
 use vivarium_storage::FieldId;
 
 /// A record that is created through a relation.
@@ -112,9 +112,9 @@ impl<'c> Related<'c> {
         Related { target, inverse, is_new, can_be_empty: !field.required }
     }
 
-    fn nested(&self, coercer: Coercer<'_>, input: &Input, place: &InputPath<'_>) -> Result<Nested, Failure> {
-        let draft = coercer.below(place)?.create(self.target, input, place, self.inverse)?;
-        Ok(Nested { draft, path: place.path() })
+    fn nested(&self, coercer: Coercer<'_>, input: &Input, path: &InputPath<'_>) -> Result<Nested, ApiError> {
+        let draft = coercer.below(path)?.create(self.target, input, path, self.inverse)?;
+        Ok(Nested { draft, path: path.items() })
     }
 }
 
@@ -123,14 +123,14 @@ pub(super) fn one(
     coercer: Coercer<'_>,
     related: Related<'_>,
     input: &Input,
-    place: &InputPath<'_>,
-) -> Result<One, Failure> {
+    path: &InputPath<'_>,
+) -> Result<One, ApiError> {
     let fields = match input {
         Input::Null => return Ok(One::Nothing),
         Input::Object(fields) => fields,
         other => {
             let message = format!("A relation is an object with connect, not {}.", scalar::found(other));
-            return Err(place.fail(Code::BadUserInput, message));
+            return Err(path.fail(Code::BadUserInput, message));
         }
     };
     let takes = |name: &str| match name {
@@ -139,36 +139,36 @@ pub(super) fn one(
         _ => false,
     };
     let names = || ["connect", "create", "disconnect", "update", "delete"].into_iter();
-    refuse_unknown("This relation", fields, takes, names, place)?;
+    refuse_unknown("This relation", fields, takes, names, path)?;
     let said = |(_, input): &&(String, Input)| !matches!(input, Input::Null | Input::Bool(false));
     let mut said = fields.iter().filter(said);
     let (Some((name, input)), rest) = (said.next(), said.next()) else {
         let message = "A relation takes connect with a key, create with a record, or disconnect: true.";
-        return Err(place.fail(Code::BadUserInput, message));
+        return Err(path.fail(Code::BadUserInput, message));
     };
     if let Some((other, _)) = rest {
         let message = format!("A relation takes {name} or {other}, not both.");
-        return Err(place.fail(Code::BadUserInput, message));
+        return Err(path.fail(Code::BadUserInput, message));
     }
-    let place = place.name(name);
+    let path = path.name(name);
     match name.as_str() {
-        "connect" => coercer.target(related.target.id, input, &place).map(|target| One::To(Box::new(target))),
-        "create" => related.nested(coercer, input, &place).map(|nested| One::Create(Box::new(nested))),
+        "connect" => coercer.target(related.target.id, input, &path).map(|target| One::To(Box::new(target))),
+        "create" => related.nested(coercer, input, &path).map(|nested| One::Create(Box::new(nested))),
         "update" => {
-            let changes = Changes::of(coercer.below(&place)?, related.target, input, &place)?;
+            let changes = Changes::of(coercer.below(&path)?, related.target, input, &path)?;
             Ok(One::Update(Box::new(changes)))
         }
         "delete" if !related.can_be_empty => {
             let message =
                 "A required relation cannot be emptied: connect another record, and delete this one by itself.";
-            Err(place.fail(Code::BadUserInput, message))
+            Err(path.fail(Code::BadUserInput, message))
         }
         name => match (name, input) {
             ("disconnect", Input::Bool(true)) => Ok(One::Nothing),
             (_, Input::Bool(true)) => Ok(One::Delete),
             (name, other) => {
                 let message = format!("{name} is true or is left out, not {}.", scalar::found(other));
-                Err(place.fail(Code::BadUserInput, message))
+                Err(path.fail(Code::BadUserInput, message))
             }
         },
     }
@@ -180,24 +180,24 @@ pub(super) fn change(
     field: &Field,
     is_new: bool,
     input: &Input,
-    place: &InputPath<'_>,
-) -> Result<Change, Failure> {
+    path: &InputPath<'_>,
+) -> Result<Change, ApiError> {
     let related = Related::of(coercer, field, is_new);
     let action = match field.kind {
-        FieldKind::OneToOne { .. } => Action::One(one(coercer, related, input, place)?),
+        FieldKind::OneToOne { .. } => Action::One(one(coercer, related, input, path)?),
         FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {
-            Action::Many(Box::new(many(coercer, related, input, place)?))
+            Action::Many(Box::new(many(coercer, related, input, path)?))
         }
         _ => unreachable!("only relations that others hold come here"),
     };
-    Ok(Change { field: field.id, path: place.path(), action })
+    Ok(Change { field: field.id, path: path.items(), action })
 }
 
-fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, place: &InputPath<'_>) -> Result<Many, Failure> {
+fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, path: &InputPath<'_>) -> Result<Many, ApiError> {
     let Input::Object(fields) = input else {
         let message =
             format!("A relation to many is an object with connect, disconnect or set, not {}.", scalar::found(input));
-        return Err(place.fail(Code::BadUserInput, message));
+        return Err(path.fail(Code::BadUserInput, message));
     };
     let takes = |name: &str| match name {
         "connect" | "create" | "disconnect" | "set" => true,
@@ -205,22 +205,22 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, place: &Input
         _ => false,
     };
     let names = || ["connect", "create", "disconnect", "set", "update", "delete", "deleteMany"].into_iter();
-    refuse_unknown("This relation", fields, takes, names, place)?;
+    refuse_unknown("This relation", fields, takes, names, path)?;
     let mut many = Many::default();
     for (name, input) in fields {
-        let place = place.name(name);
-        let target = |key: &Input, place: &InputPath<'_>| coercer.target(related.target.id, key, place);
+        let path = path.name(name);
+        let target = |key: &Input, path: &InputPath<'_>| coercer.target(related.target.id, key, path);
         match name.as_str() {
-            "connect" => many.connect = each(input, &place, target)?,
-            "disconnect" => many.disconnect = each(input, &place, target)?,
-            "set" => many.set = Some(each(input, &place, target)?),
-            "delete" => many.delete = each(input, &place, target)?,
+            "connect" => many.connect = each(input, &path, target)?,
+            "disconnect" => many.disconnect = each(input, &path, target)?,
+            "set" => many.set = Some(each(input, &path, target)?),
+            "delete" => many.delete = each(input, &path, target)?,
             "create" => {
-                many.create = each(input, &place, |record, place| related.nested(coercer, record, place))?;
+                many.create = each(input, &path, |record, path| related.nested(coercer, record, path))?;
             }
-            "update" => many.update = each(input, &place, |update, place| updated(coercer, related, update, place))?,
+            "update" => many.update = each(input, &path, |update, path| updated(coercer, related, update, path))?,
             _ => {
-                let filter = Filter::compile(coercer.catalog, related.target, input, &place.path(), coercer.supplied)?;
+                let filter = Filter::compile(coercer.catalog, related.target, input, &path.items(), coercer.supplied)?;
                 many.delete_many = Some(Box::new(Filter { requires: Some(AccessOperation::Delete), ..filter }));
             }
         }
@@ -233,37 +233,36 @@ fn updated(
     coercer: Coercer<'_>,
     related: Related<'_>,
     input: &Input,
-    place: &InputPath<'_>,
-) -> Result<(Target, Changes), Failure> {
+    path: &InputPath<'_>,
+) -> Result<(Target, Changes), ApiError> {
     let type_name = related.target.update_in_type();
-    let given = fields_of(&type_name, input, place)?;
-    refuse_unknown(&type_name, given, |name| matches!(name, "by" | "data"), || ["by", "data"].into_iter(), place)?;
+    let given = fields_of(&type_name, input, path)?;
+    refuse_unknown(&type_name, given, |name| matches!(name, "by" | "data"), || ["by", "data"].into_iter(), path)?;
     let (Some(by), Some(data)) = (input.field("by"), input.field("data")) else {
         let message = format!("{type_name} takes by, which names the record, and data.");
-        return Err(place.fail(Code::BadUserInput, message));
+        return Err(path.fail(Code::BadUserInput, message));
     };
-    let target = coercer.target(related.target.id, by, &place.name("by"))?;
-    let changes = Changes::of(coercer.below(place)?, related.target, data, &place.name("data"))?;
+    let target = coercer.target(related.target.id, by, &path.name("by"))?;
+    let changes = Changes::of(coercer.below(path)?, related.target, data, &path.name("data"))?;
     Ok((target, changes))
 }
 
 /// Reads a list. GraphQL takes one element for a list of it.
 fn each<T>(
     input: &Input,
-    place: &InputPath<'_>,
-    one: impl Fn(&Input, &InputPath<'_>) -> Result<T, Failure>,
-) -> Result<Vec<T>, Failure> {
+    path: &InputPath<'_>,
+    one: impl Fn(&Input, &InputPath<'_>) -> Result<T, ApiError>,
+) -> Result<Vec<T>, ApiError> {
     match input {
         Input::Null => {
             let message = "null is no list here: leave it out, or use an empty list.";
-            Err(place.fail(Code::BadUserInput, message))
+            Err(path.fail(Code::BadUserInput, message))
         }
         Input::List(items) => {
-            let mut errors = FailureCollector::default();
-            let read =
-                items.iter().enumerate().filter_map(|(at, item)| errors.take(one(item, &place.at(at)))).collect();
+            let mut errors = ApiErrorCollector::default();
+            let read = items.iter().enumerate().filter_map(|(at, item)| errors.take(one(item, &path.at(at)))).collect();
             errors.end().map(|()| read)
         }
-        item => Ok(vec![one(item, place)?]),
+        item => Ok(vec![one(item, path)?]),
     }
 }

@@ -11,7 +11,7 @@ use crate::catalog::{AccessOperation, Collection, Field, FieldKind, OnDelete, fo
 use crate::field_path::referenced_ids;
 use crate::input_path::InputPath;
 use crate::view::{Fork, LinkIndexes, Record};
-use crate::{Abort, Code, Failure, compute};
+use crate::{ApiError, Code, TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId, FieldId, Value, Version};
@@ -25,7 +25,7 @@ pub(super) async fn restore(
     collection: &Collection,
     ids: &[DocumentId],
     version: Version,
-) -> Result<Created, Abort> {
+) -> Result<Created, TransactionError> {
     let (collection, root) = (working_set.collection(collection.id), InputPath::Root(&[]));
     if version > working_set.view.version() {
         let message = format!("Version {version} is later than the newest commit: give the version of an earlier one.");
@@ -49,7 +49,7 @@ pub(super) async fn restore(
 }
 
 /// Fails the mutation for each restored record whose expiry is still in the past.
-pub(super) async fn refuse_overdue(working_set: &mut WorkingSet<'_>) -> Result<(), Abort> {
+pub(super) async fn refuse_overdue(working_set: &mut WorkingSet<'_>) -> Result<(), TransactionError> {
     for (collection, id, failure) in std::mem::take(&mut working_set.deferred.overdue) {
         let cell = working_set.document(collection, id).await?;
         if cell.is_some_and(|cell| is_overdue(working_set, working_set.collection(collection), &cell)) {
@@ -73,23 +73,23 @@ struct Restorer<'r, 'a> {
 
 impl<'a> Restorer<'_, 'a> {
     /// Restores one record, and returns whether that changed anything.
-    async fn restore(&mut self, id: DocumentId, place: &InputPath<'_>) -> Result<bool, Abort> {
+    async fn restore(&mut self, id: DocumentId, path: &InputPath<'_>) -> Result<bool, TransactionError> {
         let collection = self.collection;
-        let old = self.old_record(id, place).await?;
+        let old = self.old_record(id, path).await?;
         let current = self.working_set.document(collection.id, id).await?;
         let unreadable = self.working_set.view.through(&mut self.old).unreadable_fields(collection, id).await?;
         let closed = if current.is_some() { self.closed_fields(id, &unreadable).await? } else { Vec::new() };
-        let mut values = self.values(old.document(), current.as_ref(), &closed, place).await?;
+        let mut values = self.values(old.document(), current.as_ref(), &closed, path).await?;
         let operation = if current.is_some() { AccessOperation::Update } else { AccessOperation::Create };
         if !(if current.is_some() { collection.operations.update } else { collection.operations.create }) {
             let message =
                 format!("Restoring this {} needs {} in @collection(operations:).", collection.name, operation.name());
-            return Err(place.fail(Code::BadUserInput, message).into());
+            return Err(path.fail(Code::BadUserInput, message).into());
         }
         let mut given = self.given_fields(&values, current.as_ref(), &unreadable);
         let is_changed = current.is_none() || !given.is_empty();
-        let missing = self.missing_links(id, operation, &mut given, place).await?;
-        let permit = self.working_set.permit(operation, (collection.id, id), &given, place).await?;
+        let missing = self.missing_links(id, operation, &mut given, path).await?;
+        let permit = self.working_set.permit(operation, (collection.id, id), &given, path).await?;
         if !is_changed && missing.is_empty() {
             return Ok(false);
         }
@@ -105,13 +105,13 @@ impl<'a> Restorer<'_, 'a> {
         }
         let fields = self.fields(values).await?;
         let working_set = &mut *self.working_set;
-        let mut revision = working_set.revise(collection, id, current.as_ref(), fields, place)?;
+        let mut revision = working_set.revise(collection, id, current.as_ref(), fields, path)?;
         if let Err(reason) =
             conformance::fits(working_set.catalog, collection, Document::trusted(&revision.cell().value))
         {
             let reason = if working_set.is_restricted() { "does not fit today's schema" } else { &reason };
             let message = format!("At this version the {} {reason}: restore a later one.", collection.name);
-            return Err(place.fail(Code::CheckViolation, message).into());
+            return Err(path.fail(Code::CheckViolation, message).into());
         }
         if is_overdue(working_set, collection, &revision.cell()) {
             let message = format!(
@@ -119,7 +119,7 @@ impl<'a> Restorer<'_, 'a> {
                  later in the same mutation.",
                 collection.name
             );
-            working_set.deferred.restore_overdue(collection.id, id, place.fail(Code::PreconditionFailed, message));
+            working_set.deferred.restore_overdue(collection.id, id, path.fail(Code::PreconditionFailed, message));
         }
         if mutant("past-05") {
             revision.added.clear();
@@ -128,41 +128,44 @@ impl<'a> Restorer<'_, 'a> {
         if current.is_none() {
             put_own_links(working_set, id, None, &missing);
         }
-        working_set.confirm_revision(&permit, &revision, place).await?;
-        working_set.write(revision, place).await?;
+        working_set.confirm_revision(&permit, &revision, path).await?;
+        working_set.write(revision, path).await?;
         for (indexes, other, _) in &missing {
             links::update(working_set, *indexes, id, &[], &[*other]).await?;
         }
         working_set.keep(permit)?;
         if working_set.is_restricted() && !missing.is_empty() {
             for (.., permit) in &missing {
-                working_set.confirm(permit, place).await?;
+                working_set.confirm(permit, path).await?;
             }
-            working_set.reconfirm((collection.id, id), place).await?;
+            working_set.reconfirm((collection.id, id), path).await?;
         }
         Ok(true)
     }
 
     /// The old version with all its fields, if the caller may read it.
-    async fn old_record(&mut self, id: DocumentId, place: &InputPath<'_>) -> Result<Record, Abort> {
+    async fn old_record(&mut self, id: DocumentId, path: &InputPath<'_>) -> Result<Record, TransactionError> {
         let (collection, version) = (self.collection, self.old.version());
         let mut past = self.working_set.view.past(&mut self.old).including_expired();
         let mut found = past.visible(collection.id, &[id]).await?;
         if !found.is_empty() && past.policy().is_some() {
-            found = past.unfiltered().visible(collection.id, &[id]).await?;
+            found = past.including_hidden().visible(collection.id, &[id]).await?;
         }
         let hint = if past.policy().is_some() { ", or the access rules hide it" } else { "" };
         found.pop().ok_or_else(|| {
             let global = violation::global(collection, id);
             let message = format!("There was no {} with the id {global} at version {version}{hint}.", collection.name);
-            place
-                .blame(Failure { message, ..violation::not_found(collection, violation::id_key(collection, id)) })
+            path.blame(ApiError { message, ..violation::not_found(collection, violation::id_key(collection, id)) })
                 .into()
         })
     }
 
     /// The fields of an existing record that keep their values: the caller cannot write them, or cannot read both versions.
-    async fn closed_fields(&mut self, id: DocumentId, unreadable_then: &[FieldId]) -> Result<Vec<FieldId>, Abort> {
+    async fn closed_fields(
+        &mut self,
+        id: DocumentId,
+        unreadable_then: &[FieldId],
+    ) -> Result<Vec<FieldId>, TransactionError> {
         let (collection, view) = (self.collection, &mut self.working_set.view);
         let Some(policy) = view.policy() else { return Ok(Vec::new()) };
         let mut closed = view.unreadable_fields(collection, id).await?;
@@ -183,8 +186,8 @@ impl<'a> Restorer<'_, 'a> {
         old: Document<'_>,
         current: Option<&Cell>,
         closed: &[FieldId],
-        place: &InputPath<'_>,
-    ) -> Result<Values, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Values, TransactionError> {
         let (catalog, collection) = (self.working_set.catalog, self.collection);
         let is_restored = |field: &&Field| field.is_stored() && field.computed.is_none() && !field.updated_at;
         let restored = collection.fields.iter().filter(is_restored).filter(|field| !closed.contains(&field.id));
@@ -202,7 +205,7 @@ impl<'a> Restorer<'_, 'a> {
                     continue;
                 }
                 if reference.on_delete != OnDelete::SetNull {
-                    return Err(place.blame(self.dangling(&reference.path, reference.target, target)).into());
+                    return Err(path.blame(self.dangling(&reference.path, reference.target, target)).into());
                 }
                 if let Some(value) = values.get_mut(&reference.path[0]) {
                     clear_below(value, &reference.path[1..], &[target].into());
@@ -212,12 +215,12 @@ impl<'a> Restorer<'_, 'a> {
         Ok(values)
     }
 
-    fn dangling(&self, path: &[FieldId], target: CollectionId, id: DocumentId) -> Failure {
+    fn dangling(&self, path: &[FieldId], target: CollectionId, id: DocumentId) -> ApiError {
         let (collection, working_set) = (self.collection, &self.working_set);
         let mut failure = match collection.field_at(working_set.catalog, path).filter(|_| !working_set.is_restricted())
         {
             Some(field) => violation::dangling(&collection.name, field, working_set.collection(target), id),
-            None => Failure::new(
+            None => ApiError::new(
                 Code::ReferenceViolation,
                 format!("This {} refers to a record that is gone.", collection.name),
             ),
@@ -244,7 +247,7 @@ impl<'a> Restorer<'_, 'a> {
     }
 
     /// The fields to write, with `@updatedAt` set. Moves sequences past the restored numbers.
-    async fn fields(&mut self, mut values: Values) -> Result<DocumentBuilder, Abort> {
+    async fn fields(&mut self, mut values: Values) -> Result<DocumentBuilder, TransactionError> {
         let (working_set, mut fields) = (&self.working_set, DocumentBuilder::new());
         for field in &self.collection.fields {
             let value = if field.updated_at {
@@ -267,8 +270,8 @@ impl<'a> Restorer<'_, 'a> {
         id: DocumentId,
         operation: AccessOperation,
         given: &mut Vec<FieldId>,
-        place: &InputPath<'_>,
-    ) -> Result<MissingLinks<'a>, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<MissingLinks<'a>, TransactionError> {
         let (collection, mut missing) = (self.collection, Vec::new());
         for side in link_sides(self.working_set.catalog).into_iter().filter(|side| side.collection == collection.id) {
             let is_side =
@@ -281,8 +284,8 @@ impl<'a> Restorer<'_, 'a> {
             }
             let indexes = side.indexes();
             let mut past = self.working_set.view.through(&mut self.old);
-            let others = past.unfiltered().relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
-            self.working_set.spend(others.len(), place)?;
+            let others = past.including_hidden().relatives(indexes.forward, &[id], NESTED_MAX + 1).await?.concat();
+            self.working_set.spend(others.len(), path)?;
             for other in others {
                 let [entry, _] = indexes.entries(self.working_set.database, id, other);
                 self.working_set.load_entries(vec![entry.clone()]).await?;
@@ -290,8 +293,7 @@ impl<'a> Restorer<'_, 'a> {
                 if self.working_set.entry(&entry.key).is_none()
                     && (is_itself || self.is_visible(side.other, other).await?)
                 {
-                    let permit =
-                        self.working_set.permit(AccessOperation::Link, (side.other, other), &[], place).await?;
+                    let permit = self.working_set.permit(AccessOperation::Link, (side.other, other), &[], path).await?;
                     missing.push((indexes, other, permit));
                     given.extend(field.map(|field| field.id));
                 }
@@ -300,7 +302,7 @@ impl<'a> Restorer<'_, 'a> {
         Ok(missing)
     }
 
-    async fn is_visible(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, Abort> {
+    async fn is_visible(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, TransactionError> {
         Ok(!self.working_set.view.visible(collection, &[id]).await?.is_empty())
     }
 }

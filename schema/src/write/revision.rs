@@ -4,10 +4,10 @@ use super::deferred::{KeyRelease, suffixed_key};
 use super::working_set::WorkingSet;
 use super::{Origin, entries, violation};
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind, Index};
-use crate::error::FailureCollector;
+use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
 use crate::view::{EntryKey, UNCOMMITTED};
-use crate::{Abort, Code, Failure, compute};
+use crate::{ApiError, Code, TransactionError, compute};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{
     Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, Version,
@@ -23,11 +23,11 @@ pub(super) struct Revision<'c> {
     /// Entries that it has no longer.
     removed: Vec<(Key, &'c Index)>,
     /// The checks that it breaks.
-    broken: Option<Failure>,
+    broken: Option<ApiError>,
 }
 
 /// Boxed, because setting one reference may clear another.
-pub(super) type SetReference<'f> = BoxFuture<'f, Result<(), Abort>>;
+pub(super) type SetReference<'f> = BoxFuture<'f, Result<(), TransactionError>>;
 
 impl Revision<'_> {
     /// The cell that it will be read as within this transaction.
@@ -51,10 +51,10 @@ impl<'a> WorkingSet<'a> {
         collection: &Collection,
         fields: DocumentBuilder,
         created: Option<Version>,
-        place: &InputPath<'_>,
-    ) -> Result<Vec<u8>, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Vec<u8>, TransactionError> {
         let finish = |fields: DocumentBuilder| {
-            fields.finish(self.catalog.version, created).map_err(|error| document_limit_error(collection, error, place))
+            fields.finish(self.catalog.version, created).map_err(|error| document_limit_error(collection, error, path))
         };
         let document = finish(fields)?;
         let computed = compute::stored(collection, Document::trusted(&document));
@@ -66,9 +66,9 @@ impl<'a> WorkingSet<'a> {
                 Some(policy)
                     if !collection.sources(field).iter().chain([&field]).all(|each| policy.shows(collection, each)) =>
                 {
-                    place.fail(Code::CheckViolation, "A computed field cannot be computed from these values.").into()
+                    path.fail(Code::CheckViolation, "A computed field cannot be computed from these values.").into()
                 }
-                _ => uncomputed(collection, field, &fragment, place),
+                _ => uncomputed(collection, field, &fragment, path),
             })?,
         };
         if computed.is_empty() {
@@ -86,19 +86,19 @@ impl<'a> WorkingSet<'a> {
         id: DocumentId,
         old: Option<&Cell>,
         fields: DocumentBuilder,
-        place: &InputPath<'_>,
-    ) -> Result<Revision<'c>, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Revision<'c>, TransactionError> {
         let before = old.map(|cell| Document::trusted(&cell.value));
         let created = old.and_then(|cell| {
             let written = (cell.version != UNCOMMITTED).then_some(cell.version);
             Document::trusted(&cell.value).created().or(written)
         });
-        let document = self.encode_document(collection, fields, created, place)?;
+        let document = self.encode_document(collection, fields, created, path)?;
         let after = Document::trusted(&document);
         let seen = compute::read(collection, after);
-        let mut broken = FailureCollector::default();
+        let mut broken = ApiErrorCollector::default();
         let shown = seen.as_deref().map_or(after, Document::trusted);
-        self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, place, &mut broken)?;
+        self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, path, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
         let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
         for index in collection.indexes.iter().filter(|index| index.ready || !mutant("idx-06")) {
@@ -111,7 +111,7 @@ impl<'a> WorkingSet<'a> {
             {
                 continue;
             }
-            let new = of(after).map_err(|failure| place.blame(failure))?;
+            let new = of(after).map_err(|failure| path.blame(failure))?;
             let old = before.map(of).transpose()?.unwrap_or_default();
             let gone = old.iter().filter(|entry| new.binary_search(entry).is_err());
             revision.removed.extend(gone.map(|(key, _)| (key.clone(), index)));
@@ -123,17 +123,17 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Writes a revision whose unique keys are loaded.
-    pub(super) async fn write(&mut self, revision: Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
+    pub(super) async fn write(&mut self, revision: Revision<'_>, path: &InputPath<'_>) -> Result<(), TransactionError> {
         if self.view.may_hide_expired(revision.collection.id) {
             Box::pin(self.supersede_expired(&revision)).await?;
         }
         if self.is_restricted() {
-            Box::pin(self.refuse_taken_keys(&revision, place)).await?;
+            Box::pin(self.refuse_taken_keys(&revision, path)).await?;
         }
         for (holder, field) in self.displaced(&revision) {
-            sometimes("a record is let go by the one that refers to its place");
+            sometimes("a record is let go by the one that refers to its path");
             let collection = revision.collection.id;
-            self.set_reference(collection, holder, field, None, place).await?;
+            self.set_reference(collection, holder, field, None, path).await?;
         }
         let Revision { collection, id, document, added, removed, broken } = revision;
         broken.into_iter().for_each(|broken| self.deferred.refuse(broken));
@@ -145,7 +145,7 @@ impl<'a> WorkingSet<'a> {
                 && let Some(there) = self.entry(&key)
                 && !mutant("idx-05")
             {
-                let failure = self.unique_violation(collection, index, &document, place);
+                let failure = self.unique_violation(collection, index, &document, path);
                 self.deferred.share(&key, there, id, failure);
                 self.put_entry(suffixed_key(&key, there), there.0.to_vec(), there);
             }
@@ -156,7 +156,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Notes the expired records that hold unique keys of a revision. They share those until they are evicted.
-    async fn supersede_expired(&mut self, revision: &Revision<'_>) -> Result<(), Abort> {
+    async fn supersede_expired(&mut self, revision: &Revision<'_>) -> Result<(), TransactionError> {
         let holders: Vec<DocumentId> = revision.unique_keys().filter_map(|entry| self.entry(&entry.key)).collect();
         if !holders.is_empty() {
             let expired = self.view.expired(revision.collection.id, &holders).await?;
@@ -172,14 +172,18 @@ impl<'a> WorkingSet<'a> {
 
     /// Refuses a unique key at once if the caller could not make its holder give it up. Otherwise a mutation could share
     /// the key, use the access that it gives, and release it before the commit.
-    async fn refuse_taken_keys(&mut self, revision: &Revision<'_>, place: &InputPath<'_>) -> Result<(), Abort> {
+    async fn refuse_taken_keys(
+        &mut self,
+        revision: &Revision<'_>,
+        path: &InputPath<'_>,
+    ) -> Result<(), TransactionError> {
         let collection = revision.collection;
         for (key, _, index) in &revision.added {
             let Some(holder) = index.unique.then(|| self.live_holder(collection, key)).flatten() else { continue };
             let may_change = self.may(AccessOperation::Update, collection.id, holder).await?
                 || self.may(AccessOperation::Delete, collection.id, holder).await?;
             if !(may_change && self.may(AccessOperation::Read, collection.id, holder).await?) {
-                return Err(self.unique_violation(collection, index, &revision.document, place).into());
+                return Err(self.unique_violation(collection, index, &revision.document, path).into());
             }
         }
         Ok(())
@@ -211,8 +215,8 @@ impl<'a> WorkingSet<'a> {
         collection: &Collection,
         index: &Index,
         document: &[u8],
-        place: &InputPath<'_>,
-    ) -> Failure {
+        path: &InputPath<'_>,
+    ) -> ApiError {
         let document = Document::trusted(document);
         let seen = compute::read(collection, document);
         let document = seen.as_deref().map_or(document, Document::trusted);
@@ -225,8 +229,8 @@ impl<'a> WorkingSet<'a> {
             None => violation::unique(self.catalog, collection, index, document),
         };
         match inputs.as_slice() {
-            [field] => place.name(&field.name).blame(failure),
-            _ => place.blame(failure),
+            [field] => path.name(&field.name).blame(failure),
+            _ => path.blame(failure),
         }
     }
 
@@ -243,7 +247,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Removes a loaded document and its entries.
-    pub(super) async fn remove(&mut self, collection: &Collection, id: DocumentId) -> Result<(), Abort> {
+    pub(super) async fn remove(&mut self, collection: &Collection, id: DocumentId) -> Result<(), TransactionError> {
         let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
         for index in &collection.indexes {
             let document = Document::trusted(&cell.value);
@@ -262,24 +266,24 @@ impl<'a> WorkingSet<'a> {
         id: DocumentId,
         field: &'f Field,
         to: Option<DocumentId>,
-        place: &'f InputPath<'f>,
+        path: &'f InputPath<'f>,
     ) -> SetReference<'f> {
         Box::pin(async move {
             let collection = self.collection(collection);
 
             let Some(cell) = self.document(collection.id, id).await? else { return Ok(()) };
-            let permit = self.permit(AccessOperation::Update, (collection.id, id), &[field.id], place).await?;
+            let permit = self.permit(AccessOperation::Update, (collection.id, id), &[field.id], path).await?;
             if to.is_none() && field.required {
-                self.deferred.refuse(place.blame(violation::orphaned(collection, field, id)));
+                self.deferred.refuse(path.blame(violation::orphaned(collection, field, id)));
                 return Ok(());
             }
             let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
             fields.set(field.id, to.map_or(Value::Null, Value::Uuid));
-            let revision = self.next_revision(collection, id, &cell, fields, place).await?;
+            let revision = self.next_revision(collection, id, &cell, fields, path).await?;
             if !mutant("acc-15") {
-                self.confirm_revision(&permit, &revision, place).await?;
+                self.confirm_revision(&permit, &revision, path).await?;
             }
-            self.write(revision, place).await?;
+            self.write(revision, path).await?;
             self.stop_if_invalid()
         })
     }
@@ -291,13 +295,13 @@ impl<'a> WorkingSet<'a> {
         id: DocumentId,
         old: &Cell,
         mut fields: DocumentBuilder,
-        place: &InputPath<'_>,
-    ) -> Result<Revision<'c>, Abort> {
+        path: &InputPath<'_>,
+    ) -> Result<Revision<'c>, TransactionError> {
         let is_dated = |field: &&Field| field.updated_at && self.origin == Origin::Application;
         for field in collection.fields.iter().filter(is_dated) {
             fields.set(field.id, super::coerce::now(field, self.now_micros));
         }
-        let revision = self.revise(collection, id, Some(old), fields, place)?;
+        let revision = self.revise(collection, id, Some(old), fields, path)?;
         self.advance_sequences(collection, old, &revision).await?;
         self.load_entries(revision.unique_keys().collect::<Vec<_>>()).await?;
         Ok(revision)
@@ -309,7 +313,7 @@ impl<'a> WorkingSet<'a> {
         collection: &Collection,
         old: &Cell,
         revision: &Revision<'_>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
             let held = |document: &[u8]| Document::trusted(document).field(field.id).to_value();
             if let Value::Int(number) = held(&revision.document)
@@ -328,7 +332,7 @@ fn same(before: Document<'_>, after: Document<'_>, path: &[FieldId]) -> bool {
 }
 
 /// Translates storage's size and depth errors for the client.
-fn document_limit_error(collection: &Collection, error: Error, place: &InputPath<'_>) -> Abort {
+fn document_limit_error(collection: &Collection, error: Error, path: &InputPath<'_>) -> TransactionError {
     let message = match error {
         Error::DocumentTooLong { limit } => {
             format!("{} takes at most {limit} bytes: keep large values elsewhere.", violation::a(&collection.name))
@@ -338,13 +342,13 @@ fn document_limit_error(collection: &Collection, error: Error, place: &InputPath
         }
         other => return other.into(),
     };
-    place.fail(Code::BadUserInput, message).into()
+    path.fail(Code::BadUserInput, message).into()
 }
 
 /// The error for a computed field that cannot be evaluated.
-fn uncomputed(collection: &Collection, field: &Field, fragment: &str, place: &InputPath<'_>) -> Abort {
+fn uncomputed(collection: &Collection, field: &Field, fragment: &str, path: &InputPath<'_>) -> TransactionError {
     let message = format!("{}.{} cannot be computed: {fragment}.", collection.name, field.name);
-    let failure = Failure::new(Code::CheckViolation, message);
+    let failure = ApiError::new(Code::CheckViolation, message);
     let failure = failure.with("constraint", format!("{}.{}", collection.name, field.name));
-    place.blame(failure.with("fields", vec![field.name.clone()])).into()
+    path.blame(failure.with("fields", vec![field.name.clone()])).into()
 }

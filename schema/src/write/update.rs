@@ -4,14 +4,14 @@ use super::edit::{Changes, Edit};
 use super::relation::{Action, Change, One};
 use super::working_set::{WorkingSet, check_references};
 use super::{change, create, delete, violation};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::input_path::InputPath;
 use vivarium_storage::runtime::{BoxFuture, sometimes};
 use vivarium_storage::{Document, DocumentBuilder, DocumentId, Value, ValueRef};
 
 /// An update of one record, which may update others.
-pub(super) type Updating<'f> = BoxFuture<'f, Result<(), Abort>>;
+pub(super) type Updating<'f> = BoxFuture<'f, Result<(), TransactionError>>;
 
 /// Changes records, each in the same way.
 pub(super) async fn update(
@@ -19,7 +19,7 @@ pub(super) async fn update(
     collection: &Collection,
     ids: &[DocumentId],
     edit: &Edit<'_>,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let Some(changes) = Changes::read(working_set.coercer(), collection, edit)? else {
         for id in ids {
             // Nothing is written, so nothing is left to check.
@@ -94,7 +94,7 @@ pub(super) fn update_one<'f>(
         }
         changes.apply(collection, before, &mut fields)?;
         let located = |mut abort| {
-            if let Abort::Failed(failure) = &mut abort {
+            if let TransactionError::Failed(failure) = &mut abort {
                 changes.locate(collection, failure);
             }
             abort
@@ -107,16 +107,16 @@ pub(super) fn update_one<'f>(
         written.map_err(located)?;
         working_set.keep(permit)?;
         for (&(change, target, other), deletable) in led_to.iter().zip(deletable) {
-            let place = InputPath::Whole(&change.path);
-            working_set.spend(1, &place)?;
+            let path = InputPath::Whole(&change.path);
+            working_set.spend(1, &path)?;
             match &change.action {
                 Action::One(One::Update(changes)) => {
                     sometimes("a record is updated through a relation");
                     update_one(working_set, target, other, changes).await?;
                 }
-                _ => delete::delete(working_set, target, deletable, &place).await?,
+                _ => delete::delete(working_set, target, deletable, &path).await?,
             }
-            change::ensure_not_deleted(working_set, collection, id, &place).await?;
+            change::ensure_not_deleted(working_set, collection, id, &path).await?;
         }
         change::apply(working_set, collection, id, &draft.changes).await?;
         Ok(())
@@ -129,7 +129,7 @@ async fn own_references<'c, 'd>(
     collection: &Collection,
     before: Document<'_>,
     changes: &'c [Change],
-) -> Result<Vec<(&'c Change, &'d Collection, DocumentId)>, Abort> {
+) -> Result<Vec<(&'c Change, &'d Collection, DocumentId)>, TransactionError> {
     let mut led_to = Vec::new();
     for change in changes {
         let field = collection.field(change.field).expect("a change is of one of the collection's fields");

@@ -2,7 +2,7 @@
 
 use crate::catalog::{Catalog, Check, Collection, Field, Index};
 use crate::field_path::value_at;
-use crate::{Code, Failure, GlobalId, Input};
+use crate::{ApiError, Code, GlobalId, Input};
 use serde_json::Value as Json;
 use vivarium_storage::{Document, DocumentId, FieldId};
 
@@ -29,7 +29,7 @@ pub(super) fn a(name: &str) -> String {
 }
 
 /// No record has the key.
-pub(super) fn not_found(collection: &Collection, key: Json) -> Failure {
+pub(super) fn not_found(collection: &Collection, key: Json) -> ApiError {
     let mut message = format!("There is no {} with {}.", collection.name, bare(&key));
     // SQL calls that field `id`.
     if let (Some([field]), Some(id)) = (collection.table_key(), key["id"].as_str())
@@ -37,7 +37,7 @@ pub(super) fn not_found(collection: &Collection, key: Json) -> Failure {
     {
         message += &format!(" Is the field {} meant?", field.name);
     }
-    Failure::new(Code::NotFound, message).with("type", collection.name.clone()).with("key", key)
+    ApiError::new(Code::NotFound, message).with("type", collection.name.clone()).with("key", key)
 }
 
 /// The key of a record by its id.
@@ -50,7 +50,7 @@ pub(super) fn global(collection: &Collection, id: DocumentId) -> String {
 }
 
 /// Another record has these values already.
-pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, document: Document<'_>) -> Failure {
+pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, document: Document<'_>) -> ApiError {
     let mut fields = Vec::new();
     let mut values = serde_json::Map::new();
     for element in &index.elements {
@@ -67,20 +67,20 @@ pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, 
     if index.elements.iter().filter_map(|element| element.path.first()).any(is_computed) {
         fields = inputs(collection, index).into_iter().map(|field| field.name.clone()).collect();
     }
-    Failure::new(Code::UniqueViolation, message)
+    ApiError::new(Code::UniqueViolation, message)
         .with("constraint", format!("{}.{}", collection.name, index.name))
         .with("fields", fields)
 }
 
 /// As [`unique`], for a restricted caller: without values, which may be hidden ones. `named` are the key's fields in its API.
-pub(super) fn unique_without_values(collection: &Collection, index: &Index, named: &[&Field]) -> Failure {
+pub(super) fn unique_without_values(collection: &Collection, index: &Index, named: &[&Field]) -> ApiError {
     let fields: Vec<String> = named.iter().map(|field| field.name.clone()).collect();
     let key = if fields.is_empty() { "key".to_owned() } else { fields.join(" and ") };
     let message = format!("There is {} with this {key} already.", a(&collection.name));
     let mut roots = index.elements.iter().filter_map(|element| element.path.first());
     let is_named = roots.all(|id| named.iter().any(|field| field.id == *id));
     let constraint = if is_named { format!("{}.{}", collection.name, index.name) } else { collection.name.clone() };
-    Failure::new(Code::UniqueViolation, message).with("constraint", constraint).with("fields", fields)
+    ApiError::new(Code::UniqueViolation, message).with("constraint", constraint).with("fields", fields)
 }
 
 /// The fields of an input that the entries of an index come from: what is computed comes from others.
@@ -96,23 +96,23 @@ pub(super) fn inputs<'c>(collection: &'c Collection, index: &Index) -> Vec<&'c F
 }
 
 /// A record has this id already.
-pub(super) fn id_taken(collection: &Collection, id: DocumentId) -> Failure {
+pub(super) fn id_taken(collection: &Collection, id: DocumentId) -> ApiError {
     let message = format!("There is {} with the id {} already.", a(&collection.name), global(collection, id));
-    Failure::new(Code::UniqueViolation, message)
+    ApiError::new(Code::UniqueViolation, message)
         .with("constraint", format!("{}.id", collection.name))
         .with("fields", vec!["id"])
 }
 
 /// A reference inside an embedded value leads nowhere.
-pub(super) fn dangling(owner: &str, field: &Field, target: &Collection, id: DocumentId) -> Failure {
+pub(super) fn dangling(owner: &str, field: &Field, target: &Collection, id: DocumentId) -> ApiError {
     let message = format!("There is no {} with the id {}.", target.name, global(target, id));
-    Failure::new(Code::ReferenceViolation, message)
+    ApiError::new(Code::ReferenceViolation, message)
         .with("constraint", format!("{owner}.{}", field.name))
         .with("fields", vec![field.name.clone()])
 }
 
 /// A reference would be emptied that is required.
-pub(super) fn orphaned(owner: &Collection, field: &Field, id: DocumentId) -> Failure {
+pub(super) fn orphaned(owner: &Collection, field: &Field, id: DocumentId) -> ApiError {
     let message = format!(
         "{}.{} is required, so {} {} cannot be left without: connect it elsewhere, or delete it.",
         owner.name,
@@ -120,7 +120,7 @@ pub(super) fn orphaned(owner: &Collection, field: &Field, id: DocumentId) -> Fai
         owner.name,
         global(owner, id)
     );
-    Failure::new(Code::ReferenceViolation, message)
+    ApiError::new(Code::ReferenceViolation, message)
         .with("constraint", format!("{}.{}", owner.name, field.name))
         .with("fields", vec![field.name.clone()])
         .with("records", vec![global(owner, id)])
@@ -132,7 +132,7 @@ pub(super) fn restricted(
     (target, id): (&Collection, DocumentId),
     (owner, relation): (&Collection, &str),
     (others, by): (&Collection, &[DocumentId]),
-) -> Failure {
+) -> ApiError {
     let records: Vec<String> = by.iter().take(NAMED_MAX).map(|id| global(others, *id)).collect();
     let has_more = by.len() > records.len();
     let need = if has_more { "and others need" } else { "needs" };
@@ -144,7 +144,7 @@ pub(super) fn restricted(
         records.join(", "),
         owner.name
     );
-    let failure = Failure::new(Code::ReferenceViolation, message)
+    let failure = ApiError::new(Code::ReferenceViolation, message)
         .with("constraint", format!("{}.{relation}", owner.name))
         .with("fields", vec![relation.to_owned()])
         .with("records", records);
@@ -152,8 +152,8 @@ pub(super) fn restricted(
 }
 
 /// As [`restricted`], if the caller may not see what restricts the delete.
-pub(super) fn restricted_by_hidden(collection: &Collection) -> Failure {
-    Failure::new(
+pub(super) fn restricted_by_hidden(collection: &Collection) -> ApiError {
+    ApiError::new(
         Code::ReferenceViolation,
         format!("This {} cannot be deleted while other records need it.", collection.name),
     )
@@ -171,7 +171,7 @@ pub(super) fn mentions(filter: &Input, name: &str) -> bool {
 }
 
 /// A check does not hold. It is that of a field, or of a whole type with the fields that it speaks of.
-pub(super) fn check(owner: &str, fields: &[&Field], check: &Check) -> Failure {
+pub(super) fn check(owner: &str, fields: &[&Field], check: &Check) -> ApiError {
     let coordinate = match (check.field, fields) {
         (Some(_), [field]) => format!("{owner}.{}", field.name),
         _ => owner.to_owned(),
@@ -181,36 +181,36 @@ pub(super) fn check(owner: &str, fields: &[&Field], check: &Check) -> Failure {
         None => format!("{coordinate} breaks its check: {}.", bare(&input_json(&check.predicate))),
     };
     let fields: Vec<String> = fields.iter().map(|field| field.name.clone()).collect();
-    Failure::new(Code::CheckViolation, message).with("constraint", coordinate).with("fields", fields)
+    ApiError::new(Code::CheckViolation, message).with("constraint", coordinate).with("fields", fields)
 }
 
 /// As [`check`], if it reads fields that the caller may not.
-pub(super) fn check_over_hidden(check: &Check) -> Failure {
-    Failure::new(Code::CheckViolation, check.message.as_deref().unwrap_or("The write breaks a check of the schema."))
+pub(super) fn check_over_hidden(check: &Check) -> ApiError {
+    ApiError::new(Code::CheckViolation, check.message.as_deref().unwrap_or("The write breaks a check of the schema."))
 }
 
 /// More records would change than one delete may.
-pub(super) fn too_many_affected(collection: &Collection, id: DocumentId, limit: usize) -> Failure {
+pub(super) fn too_many_affected(collection: &Collection, id: DocumentId, limit: usize) -> ApiError {
     let message = format!(
         "Deleting {} {} would change more than {limit} records: delete those that refer to it first, in steps.",
         collection.name,
         global(collection, id)
     );
-    Failure::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
+    ApiError::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
 }
 
 /// Too many links to remove during a schema change.
-pub(super) fn too_many_links(collection: &Collection, id: DocumentId) -> Failure {
+pub(super) fn too_many_links(collection: &Collection, id: DocumentId) -> ApiError {
     let message = format!(
         "{} {} has too many links to take them away while the schema is being changed: try again when that is done.",
         collection.name,
         global(collection, id)
     );
-    Failure::new(Code::AffectedLimitExceeded, message)
+    ApiError::new(Code::AffectedLimitExceeded, message)
 }
 
 /// Only a tombstone could remove so many links, and some nodes would ignore it.
-pub(super) fn links_need_upgrade(collection: &Collection, id: DocumentId, limit: usize, nodes: &[u64]) -> Failure {
+pub(super) fn links_need_upgrade(collection: &Collection, id: DocumentId, limit: usize, nodes: &[u64]) -> ApiError {
     let noun = if nodes.len() == 1 { "node" } else { "nodes" };
     let nodes: Vec<String> = nodes.iter().map(u64::to_string).collect();
     let message = format!(
@@ -220,40 +220,40 @@ pub(super) fn links_need_upgrade(collection: &Collection, id: DocumentId, limit:
         global(collection, id),
         nodes.join(", ")
     );
-    Failure::new(Code::AffectedLimitExceeded, message).with("limit", limit)
+    ApiError::new(Code::AffectedLimitExceeded, message).with("limit", limit)
 }
 
 /// More records would be written through relations than one field may.
-pub(super) fn too_many_nested(limit: usize) -> Failure {
+pub(super) fn too_many_nested(limit: usize) -> ApiError {
     let message = format!("More than {limit} records are written through relations: write them in steps.");
-    Failure::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
+    ApiError::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
 }
 
 /// A record that is named is not among those that a relation leads to; without a key, it leads to none.
-pub(super) fn unrelated(owner: &Collection, field: &Field, target: &Collection, key: Option<Json>) -> Failure {
+pub(super) fn unrelated(owner: &Collection, field: &Field, target: &Collection, key: Option<Json>) -> ApiError {
     let relation = format!("{}.{}", owner.name, field.name);
     let message = match &key {
         Some(key) => format!("{relation} does not lead to {} with {}: connect it first.", a(&target.name), bare(key)),
         None => format!("{relation} leads to no {}: create or connect one first.", target.name),
     };
-    Failure::new(Code::NotFound, message).with("type", target.name.clone()).with("key", key.unwrap_or(Json::Null))
+    ApiError::new(Code::NotFound, message).with("type", target.name.clone()).with("key", key.unwrap_or(Json::Null))
 }
 
 /// What is written of one record contradicts itself.
-pub(super) fn contradiction(what: &str, target: &Collection, id: DocumentId) -> Failure {
+pub(super) fn contradiction(what: &str, target: &Collection, id: DocumentId) -> ApiError {
     let message = format!("{} {} {what}: say one of them.", target.name, global(target, id));
-    Failure::new(Code::BadUserInput, message).with("records", vec![global(target, id)])
+    ApiError::new(Code::BadUserInput, message).with("records", vec![global(target, id)])
 }
 
 /// A record's own nested writes delete it.
-pub(super) fn self_deleted(collection: &Collection, id: DocumentId) -> Failure {
+pub(super) fn self_deleted(collection: &Collection, id: DocumentId) -> ApiError {
     let message = format!(
         "{} {} itself goes with what is deleted here: delete it with {}.",
         collection.name,
         global(collection, id),
         collection.delete_field()
     );
-    Failure::new(Code::BadUserInput, message).with("records", vec![global(collection, id)])
+    ApiError::new(Code::BadUserInput, message).with("records", vec![global(collection, id)])
 }
 
 /// An input as JSON, for messages and extensions.

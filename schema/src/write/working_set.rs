@@ -13,7 +13,7 @@ use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
 use crate::view::relation_prefix;
 use crate::view::{EntryKey, LinkIndexes, Policy, Record, View};
-use crate::{Abort, Failure, PathItem, compute};
+use crate::{ApiError, PathItem, TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{Runtime, mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, Key, key};
@@ -91,13 +91,13 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Counts records that are written through a relation.
-    pub(super) fn spend(&mut self, count: usize, place: &InputPath<'_>) -> Result<(), Failure> {
+    pub(super) fn spend(&mut self, count: usize, path: &InputPath<'_>) -> Result<(), ApiError> {
         match self.nested_left.checked_sub(count) {
             Some(left) => {
                 self.nested_left = left;
                 Ok(())
             }
-            None => Err(place.blame(violation::too_many_nested(NESTED_MAX))),
+            None => Err(path.blame(violation::too_many_nested(NESTED_MAX))),
         }
     }
 
@@ -116,7 +116,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Loads the documents that are not known yet, of any collections, in one batch.
-    pub(super) async fn load(&mut self, mut ids: Vec<(CollectionId, DocumentId)>) -> Result<(), Abort> {
+    pub(super) async fn load(&mut self, mut ids: Vec<(CollectionId, DocumentId)>) -> Result<(), TransactionError> {
         ids.retain(|id| !self.documents.contains_key(id));
         if ids.is_empty() {
             return Ok(());
@@ -130,7 +130,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Loads the index entries that are not known yet, in one batch.
-    pub(super) async fn load_entries(&mut self, mut keys: Vec<EntryKey>) -> Result<(), Abort> {
+    pub(super) async fn load_entries(&mut self, mut keys: Vec<EntryKey>) -> Result<(), TransactionError> {
         keys.retain(|entry| !self.entries.contains_key(&entry.key));
         if keys.is_empty() {
             return Ok(());
@@ -142,7 +142,10 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Loads the documents and unique entries that resolve the targets.
-    pub(super) async fn load_targets<'t>(&mut self, targets: impl Iterator<Item = &'t Target>) -> Result<(), Abort> {
+    pub(super) async fn load_targets<'t>(
+        &mut self,
+        targets: impl Iterator<Item = &'t Target>,
+    ) -> Result<(), TransactionError> {
         let mut documents = Vec::new();
         let mut entries = Vec::new();
         let mut guarded = Vec::new();
@@ -174,7 +177,7 @@ impl<'a> WorkingSet<'a> {
         &mut self,
         collection: CollectionId,
         ids: impl IntoIterator<Item = DocumentId>,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let ids = ids.into_iter().map(|id| (collection, id)).collect();
         self.load(ids).await
     }
@@ -195,7 +198,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// As [`WorkingSet::find`], but a missing record is `NOT_FOUND`.
-    pub(super) fn require(&self, target: &Target) -> Result<DocumentId, Abort> {
+    pub(super) fn require(&self, target: &Target) -> Result<DocumentId, TransactionError> {
         let collection = self.collection(target.collection);
         match self.find(target) {
             Some(id) => Ok(id),
@@ -212,9 +215,9 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// As [`WorkingSet::find`], and defers a `NOT_FOUND` for a missing record.
-    pub(super) fn find_or_defer(&mut self, target: &Target) -> Result<Option<DocumentId>, Abort> {
+    pub(super) fn find_or_defer(&mut self, target: &Target) -> Result<Option<DocumentId>, TransactionError> {
         match self.require(target) {
-            Err(Abort::Failed(failure)) => {
+            Err(TransactionError::Failed(failure)) => {
                 self.deferred.refuse(*failure);
                 Ok(None)
             }
@@ -229,7 +232,11 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// A document as it is stored, loaded if necessary.
-    pub(super) async fn document(&mut self, collection: CollectionId, id: DocumentId) -> Result<Option<Cell>, Abort> {
+    pub(super) async fn document(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+    ) -> Result<Option<Cell>, TransactionError> {
         match self.documents.get(&(collection, id)) {
             Some(CachedDocument::Absent) => Ok(None),
             Some(CachedDocument::Loaded(cell)) => Ok(Some(cell.clone())),
@@ -248,7 +255,7 @@ impl<'a> WorkingSet<'a> {
         collection: CollectionId,
         ids: &[DocumentId],
         filter: &Filter,
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         let mut stored = Vec::with_capacity(ids.len());
         for id in ids {
             stored.extend(self.document(collection, *id).await?.map(|cell| (*id, cell)));
@@ -265,7 +272,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Removes all links of a record in one relation, however many there are.
-    pub(super) fn put_tombstone(&mut self, indexes: LinkIndexes, id: DocumentId) -> Result<(), Abort> {
+    pub(super) fn put_tombstone(&mut self, indexes: LinkIndexes, id: DocumentId) -> Result<(), TransactionError> {
         sometimes("links are left to a sweep");
         self.view.put_tombstone(indexes, id)?;
         let forward = relation_prefix(self.database, indexes.forward.id, id);
@@ -310,7 +317,7 @@ impl<'a> WorkingSet<'a> {
 pub(super) async fn check_references(
     working_set: &mut WorkingSet<'_>,
     references: &[super::coerce::Reference],
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     for reference in references {
         if !working_set.exists(reference.target, reference.id)
             || !working_set.may(AccessOperation::Read, reference.target, reference.id).await?

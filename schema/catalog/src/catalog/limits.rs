@@ -1,6 +1,6 @@
 //! The defaults and limits that a schema or its generated API names.
 
-use crate::Failure;
+use crate::ApiError;
 use crate::error::bad_argument;
 
 /// The default size of a page of records.
@@ -18,7 +18,7 @@ pub const BUCKET_BYTES_MAX: usize = 64;
 ///
 /// # Errors
 /// `BAD_USER_INPUT`.
-pub fn check_bucket(name: &str) -> Result<(), Failure> {
+pub fn check_bucket(name: &str) -> Result<(), ApiError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte);
     if (1..=BUCKET_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
         return Ok(());

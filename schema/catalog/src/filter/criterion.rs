@@ -6,7 +6,7 @@ use super::Filter;
 use super::comparison::{Operator, Test, sorted};
 use super::predicate::{Condition, Predicate, Quantifier, Relation, RelationKind};
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use vivarium_storage::{DocumentId, FieldId, Value};
 
 /// A condition on the records of one collection. It has no negation, so what is unknown because of a null counts as false.
@@ -34,7 +34,7 @@ impl Criterion {
     ///
     /// # Errors
     /// `FORBIDDEN` for a field that the caller may not filter by; `BAD_USER_INPUT` for a null operand.
-    pub fn compile(&self, catalog: &Catalog, collection: &Collection) -> Result<Filter, Failure> {
+    pub fn compile(&self, catalog: &Catalog, collection: &Collection) -> Result<Filter, ApiError> {
         let mut compiler = Compiler { catalog, collection, relations: Vec::new() };
         let root = compiler.predicate(self)?;
         Ok(Filter { collection: collection.id, root, relations: compiler.relations, requires: None })
@@ -69,7 +69,7 @@ struct Compiler<'a> {
 }
 
 impl<'a> Compiler<'a> {
-    fn predicate(&mut self, criterion: &Criterion) -> Result<Predicate, Failure> {
+    fn predicate(&mut self, criterion: &Criterion) -> Result<Predicate, ApiError> {
         Ok(match criterion {
             Criterion::All(parts) => self.conjunction(parts)?,
             Criterion::Any(parts) => {
@@ -102,7 +102,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Joins the operators on one field into one test, because the planner takes both ends of a range from a single test.
-    fn conjunction(&mut self, parts: &[Criterion]) -> Result<Predicate, Failure> {
+    fn conjunction(&mut self, parts: &[Criterion]) -> Result<Predicate, ApiError> {
         let (mut tests, mut predicates) = (Vec::<(&[FieldId], Vec<Operator>)>::new(), Vec::new());
         let mut pending: Vec<&Criterion> = parts.iter().rev().collect();
         while let Some(part) = pending.pop() {
@@ -121,7 +121,7 @@ impl<'a> Compiler<'a> {
         Ok(if predicates.len() == 1 { predicates.remove(0) } else { Predicate::All(predicates) })
     }
 
-    fn value(&self, path: &[FieldId], mut operators: Vec<Operator>) -> Result<Predicate, Failure> {
+    fn value(&self, path: &[FieldId], mut operators: Vec<Operator>) -> Result<Predicate, ApiError> {
         let field = self.field(path)?;
         if !matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))
             || field.kind == FieldKind::Scalar(Scalar::Json)
@@ -143,13 +143,13 @@ impl<'a> Compiler<'a> {
                 Operator::IsNull(_) | Operator::Text(_) => false,
             };
             if has_null {
-                return Err(Failure::new(Code::BadUserInput, "A value cannot be compared with null."));
+                return Err(ApiError::new(Code::BadUserInput, "A value cannot be compared with null."));
             }
         }
         Ok(within(path, Predicate::Value { field: field.id, test: Test { operators, folded: false } }))
     }
 
-    fn relation(&self, path: &[FieldId]) -> Result<(&'a Field, RelationKind, &'a Collection), Failure> {
+    fn relation(&self, path: &[FieldId]) -> Result<(&'a Field, RelationKind, &'a Collection), ApiError> {
         let field = self.field(path)?;
         let (kind, target) = RelationKind::of(field).ok_or_else(|| self.refusal())?;
         Ok((field, kind, self.catalog.collection(target).ok_or_else(|| self.refusal())?))
@@ -160,12 +160,12 @@ impl<'a> Compiler<'a> {
         within(path, Predicate::Related(self.relations.len() - 1))
     }
 
-    fn field(&self, path: &[FieldId]) -> Result<&'a Field, Failure> {
+    fn field(&self, path: &[FieldId]) -> Result<&'a Field, ApiError> {
         self.collection.queryable_field(self.catalog, path).ok_or_else(|| self.refusal())
     }
 
-    fn refusal(&self) -> Failure {
-        Failure::new(Code::Forbidden, format!("You may not filter {} by this field.", self.collection.name))
+    fn refusal(&self) -> ApiError {
+        ApiError::new(Code::Forbidden, format!("You may not filter {} by this field.", self.collection.name))
     }
 }
 

@@ -12,7 +12,7 @@ mod predicate;
 mod rule;
 
 use crate::catalog::{AccessOperation, Catalog, Check, Collection, Embedded};
-use crate::{Failure, Input, PathItem};
+use crate::{ApiError, Input, PathItem};
 use compile::{Compiler, EmptyConditions};
 use vivarium_storage::value::RecordRef;
 use vivarium_storage::{CollectionId, Document};
@@ -51,7 +51,7 @@ impl Filter {
         predicate: &Input,
         path: &[PathItem],
         supplied: &[Vec<PathItem>],
-    ) -> Result<Filter, Failure> {
+    ) -> Result<Filter, ApiError> {
         let mut compiler = Compiler::new(catalog, EmptyConditions::Refused, path).supplied(supplied);
         let filter = compiler.filter(collection, predicate)?;
         Ok(filter.expect("what says nothing was refused"))
@@ -66,7 +66,7 @@ impl Filter {
         collection: &Collection,
         predicate: &Input,
         path: &[PathItem],
-    ) -> Result<Option<Filter>, Failure> {
+    ) -> Result<Option<Filter>, ApiError> {
         Compiler::new(catalog, EmptyConditions::Ignored, path).filter(collection, predicate)
     }
 

@@ -2,10 +2,10 @@
 
 use super::Filter;
 use super::comparison::{Operator, Test};
-use super::compile::{Compiler, EmptyConditions, Source};
+use super::compile::{Compiler, EmptyConditions, FilterOrigin};
 use super::predicate::{Condition, Predicate, Relation, RelationKind, Scope, Truth, Unresolved};
 use crate::catalog::{Catalog, Collection};
-use crate::{Failure, Input};
+use crate::{ApiError, Input};
 use vivarium_storage::{Document, DocumentId, Value};
 
 /// Stands for a claim, whose type is unknown, when a rule is validated.
@@ -15,15 +15,15 @@ pub(crate) const ANY_TEXT: &str = "(a text)";
 
 impl Filter {
     /// Compiles a condition whose parameters are replaced with a caller's values.
-    pub fn of_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<Filter, Failure> {
-        let mut filter = compile(catalog, collection, condition, Source::Rule)?;
+    pub fn of_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<Filter, ApiError> {
+        let mut filter = compile(catalog, collection, condition, FilterOrigin::Rule)?;
         filter.inline_references(catalog);
         Ok(filter)
     }
 
     /// Checks a condition whose parameters are replaced with samples and [`ANY_CLAIM`].
-    pub(crate) fn validate_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<(), Failure> {
-        compile(catalog, collection, condition, Source::RuleTemplate).map(drop)
+    pub(crate) fn validate_rule(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<(), ApiError> {
+        compile(catalog, collection, condition, FilterOrigin::RuleTemplate).map(drop)
     }
 
     /// Whether a record matches a filter that follows no relations.
@@ -45,7 +45,12 @@ impl Filter {
     }
 }
 
-fn compile(catalog: &Catalog, collection: &Collection, condition: &Input, source: Source) -> Result<Filter, Failure> {
+fn compile(
+    catalog: &Catalog,
+    collection: &Collection,
+    condition: &Input,
+    source: FilterOrigin,
+) -> Result<Filter, ApiError> {
     let filter = Compiler::new(catalog, EmptyConditions::Refused, &[]).of(source).filter(collection, condition)?;
     Ok(filter.expect("empty conditions are refused"))
 }

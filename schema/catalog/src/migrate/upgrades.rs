@@ -1,7 +1,7 @@
 //! Shows old versions of documents in today's schema, by repeating the backfills that have run since.
 
 use super::DocumentMigrator;
-use crate::{Catalog, Code, Failure};
+use crate::{ApiError, Catalog, Code};
 use std::sync::Arc;
 use vivarium_storage::engine::Bytes;
 use vivarium_storage::{Cell, CollectionId, Version, runtime};
@@ -25,12 +25,12 @@ pub struct Upgrades {
     /// Oldest first.
     pub steps: Vec<Arc<Upgrade>>,
     /// The version below which documents cannot be upgraded, and the error for a read there.
-    pub floor: Option<(Version, Failure)>,
+    pub floor: Option<(Version, ApiError)>,
 }
 
 impl Upgrades {
     /// Fails if the state at `version` cannot be shown in today's schema.
-    pub fn check(&self, version: Version) -> Result<(), Failure> {
+    pub fn check(&self, version: Version) -> Result<(), ApiError> {
         match &self.floor {
             Some((floor, failure)) if version < *floor => Err(failure.clone()),
             _ => Ok(()),
@@ -38,7 +38,7 @@ impl Upgrades {
     }
 
     /// A document of the snapshot `read_at`, as the later backfills would have left it.
-    pub fn apply(&self, collection: CollectionId, mut cell: Cell, read_at: Version) -> Result<Cell, Failure> {
+    pub fn apply(&self, collection: CollectionId, mut cell: Cell, read_at: Version) -> Result<Cell, ApiError> {
         self.check(read_at)?;
         for step in self.steps.iter().filter(|step| step.version > read_at && step.collections.contains(&collection)) {
             let Some(collection) = step.target.collection(collection) else { continue };
@@ -48,7 +48,7 @@ impl Upgrades {
             let migrated = migrator.old_document(collection, &cell).map_err(|_| {
                 let message =
                     format!("A record of version {read_at} does not fit today's schema: ask for a later version.");
-                Failure::new(Code::InvalidCursor, message)
+                ApiError::new(Code::InvalidCursor, message)
             })?;
             if let Some(bytes) = migrated {
                 cell.value = Bytes::from(bytes.as_slice());

@@ -4,7 +4,7 @@
 
 use super::document;
 use crate::catalog::capitalize;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use apollo_compiler::ast::{Definition, DirectiveList, FieldDefinition, ObjectTypeDefinition};
 use apollo_compiler::{Name, Node};
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ impl NewCollection {
     ///
     /// # Errors
     /// `BAD_USER_INPUT` for a part that is not what it stands for.
-    pub fn definition(&self) -> Result<String, Failure> {
+    pub fn definition(&self) -> Result<String, ApiError> {
         let plural = self.plural.as_ref().or(self.is_named_by_plural().then_some(&self.name));
         let names = [&self.name].into_iter().chain(plural).chain(self.fields.iter().map(|(name, _)| name));
         if let Some(name) = names.into_iter().find(|name| Name::new(name).is_err()) {
@@ -121,6 +121,6 @@ fn printed(directives: &DirectiveList) -> String {
     directives.iter().map(|directive| format!(" {}", directive.serialize().no_indent())).collect()
 }
 
-fn invalid(message: String) -> Failure {
-    Failure::new(Code::BadUserInput, message)
+fn invalid(message: String) -> ApiError {
+    ApiError::new(Code::BadUserInput, message)
 }

@@ -18,7 +18,7 @@ pub struct ChangeBatch {
     pub position: Option<Position>,
     /// In the order in which they are applied. Unique keys are checked after the last.
     #[serde(default)]
-    pub steps: Vec<Step>,
+    pub steps: Vec<ChangeStep>,
 }
 
 /// A compare-and-set of an entry in the bucket [`POSITIONS`].
@@ -36,7 +36,7 @@ pub struct Position {
 /// One change of a collection.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub struct Step {
+pub struct ChangeStep {
     /// The collection's type name.
     pub collection: String,
     /// What is done there.

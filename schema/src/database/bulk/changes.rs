@@ -2,7 +2,7 @@
 //!
 //! Invariant: the steps of a batch and its position are one commit, so a follower that dies applies nothing twice.
 
-use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangesWritten, POSITIONS, Position, Step, duplicate};
+use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
 use super::{read, row};
 use crate::catalog::{Collection, Field, FieldKind, foreign_keys};
 use crate::database::transact::{Attempt, TransactOptions};
@@ -10,7 +10,7 @@ use crate::database::{Database, response};
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, ScanSource, View};
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{Abort, Code, Failure, GlobalId, Input, kv};
+use crate::{ApiError, Code, GlobalId, Input, TransactionError, kv};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -24,7 +24,7 @@ impl Database {
     ///
     /// # Errors
     /// The first step that does not fit, or an error of the node. A batch with a position can be sent again.
-    pub fn bulk_change<'f>(&'f self, batch: &'f ChangeBatch) -> BoxFuture<'f, Result<ChangesWritten, Failure>> {
+    pub fn bulk_change<'f>(&'f self, batch: &'f ChangeBatch) -> BoxFuture<'f, Result<ChangesWritten, ApiError>> {
         Box::pin(async move {
             let options = TransactOptions::until(self.default_deadline());
             self.transact(options, |attempt| Box::pin(self.try_bulk_change(attempt, batch)))
@@ -33,7 +33,11 @@ impl Database {
         })
     }
 
-    async fn try_bulk_change(&self, attempt: &mut Attempt<'_>, batch: &ChangeBatch) -> Result<ChangesWritten, Abort> {
+    async fn try_bulk_change(
+        &self,
+        attempt: &mut Attempt<'_>,
+        batch: &ChangeBatch,
+    ) -> Result<ChangesWritten, TransactionError> {
         attempt.has_diagnostics = true;
         let writer = Writer {
             view: View::new(self.node(), self.id(), &attempt.catalog, &mut attempt.transaction),
@@ -54,7 +58,7 @@ struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    async fn batch(&mut self, batch: &ChangeBatch) -> Result<ChangesWritten, Abort> {
+    async fn batch(&mut self, batch: &ChangeBatch) -> Result<ChangesWritten, TransactionError> {
         if let Some(Position { key, expected, .. }) = &batch.position {
             let entry = kv::get(&mut self.writer.view, POSITIONS, key).await?;
             let position = entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
@@ -74,7 +78,7 @@ impl<'a> Replay<'a> {
         if let Some(Position { key, next, .. }) = batch.position.as_ref().filter(|moved| moved.next != moved.expected) {
             if self.after.is_some() {
                 let message = "The collection has more records than one step clears.";
-                return Err(Failure::new(Code::QueryTooComplex, message).into());
+                return Err(ApiError::new(Code::QueryTooComplex, message).into());
             }
             let change = kv::Change::Put { value: next.to_string().into_bytes(), ttl: None };
             let write = kv::Write { key: key.clone(), change, condition: kv::Condition::Always };
@@ -85,7 +89,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Reads the fields that a put copies, before any step changes them.
-    async fn with_copied<'s>(&mut self, step: &'s Step) -> Result<Cow<'s, Step>, Abort> {
+    async fn with_copied<'s>(&mut self, step: &'s ChangeStep) -> Result<Cow<'s, ChangeStep>, TransactionError> {
         let Action::Put { id, fields, copied: Some((from, names)) } = &step.action else {
             return Ok(Cow::Borrowed(step));
         };
@@ -93,7 +97,7 @@ impl<'a> Replay<'a> {
         let Some(record) = self.writer.view.visible(collection.id, &[document(from)?]).await?.pop() else {
             let message =
                 format!("The {} {from}, whose {} is needed, is not there.", collection.name, names.join(", "));
-            return Err(Failure::new(Code::NotFound, message).into());
+            return Err(ApiError::new(Code::NotFound, message).into());
         };
         let mut fields = fields.clone();
         for name in names {
@@ -101,11 +105,11 @@ impl<'a> Replay<'a> {
             fields.insert(name.clone(), read::value(catalog, field, record.document().field(field.id)));
         }
         let action = Action::Put { id: id.clone(), fields, copied: None };
-        Ok(Cow::Owned(Step { collection: step.collection.clone(), action }))
+        Ok(Cow::Owned(ChangeStep { collection: step.collection.clone(), action }))
     }
 
     /// Applies steps that [`is_same_run`] has joined.
-    async fn run(&mut self, collection: &'a Collection, run: &[Cow<'_, Step>]) -> Result<(), Abort> {
+    async fn run(&mut self, collection: &'a Collection, run: &[Cow<'_, ChangeStep>]) -> Result<(), TransactionError> {
         let actions = run.iter().map(|step| &step.action);
         match &run[0].action {
             Action::Put { .. } => {
@@ -160,7 +164,11 @@ impl<'a> Replay<'a> {
     }
 
     /// The source sends the effects of its own delete rules as earlier steps. A rule here would change rows that it has kept.
-    async fn check_unreferenced(&mut self, collection: &Collection, ids: &BTreeSet<DocumentId>) -> Result<(), Abort> {
+    async fn check_unreferenced(
+        &mut self,
+        collection: &Collection,
+        ids: &BTreeSet<DocumentId>,
+    ) -> Result<(), TransactionError> {
         let (view, targets) = (&mut self.writer.view, Vec::from_iter(ids.iter().copied()));
         let keys = foreign_keys(view.catalog()).into_iter().filter(|key| key.target == collection.id);
         let links = collection.fields.iter().filter_map(|field| match field.kind {
@@ -175,14 +183,14 @@ impl<'a> Replay<'a> {
                     "The source has deleted it, and kept a {} that refers to it.",
                     view.collection(holder).name
                 );
-                return Err(Failure::new(Code::ReferenceViolation, message).into());
+                return Err(ApiError::new(Code::ReferenceViolation, message).into());
             }
         }
         Ok(())
     }
 
     /// Creates or updates records in their order. Neighbours that are new are created together, which is fastest.
-    async fn put(&mut self, collection: &Collection, puts: &[(DocumentId, &Fields)]) -> Result<(), Abort> {
+    async fn put(&mut self, collection: &Collection, puts: &[(DocumentId, &Fields)]) -> Result<(), TransactionError> {
         let mut there = self.existing(collection, &Vec::from_iter(puts.iter().map(|(id, _)| *id))).await?;
         let mut fresh = Vec::new();
         for (id, fields) in puts {
@@ -201,7 +209,7 @@ impl<'a> Replay<'a> {
         self.create(collection, &fresh).await
     }
 
-    async fn create(&mut self, collection: &Collection, inputs: &[Input]) -> Result<(), Abort> {
+    async fn create(&mut self, collection: &Collection, inputs: &[Input]) -> Result<(), TransactionError> {
         if !inputs.is_empty() {
             self.writer.create(collection, inputs, &[]).await?;
         }
@@ -215,7 +223,7 @@ impl<'a> Replay<'a> {
         field: &Field,
         id: DocumentId,
         others: &[DocumentId],
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let target = self.writer.view.collection(field.relation().map_or(collection.id, |(target, _)| target));
         let others = Vec::from_iter(self.existing(target, others).await?);
         let ids = Vec::from_iter(self.existing(collection, &[id]).await?);
@@ -228,7 +236,7 @@ impl<'a> Replay<'a> {
         field: Option<&Field>,
         after: Option<DocumentId>,
         first: usize,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let view = &mut self.writer.view;
         let mut range = key::documents(view.database(), collection.id);
         if let Some(after) = after {
@@ -253,7 +261,7 @@ impl<'a> Replay<'a> {
     }
 
     /// How many duplicates of an id exist. Their numbers have no gaps, so a galloping search finds the end.
-    async fn duplicates(&mut self, collection: &Collection, id: GlobalId) -> Result<u32, Abort> {
+    async fn duplicates(&mut self, collection: &Collection, id: GlobalId) -> Result<u32, TransactionError> {
         let (mut low, mut high) = (0_u32, None::<u32>);
         while high != Some(low) {
             let probe = high.map_or(low.saturating_mul(2), |high| low.midpoint(high));
@@ -266,22 +274,26 @@ impl<'a> Replay<'a> {
         Ok(low)
     }
 
-    async fn existing(&mut self, collection: &Collection, ids: &[DocumentId]) -> Result<BTreeSet<DocumentId>, Abort> {
+    async fn existing(
+        &mut self,
+        collection: &Collection,
+        ids: &[DocumentId],
+    ) -> Result<BTreeSet<DocumentId>, TransactionError> {
         Ok(self.writer.view.records(collection.id, ids).await?.into_iter().flatten().map(|record| record.id).collect())
     }
 
-    fn input(&self, collection: &Collection, fields: &Fields) -> Result<Input, Failure> {
+    fn input(&self, collection: &Collection, fields: &Fields) -> Result<Input, ApiError> {
         row::members(self.writer.view.catalog(), collection, fields, &InputPath::Root(&[]))
     }
 
-    fn collection(&self, name: &str) -> Result<&'a Collection, Failure> {
+    fn collection(&self, name: &str) -> Result<&'a Collection, ApiError> {
         let found = self.writer.view.catalog().collection_named(name);
-        found.ok_or_else(|| Failure::new(Code::BadUserInput, format!("There is no collection {name}.")))
+        found.ok_or_else(|| ApiError::new(Code::BadUserInput, format!("There is no collection {name}.")))
     }
 }
 
 /// Whether the writer takes two steps in one call. Records that are deleted together may refer to each other.
-fn is_same_run(one: &Step, next: &Step) -> bool {
+fn is_same_run(one: &ChangeStep, next: &ChangeStep) -> bool {
     one.collection == next.collection
         && match (&one.action, &next.action) {
             (Action::Put { .. }, Action::Put { .. }) | (Action::Delete { .. }, Action::Delete { .. }) => true,
@@ -293,30 +305,32 @@ fn is_same_run(one: &Step, next: &Step) -> bool {
 }
 
 /// An update that does `verb` with these records in a many-to-many field.
-fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edit<'static>, Failure> {
+fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edit<'static>, ApiError> {
     let FieldKind::ManyToMany { target, .. } = field.kind else {
-        return Err(Failure::new(Code::BadUserInput, format!("{} is no many-to-many relation.", field.name)));
+        return Err(ApiError::new(Code::BadUserInput, format!("{} is no many-to-many relation.", field.name)));
     };
     let object = |name: &str, value| Input::Object(vec![(name.to_owned(), value)]);
     let key = |id: &DocumentId| object("id", Input::String(GlobalId { collection: target, document: *id }.to_string()));
     Ok(Edit::of(object(&field.name, object(verb, Input::List(others.iter().map(key).collect())))))
 }
 
-fn document(id: &str) -> Result<DocumentId, Failure> {
-    GlobalId::parse(id).map(|id| id.document).ok_or_else(|| Failure::new(Code::BadUserInput, format!("{id} is no id.")))
+fn document(id: &str) -> Result<DocumentId, ApiError> {
+    GlobalId::parse(id)
+        .map(|id| id.document)
+        .ok_or_else(|| ApiError::new(Code::BadUserInput, format!("{id} is no id.")))
 }
 
-fn field_named<'c>(collection: &'c Collection, name: &str) -> Result<&'c Field, Failure> {
-    let missing = || Failure::new(Code::BadUserInput, format!("{} has no field {name}.", collection.name));
+fn field_named<'c>(collection: &'c Collection, name: &str) -> Result<&'c Field, ApiError> {
+    let missing = || ApiError::new(Code::BadUserInput, format!("{} has no field {name}.", collection.name));
     collection.field_named(name).ok_or_else(missing)
 }
 
 /// Names the collection and the field in a step's failure, which the sender cannot tell from a path.
-fn within(collection: &Collection, abort: Abort) -> Abort {
-    let Abort::Failed(mut failure) = abort else { return abort };
+fn within(collection: &Collection, abort: TransactionError) -> TransactionError {
+    let TransactionError::Failed(mut failure) = abort else { return abort };
     let path = failure.extra.iter().find(|(name, _)| *name == "inputPath").and_then(|(_, path)| path.as_array());
     let field = path.into_iter().flatten().filter_map(Value::as_str).find_map(|name| collection.field_named(name));
     let field = field.map_or_else(String::new, |field| format!(".{}", field.name));
     failure.message = format!("{}{field}: {}", collection.name, failure.message);
-    Abort::Failed(failure)
+    TransactionError::Failed(failure)
 }

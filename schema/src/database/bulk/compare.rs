@@ -5,7 +5,7 @@ use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
 use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
 use crate::view::{IndexRef, LinkIndexes, View};
-use crate::{Abort, Input, scalar};
+use crate::{Input, TransactionError, scalar};
 use std::cmp::Ordering;
 use vivarium_storage::{Document, DocumentId, ValueRef};
 
@@ -25,7 +25,7 @@ impl Comparison<'_> {
         id: DocumentId,
         document: Document<'_>,
         input: &Input,
-    ) -> Result<Vec<String>, Abort> {
+    ) -> Result<Vec<String>, TransactionError> {
         let Input::Object(fields) = input else { return Ok(Vec::new()) };
         let mut different = Vec::new();
         for (name, given) in fields {
@@ -48,7 +48,7 @@ impl Comparison<'_> {
         field: &Field,
         (id, document): (DocumentId, Document<'_>),
         given: &Input,
-    ) -> Result<bool, Abort> {
+    ) -> Result<bool, TransactionError> {
         let stored = document.field(field.id);
         let Some(keys) = given.field("connect") else { return Ok(stored.is_null()) };
         let keys = if let Input::List(keys) = keys { keys.as_slice() } else { std::slice::from_ref(keys) };

@@ -6,7 +6,7 @@ use super::{row, source};
 use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement};
 use crate::input_path::InputPath;
 use crate::record_key::RecordKey;
-use crate::{Abort, Failure, GlobalId, Input};
+use crate::{ApiError, GlobalId, Input, TransactionError};
 use std::collections::BTreeMap;
 use vivarium_storage::{Cell, DocumentId, Key, Space, key};
 
@@ -34,7 +34,7 @@ pub(super) struct Found {
 }
 
 impl<'a> BatchImport<'a> {
-    pub(super) fn read(&self, at: usize, given: &'a BulkRow) -> Result<Row<'a>, Failure> {
+    pub(super) fn read(&self, at: usize, given: &'a BulkRow) -> Result<Row<'a>, ApiError> {
         let input = row::create(self.catalog, self.collection, &given.record, &InputPath::Root(&[]))?;
         let mut names = Vec::new();
         if let Some(id) = input.field("id") {
@@ -56,29 +56,29 @@ impl<'a> BatchImport<'a> {
     }
 
     /// The key of a unique index that is made of these fields.
-    fn unique_key(&self, fields: &[&crate::catalog::Field], values: &[&Input]) -> Result<RecordKey, Failure> {
+    fn unique_key(&self, fields: &[&crate::catalog::Field], values: &[&Input]) -> Result<RecordKey, ApiError> {
         let ids: Vec<_> = fields.iter().map(|field| field.id).collect();
         let is_over = |index: &&Index| {
             index.elements.len() == ids.len() && index.elements.iter().zip(&ids).all(|(one, id)| one.path == [*id])
         };
         let index = self.collection.keys().find(is_over).expect("the fields are those of a unique key");
         let name = self.collection.key_field(self.catalog, index);
-        let place = InputPath::Root(&[]);
-        let read = |name: &str, value: &Input, place: &InputPath<'_>| {
-            RecordKey::of(self.catalog, self.database, (self.collection, index), (name, value), place)
+        let path = InputPath::Root(&[]);
+        let read = |name: &str, value: &Input, path: &InputPath<'_>| {
+            RecordKey::of(self.catalog, self.database, (self.collection, index), (name, value), path)
         };
         match (fields, values) {
-            ([field], [value]) => read(&name, value, &place.name(&field.name)),
+            ([field], [value]) => read(&name, value, &path.name(&field.name)),
             _ => {
                 let parts = self.collection.key_parts(self.catalog, index).into_iter();
                 let parts = parts.zip(values).map(|(part, value)| (part, (*value).clone()));
-                read(&name, &Input::Object(parts.collect()), &place)
+                read(&name, &Input::Object(parts.collect()), &path)
             }
         }
     }
 
     /// The existing record of each row.
-    pub(super) async fn find(&mut self, rows: &[Row<'_>]) -> Result<Vec<Option<Found>>, Abort> {
+    pub(super) async fn find(&mut self, rows: &[Row<'_>]) -> Result<Vec<Option<Found>>, TransactionError> {
         let cells = |row: &Row<'_>| {
             let named = row.names.iter().filter_map(|name| name.cell(self.database, self.collection));
             named.chain(row.sources.iter().map(|key| (Space::Meta, key.clone()))).collect::<Vec<_>>()
@@ -124,7 +124,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Matches a row by a unique key that includes relations.
-    pub(super) async fn find_by_relations(&mut self, row: &Row<'_>) -> Result<Option<Found>, Abort> {
+    pub(super) async fn find_by_relations(&mut self, row: &Row<'_>) -> Result<Option<Found>, TransactionError> {
         let (catalog, collection) = (self.catalog, self.collection);
         let leads_on = |element: &IndexElement| {
             let field = collection.field_at(catalog, &element.path);
@@ -170,14 +170,18 @@ impl<'a> BatchImport<'a> {
     }
 
     /// The record with a key. A malformed key matches nothing, and is reported when the row is written.
-    async fn look_up(&mut self, collection: &Collection, key: &Input) -> Result<Option<DocumentId>, Abort> {
+    async fn look_up(&mut self, collection: &Collection, key: &Input) -> Result<Option<DocumentId>, TransactionError> {
         match self.view().find(collection, key, &[]).await {
-            Err(Abort::Failed(_)) => Ok(None),
+            Err(TransactionError::Failed(_)) => Ok(None),
             found => found,
         }
     }
 
-    pub(super) async fn cells(&mut self, space: Space, mut keys: Vec<Key>) -> Result<BTreeMap<Key, Cell>, Abort> {
+    pub(super) async fn cells(
+        &mut self,
+        space: Space,
+        mut keys: Vec<Key>,
+    ) -> Result<BTreeMap<Key, Cell>, TransactionError> {
         if keys.is_empty() {
             return Ok(BTreeMap::new());
         }

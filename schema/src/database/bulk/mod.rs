@@ -15,7 +15,10 @@ mod source;
 mod write;
 
 pub use batch::{BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, Stage};
-pub use change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangesWritten, POSITIONS, Position, Step, duplicate};
+pub use change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
 pub use order::in_import_order;
 pub use read::{BulkRead, BulkReadOptions};
 pub use row::{has_identity, natural_key};
+
+#[doc(hidden)]
+pub use change_batch::ChangeStep as Step;

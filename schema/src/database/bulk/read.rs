@@ -10,7 +10,7 @@ use crate::database::transact::{self, OpenTransaction};
 use crate::database::{Database, read_catalog, response};
 use crate::field_path::referenced_ids;
 use crate::view::{View, relation_prefix};
-use crate::{Abort, Code, Failure, GlobalId, scalar};
+use crate::{ApiError, Code, GlobalId, TransactionError, scalar};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,7 +88,7 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, Failure>> {
+    pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, ApiError>> {
         Box::pin(async move {
             let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
             let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
@@ -107,11 +107,11 @@ impl Database {
         &'f self,
         collection: &'f str,
         options: BulkReadOptions,
-    ) -> BoxFuture<'f, Result<BulkRead, Failure>> {
+    ) -> BoxFuture<'f, Result<BulkRead, ApiError>> {
         Box::pin(async move { self.try_bulk_read(collection, options).await.map_err(response::failure) })
     }
 
-    async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Abort> {
+    async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, TransactionError> {
         let consistency = options.version.map_or(Consistency::Strong, Consistency::At);
         let mut transaction = transact::begin(self.node(), consistency, runtime::now() + BEGIN_TIMEOUT).await?;
         transaction.read_only();
@@ -120,7 +120,7 @@ impl Database {
         let catalog = Arc::new(cell.map_or_else(|| Ok(Catalog::default()), |cell| read_catalog(&cell.value))?);
         let Some(found) = catalog.collection_named(collection) else {
             let message = format!("There is no collection {collection}.");
-            return Err(Failure::new(Code::BadUserInput, message).into());
+            return Err(ApiError::new(Code::BadUserInput, message).into());
         };
         Ok(BulkRead {
             node: self.node().clone(),
@@ -150,11 +150,11 @@ impl BulkRead {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn next<'f>(&'f mut self, out: &'f mut Vec<u8>) -> BoxFuture<'f, Result<bool, Failure>> {
+    pub fn next<'f>(&'f mut self, out: &'f mut Vec<u8>) -> BoxFuture<'f, Result<bool, ApiError>> {
         Box::pin(async move { self.try_next(out).await.map_err(response::failure) })
     }
 
-    async fn try_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Abort> {
+    async fn try_next(&mut self, out: &mut Vec<u8>) -> Result<bool, TransactionError> {
         while out.len() < BYTES_WANTED {
             if let Some(linking) = self.linking.take() {
                 self.link(linking, out).await?;
@@ -172,7 +172,7 @@ impl BulkRead {
     }
 
     /// Reads the next records, as many as are likely to fit.
-    async fn read(&mut self) -> Result<bool, Abort> {
+    async fn read(&mut self) -> Result<bool, TransactionError> {
         let scan = Scan { range: self.range.clone(), reverse: false, limit: self.limit };
         let rows = self.transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
         let Some((last, _)) = rows.last() else { return Ok(false) };
@@ -199,7 +199,7 @@ impl BulkRead {
     }
 
     /// Drops the expired rows, and finds the expired records that the others refer to.
-    async fn skip_expired(&mut self) -> Result<(), Abort> {
+    async fn skip_expired(&mut self) -> Result<(), TransactionError> {
         let mut view = View::new(&self.node, self.database, &self.catalog, &mut self.transaction);
         let ids: Vec<DocumentId> = self.rows.iter().map(|(id, _)| *id).collect();
         let expired = view.expired(self.collection, &ids).await?;
@@ -223,7 +223,7 @@ impl BulkRead {
     async fn keys_of(
         &mut self,
         mut records: Vec<(CollectionId, DocumentId)>,
-    ) -> Result<BTreeMap<(CollectionId, DocumentId), Vec<u8>>, Abort> {
+    ) -> Result<BTreeMap<(CollectionId, DocumentId), Vec<u8>>, TransactionError> {
         records.sort_unstable();
         records.dedup();
         let database = self.database;
@@ -286,7 +286,7 @@ impl BulkRead {
     }
 
     /// Writes some links of a record, and the end of its line behind the last.
-    async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), Abort> {
+    async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), TransactionError> {
         let scan = Scan { range: linking.range.clone(), reverse: false, limit: LINKS_MAX };
         let rows = self.transaction.scan_many(Space::Index, &[scan]).await?.pop().unwrap_or_default();
         let target = self.links[linking.at].target;

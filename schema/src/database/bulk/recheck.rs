@@ -1,7 +1,7 @@
 //! Ends a long transfer when its credential is no longer valid.
 
 use crate::database::Database;
-use crate::{Code, Failure, Session};
+use crate::{ApiError, Code, Session};
 use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
@@ -10,13 +10,13 @@ impl Database {
     ///
     /// # Errors
     /// The credential was revoked or has expired; errors of the node.
-    pub fn recheck_admin<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), Failure>> {
+    pub fn recheck_admin<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), ApiError>> {
         Box::pin(async move {
             let identity = self.identify_local(session).await.map_err(|refusal| refusal.abort.into_failure())?;
             if identity.is_admin() {
                 return Ok(());
             }
-            Err(Failure::new(Code::Forbidden, "The caller is no longer an admin. Start again with an admin key."))
+            Err(ApiError::new(Code::Forbidden, "The caller is no longer an admin. Start again with an admin key."))
         })
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::input_path::InputPath;
-use crate::{Code, Failure, GlobalId, Input};
+use crate::{ApiError, Code, GlobalId, Input};
 use serde_json::{Map, Value};
 use vivarium_storage::CollectionId;
 
@@ -46,11 +46,11 @@ pub(super) fn create(
     catalog: &Catalog,
     collection: &Collection,
     record: &Value,
-    place: &InputPath<'_>,
-) -> Result<Input, Failure> {
+    path: &InputPath<'_>,
+) -> Result<Input, ApiError> {
     match record {
-        Value::Object(given) => members(catalog, collection, given, place),
-        _ => Err(place.fail(Code::BadUserInput, "The line is not a JSON object.")),
+        Value::Object(given) => members(catalog, collection, given, path),
+        _ => Err(path.fail(Code::BadUserInput, "The line is not a JSON object.")),
     }
 }
 
@@ -59,21 +59,21 @@ pub(super) fn members(
     catalog: &Catalog,
     collection: &Collection,
     members: &Map<String, Value>,
-    place: &InputPath<'_>,
-) -> Result<Input, Failure> {
+    path: &InputPath<'_>,
+) -> Result<Input, ApiError> {
     let mut fields = Vec::with_capacity(members.len());
     for (name, value) in members {
-        let place = place.name(name);
+        let path = path.name(name);
         let value = match collection.field_named(name) {
             None if name == "id" => match value {
                 Value::Null => continue,
-                value => Input::String(id(collection, value).ok_or_else(|| no_id(collection, value, &place))?),
+                value => Input::String(id(collection, value).ok_or_else(|| no_id(collection, value, &path))?),
             },
-            None => return Err(unknown(&collection.name, &collection.fields, name, &place)),
+            None => return Err(unknown(&collection.name, &collection.fields, name, &path)),
             Some(field) if field.computed.is_some() => {
-                return Err(place.fail(Code::BadUserInput, "The server computes this field. Leave it out."));
+                return Err(path.fail(Code::BadUserInput, "The server computes this field. Leave it out."));
             }
-            Some(field) => match of_field(catalog, field, value, &place)? {
+            Some(field) => match of_field(catalog, field, value, &path)? {
                 Some(value) => value,
                 None => continue,
             },
@@ -84,38 +84,38 @@ pub(super) fn members(
 }
 
 /// `None` when it is as if absent.
-fn of_field(catalog: &Catalog, field: &Field, value: &Value, place: &InputPath<'_>) -> Result<Option<Input>, Failure> {
+fn of_field(catalog: &Catalog, field: &Field, value: &Value, path: &InputPath<'_>) -> Result<Option<Input>, ApiError> {
     let connect = |target: Input| Input::Object(vec![("connect".to_owned(), target)]);
     Ok(Some(match field.kind {
         FieldKind::Scalar(_) | FieldKind::Enum(_) => plain(value),
         FieldKind::Embedded(id) => {
             let embedded = catalog.embedded(id).expect("a catalog resolves its own types");
-            let one = |value: &Value, place: &InputPath<'_>| match value {
-                Value::Object(members) => within(catalog, &embedded.name, &embedded.fields, members, place),
+            let one = |value: &Value, path: &InputPath<'_>| match value {
+                Value::Object(members) => within(catalog, &embedded.name, &embedded.fields, members, path),
                 value => Ok(plain(value)),
             };
             match value {
                 Value::Array(items) => {
-                    let items = items.iter().enumerate().map(|(at, item)| one(item, &place.at(at)));
+                    let items = items.iter().enumerate().map(|(at, item)| one(item, &path.at(at)));
                     Input::List(items.collect::<Result<_, _>>()?)
                 }
-                value => one(value, place)?,
+                value => one(value, path)?,
             }
         }
         FieldKind::ToOne { .. } if names_none(value) => Input::Null,
         FieldKind::OneToOne { .. } if names_none(value) => return Ok(None),
         _ if value.is_null() => return Ok(None),
         FieldKind::ToOne { target, .. } | FieldKind::OneToOne { target, .. } => {
-            connect(key(catalog, target, value, place)?)
+            connect(key(catalog, target, value, path)?)
         }
         FieldKind::OneToMany { target, .. } | FieldKind::ManyToMany { target, .. } => {
             let keys = match value {
                 Value::Array(items) => {
                     let items = items.iter().enumerate();
-                    items.map(|(at, item)| key(catalog, target, item, &place.at(at))).collect::<Result<_, _>>()?
+                    items.map(|(at, item)| key(catalog, target, item, &path.at(at))).collect::<Result<_, _>>()?
                 }
                 // One key is a list of one, as GraphQL takes it.
-                value => vec![key(catalog, target, value, place)?],
+                value => vec![key(catalog, target, value, path)?],
             };
             connect(Input::List(keys))
         }
@@ -128,22 +128,22 @@ fn within(
     owner: &str,
     fields: &[Field],
     members: &Map<String, Value>,
-    place: &InputPath<'_>,
-) -> Result<Input, Failure> {
+    path: &InputPath<'_>,
+) -> Result<Input, ApiError> {
     let mut read = Vec::with_capacity(members.len());
     for (name, value) in members {
-        let place = place.name(name);
+        let path = path.name(name);
         let Some(field) = fields.iter().find(|field| field.name == *name) else {
-            return Err(unknown(owner, fields, name, &place));
+            return Err(unknown(owner, fields, name, &path));
         };
         let value = match (field.kind, value) {
             (FieldKind::ToOne { .. }, value) if names_none(value) => Input::Null,
             (FieldKind::ToOne { target, .. }, value) => {
                 let target = catalog.collection(target).expect("a relation leads to a collection");
                 let value = value.get("id").unwrap_or(value);
-                Input::String(id(target, value).ok_or_else(|| no_id(target, value, &place))?)
+                Input::String(id(target, value).ok_or_else(|| no_id(target, value, &path))?)
             }
-            _ => match of_field(catalog, field, value, &place)? {
+            _ => match of_field(catalog, field, value, &path)? {
                 Some(value) => value,
                 None => continue,
             },
@@ -162,7 +162,7 @@ fn names_none(value: &Value) -> bool {
 }
 
 /// The Key input of a record that a relation leads to.
-fn key(catalog: &Catalog, target: CollectionId, value: &Value, place: &InputPath<'_>) -> Result<Input, Failure> {
+fn key(catalog: &Catalog, target: CollectionId, value: &Value, path: &InputPath<'_>) -> Result<Input, ApiError> {
     let target = catalog.collection(target).expect("a relation leads to a collection");
     let of_id = |id: String| Input::Object(vec![("id".to_owned(), Input::String(id))]);
     match value {
@@ -173,12 +173,12 @@ fn key(catalog: &Catalog, target: CollectionId, value: &Value, place: &InputPath
         Value::String(_) | Value::Number(_) => match (id(target, value), natural_key(catalog, target)) {
             (Some(id), _) => Ok(of_id(id)),
             (None, Some(field)) => Ok(Input::Object(vec![(field.name.clone(), plain(value))])),
-            (None, None) => Err(no_id(target, value, place)),
+            (None, None) => Err(no_id(target, value, path)),
         },
         _ => {
             let example = natural_key(catalog, target).map_or("id", |field| &field.name);
             let message = format!("A relation is written as a key of the other record, as in {{\"{example}\": ...}}.");
-            Err(place.fail(Code::BadUserInput, message))
+            Err(path.fail(Code::BadUserInput, message))
         }
     }
 }
@@ -189,15 +189,15 @@ fn id(collection: &Collection, value: &Value) -> Option<String> {
     Some(GlobalId { collection: collection.id, ..given }.to_string())
 }
 
-fn no_id(collection: &Collection, value: &Value, place: &InputPath<'_>) -> Failure {
+fn no_id(collection: &Collection, value: &Value, path: &InputPath<'_>) -> ApiError {
     let message = format!(
         "{value} is no id of {}: the server makes ids. Keep the number of another database in a field of your own, with @unique.",
         collection.name
     );
-    place.fail(Code::BadUserInput, message)
+    path.fail(Code::BadUserInput, message)
 }
 
-fn unknown(owner: &str, fields: &[Field], name: &str, place: &InputPath<'_>) -> Failure {
+fn unknown(owner: &str, fields: &[Field], name: &str, path: &InputPath<'_>) -> ApiError {
     let letters =
         |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase();
     let near = fields.iter().find(|field| letters(&field.name) == letters(name));
@@ -205,7 +205,7 @@ fn unknown(owner: &str, fields: &[Field], name: &str, place: &InputPath<'_>) -> 
         Some(field) => format!("Did you mean {}?", field.name),
         None => format!("It has {}.", fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")),
     };
-    place.fail(Code::BadUserInput, format!("{owner} has no field {name}. {hint}"))
+    path.fail(Code::BadUserInput, format!("{owner} has no field {name}. {hint}"))
 }
 
 /// JSON as an input. Numbers keep their digits.

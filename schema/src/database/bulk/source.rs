@@ -2,7 +2,7 @@
 //!
 //! Sources are kept for records that neither an id nor a unique key names, so that none is written twice, also days later.
 
-use crate::Abort;
+use crate::TransactionError;
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Error, Key};
@@ -34,7 +34,7 @@ pub(super) fn begun_key(database: DatabaseId, collection: CollectionId, id: Docu
 }
 
 /// The record that a cell names.
-pub(super) fn record(value: &[u8]) -> Result<DocumentId, Abort> {
+pub(super) fn record(value: &[u8]) -> Result<DocumentId, TransactionError> {
     let id = value.try_into().map(DocumentId).map_err(|_| {
         let detail = format!("expected 16 bytes, found {}", value.len());
         Error::Corrupt { what: "source of a record", path: PathBuf::new(), detail }

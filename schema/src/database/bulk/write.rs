@@ -14,7 +14,7 @@ use crate::input_path::InputPath;
 use crate::view::View;
 use crate::view::relation_prefix;
 use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
-use crate::{Abort, Code, Failure, Input};
+use crate::{ApiError, Code, Input, TransactionError};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{Node, Transaction};
@@ -29,7 +29,7 @@ impl Database {
     /// # Errors
     /// An unknown collection, or an error of the node. Either nothing was written or the outcome is unknown; the batch
     /// can be sent again.
-    pub fn bulk_write<'f>(&'f self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, Failure>> {
+    pub fn bulk_write<'f>(&'f self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, ApiError>> {
         Box::pin(async move {
             let is_unfit = &AtomicBool::new(false);
             let written = self.transact(TransactOptions::until(self.default_deadline()), |attempt| {
@@ -38,7 +38,7 @@ impl Database {
                 Box::pin(self.try_bulk_write(attempt, batch))
             });
             match written.await {
-                Err(Abort::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
+                Err(TransactionError::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
                     self.bisect_batch(batch, &failure).await
                 }
                 written => written.map_err(response::failure),
@@ -47,10 +47,10 @@ impl Database {
     }
 
     /// Bisects a batch to find the rows that violate the schema that is being applied.
-    async fn bisect_batch(&self, batch: &BulkBatch, failure: &Failure) -> Result<BulkWritten, Failure> {
+    async fn bisect_batch(&self, batch: &BulkBatch, failure: &ApiError) -> Result<BulkWritten, ApiError> {
         if let [row] = batch.rows.as_slice() {
             sometimes("a row of a bulk write does not fit the next schema");
-            let Failure { code, message, .. } = failure.clone();
+            let ApiError { code, message, .. } = failure.clone();
             let refusal = BulkRefusal { row: 0, field: String::new(), code, message, missing: None, begun: row.begun };
             return Ok(BulkWritten { refused: vec![refusal], ..BulkWritten::default() });
         }
@@ -70,13 +70,17 @@ impl Database {
         Ok(written)
     }
 
-    async fn try_bulk_write(&self, attempt: &mut Attempt<'_>, batch: &BulkBatch) -> Result<BulkWritten, Abort> {
+    async fn try_bulk_write(
+        &self,
+        attempt: &mut Attempt<'_>,
+        batch: &BulkBatch,
+    ) -> Result<BulkWritten, TransactionError> {
         if attempt.retry_cause.is_some() {
             sometimes("a bulk write is run again");
         }
         let Some(collection) = attempt.catalog.collection_named(&batch.collection) else {
             let message = format!("There is no collection {}.", batch.collection);
-            return Err(Failure::new(Code::BadUserInput, message).into());
+            return Err(ApiError::new(Code::BadUserInput, message).into());
         };
         let mut load = BatchImport {
             catalog: &attempt.catalog,
@@ -121,7 +125,7 @@ enum Part {
 }
 
 impl<'a> BatchImport<'a> {
-    async fn run(&mut self) -> Result<(), Abort> {
+    async fn run(&mut self) -> Result<(), TransactionError> {
         let batch = self.batch;
         let mut rows = Vec::with_capacity(batch.rows.len());
         for (at, given) in batch.rows.iter().enumerate() {
@@ -139,7 +143,7 @@ impl<'a> BatchImport<'a> {
                 None if row.given.begun && self.batch.stage == Stage::Last => {}
                 None if row.given.begun => {
                     let message = "The record that these relations belong to is not there.";
-                    let failure = Failure::new(Code::NotFound, message).with("type", self.collection.name.as_str());
+                    let failure = ApiError::new(Code::NotFound, message).with("type", self.collection.name.as_str());
                     self.refuse(row.at, &failure, true);
                 }
                 None => match self.find_by_relations(&row).await? {
@@ -168,7 +172,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Creates all rows at once, which is fastest, or none of them.
-    async fn create_all(&mut self, rows: &mut [Row<'_>]) -> Result<bool, Abort> {
+    async fn create_all(&mut self, rows: &mut [Row<'_>]) -> Result<bool, TransactionError> {
         if rows.len() < 2 || self.batch.stage == Stage::Partial {
             return Ok(rows.is_empty());
         }
@@ -189,7 +193,7 @@ impl<'a> BatchImport<'a> {
                 self.written.created += rows.len() as u64;
                 Ok(true)
             }
-            Err(Abort::Failed(_)) => {
+            Err(TransactionError::Failed(_)) => {
                 sometimes("a row of a bulk write is refused");
                 self.transaction.roll_back();
                 rows.iter_mut().zip(inputs).for_each(|(row, input)| row.input = input);
@@ -200,7 +204,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Creates one record, or says why not. Gives its id when relations of it are left to be written.
-    async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, Abort> {
+    async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, TransactionError> {
         let failure = match self.try_create(&row.input).await? {
             Ok(id) => {
                 self.remember(row, id);
@@ -232,7 +236,7 @@ impl<'a> BatchImport<'a> {
         }
     }
 
-    async fn try_create(&mut self, input: &Input) -> Result<Result<DocumentId, Box<Failure>>, Abort> {
+    async fn try_create(&mut self, input: &Input) -> Result<Result<DocumentId, Box<ApiError>>, TransactionError> {
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
@@ -244,7 +248,7 @@ impl<'a> BatchImport<'a> {
         self.roll_back_if_refused(created)
     }
 
-    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<Failure>>, Abort> {
+    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<ApiError>>, TransactionError> {
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
@@ -257,10 +261,13 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Rolls a refused row back to the savepoint.
-    fn roll_back_if_refused<T>(&mut self, done: Result<T, Abort>) -> Result<Result<T, Box<Failure>>, Abort> {
+    fn roll_back_if_refused<T>(
+        &mut self,
+        done: Result<T, TransactionError>,
+    ) -> Result<Result<T, Box<ApiError>>, TransactionError> {
         match done {
             Ok(done) => Ok(Ok(done)),
-            Err(Abort::Failed(failure)) => {
+            Err(TransactionError::Failed(failure)) => {
                 self.transaction.roll_back();
                 Ok(Err(failure))
             }
@@ -269,7 +276,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Applies the conflict policy to an existing record.
-    async fn reconcile(&mut self, row: &Row<'_>, found: Found) -> Result<(), Abort> {
+    async fn reconcile(&mut self, row: &Row<'_>, found: Found) -> Result<(), TransactionError> {
         if row.given.begun {
             return self.complete(row, found.id).await;
         }
@@ -337,7 +344,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Writes the relations of a record that was created without them.
-    async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), Abort> {
+    async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), TransactionError> {
         let relations = self.part(&row.input, Part::Relations);
         let mark = source::begun_key(self.database, self.collection.id, id);
         let Err(mut failure) = self.try_update(id, relations).await? else {
@@ -370,7 +377,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Whether another record leads to this one.
-    async fn is_needed(&mut self, id: DocumentId) -> Result<bool, Abort> {
+    async fn is_needed(&mut self, id: DocumentId) -> Result<bool, TransactionError> {
         let own = self.collection.id;
         let references = foreign_keys(self.catalog).into_iter().filter(|holder| holder.target == own);
         let references = references.map(|holder| holder.index.id);
@@ -441,7 +448,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Notes why a row is not written; one that refers to what may still come waits.
-    fn refuse(&mut self, row: usize, failure: &Failure, begun: bool) {
+    fn refuse(&mut self, row: usize, failure: &ApiError, begun: bool) {
         let missing = missing(failure);
         let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
         let text = |value: &serde_json::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -479,7 +486,7 @@ fn fill_omitted<'d>(
 }
 
 /// The collection of the record that a relation should lead to and that is not there.
-fn missing(failure: &Failure) -> Option<String> {
+fn missing(failure: &ApiError) -> Option<String> {
     let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
     match failure.code {
         Code::NotFound => extra("type")?.as_str().map(str::to_owned),
@@ -490,7 +497,7 @@ fn missing(failure: &Failure) -> Option<String> {
 }
 
 /// A record is there under the same key, with other values.
-fn conflict_error(collection: &Collection, input: &Input, differences: &[String]) -> Failure {
+fn conflict_error(collection: &Collection, input: &Input, differences: &[String]) -> ApiError {
     let given = |fields: &Vec<&crate::catalog::Field>| {
         fields.iter().all(|field| input.field(&field.name).is_some_and(|value| *value != Input::Null))
     };
@@ -502,5 +509,5 @@ fn conflict_error(collection: &Collection, input: &Input, differences: &[String]
         collection.name,
         differences.join(", ")
     );
-    Failure::new(Code::UniqueViolation, message).with("inputPath", serde_json::json!([key]))
+    ApiError::new(Code::UniqueViolation, message).with("inputPath", serde_json::json!([key]))
 }

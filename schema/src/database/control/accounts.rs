@@ -6,7 +6,7 @@ use crate::auth::{
     Claim, Secret, SignedIn, StoredPassword, Token, TokenKind, credential, invalid_token, wrong_password,
 };
 use crate::database::transact::Attempt;
-use crate::{Abort, Code, Database, Failure, GlobalId, Session};
+use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
 use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
@@ -14,7 +14,10 @@ impl Database {
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
-    pub fn password_of_login<'f>(&'f self, login: &'f str) -> BoxFuture<'f, Result<Option<StoredPassword>, Abort>> {
+    pub fn password_of_login<'f>(
+        &'f self,
+        login: &'f str,
+    ) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
         Box::pin(async move {
             Ok(self.begin_read().await?.account_by_login(login).await?.and_then(Account::stored_password))
         })
@@ -27,7 +30,7 @@ impl Database {
     pub fn password_of_session<'f>(
         &'f self,
         session: &'f Session,
-    ) -> BoxFuture<'f, Result<Option<StoredPassword>, Abort>> {
+    ) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
         Box::pin(async move { Ok(self.begin_read().await?.own_session(session).await?.1.stored_password()) })
     }
 
@@ -35,14 +38,14 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; those of the node.
-    pub fn sign_in<'f>(&'f self, matched: &'f StoredPassword) -> BoxFuture<'f, Result<SignedIn, Abort>> {
+    pub fn sign_in<'f>(&'f self, matched: &'f StoredPassword) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
                     let account = attempt.account_by_id(matched.user).await?;
                     let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
                     if account.state.blocked {
-                        return Err(Failure::new(
+                        return Err(ApiError::new(
                             Code::Forbidden,
                             "This account is blocked: contact the administrator.",
                         )
@@ -51,7 +54,7 @@ impl Database {
                     if account.user.verified(&attempt.catalog) == Some(false) {
                         let message =
                             "This address is not verified yet: follow the link in the mail, or request a new one.";
-                        return Err(Failure::new(Code::Forbidden, message).into());
+                        return Err(ApiError::new(Code::Forbidden, message).into());
                     }
                     attempt.start_session(account)
                 })
@@ -64,7 +67,7 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub fn refresh<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<SignedIn, Abort>> {
+    pub fn refresh<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -82,7 +85,7 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub fn sign_out<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), Abort>> {
+    pub fn sign_out<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -116,7 +119,7 @@ impl Database {
         session: &'f Session,
         old: &'f StoredPassword,
         new_hash: &'f Secret,
-    ) -> BoxFuture<'f, Result<(), Abort>> {
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -136,38 +139,38 @@ impl Database {
 }
 
 impl Attempt<'_> {
-    pub(super) fn require_passwords(&mut self) -> Result<(), Failure> {
+    pub(super) fn require_passwords(&mut self) -> Result<(), ApiError> {
         if self.directory().0.has_passwords() {
             return Ok(());
         }
         let message = "This database has no password sign-in: its schema needs a collection with @account(login:).";
-        Err(Failure::new(Code::NotFound, message))
+        Err(ApiError::new(Code::NotFound, message))
     }
 
-    pub(super) async fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, Abort> {
+    pub(super) async fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, TransactionError> {
         self.require_passwords()?;
         let (directory, transaction) = self.directory();
         Ok(directory.by_login(transaction, login).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
-    pub(super) async fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, Abort> {
+    pub(super) async fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, TransactionError> {
         self.require_passwords()?;
         let (directory, transaction) = self.directory();
         Ok(directory.by_id(transaction, id).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
     /// Adds a session to an account, and saves the account.
-    pub(super) fn start_session(&mut self, mut account: Account) -> Result<SignedIn, Abort> {
+    pub(super) fn start_session(&mut self, mut account: Account) -> Result<SignedIn, TransactionError> {
         let signed_in = account.start_session(&mut self.transaction, self.database.node().runtime())?;
         account.save(&mut self.transaction);
         Ok(signed_in)
     }
 
     /// The id of the caller's session, and its account.
-    async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), Abort> {
+    async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), TransactionError> {
         self.identify(session).await?;
         let Claim::Token(Token { kind: TokenKind::Session, digest }) = session.claim else {
-            return Err(Failure::new(Code::Unauthenticated, "This needs a session token: sign in first.").into());
+            return Err(ApiError::new(Code::Unauthenticated, "This needs a session token: sign in first.").into());
         };
         let found = SessionToken::resolve(&mut self.transaction, self.database.id(), digest).await?;
         Ok(found.map(|(token, account)| (token.session, account)).ok_or_else(invalid_token)?)

@@ -6,7 +6,7 @@ use crate::auth::{Identity, Scope};
 use crate::database::Database;
 use crate::database::transact::{Attempt, OnUnknownOutcome, TransactOptions};
 use crate::meta::CLUSTER;
-use crate::{Abort, Session};
+use crate::{Session, TransactionError};
 use vivarium_consensus::Transaction;
 
 impl Database {
@@ -17,7 +17,7 @@ impl Database {
     }
 
     /// Begins a control call that only reads and needs no privilege.
-    pub(in crate::database) async fn begin_read(&self) -> Result<Attempt<'_>, Abort> {
+    pub(in crate::database) async fn begin_read(&self) -> Result<Attempt<'_>, TransactionError> {
         Attempt::begin(self, self.default_deadline()).await
     }
 
@@ -26,7 +26,7 @@ impl Database {
         &self,
         session: &Session,
         scope: Scope,
-    ) -> Result<Attempt<'_>, Abort> {
+    ) -> Result<Attempt<'_>, TransactionError> {
         let mut attempt = self.begin_read().await?;
         attempt.require_admin(session, scope).await?;
         Ok(attempt)
@@ -34,12 +34,12 @@ impl Database {
 }
 
 impl Attempt<'_> {
-    pub(crate) async fn identify(&mut self, session: &Session) -> Result<Identity, Abort> {
+    pub(crate) async fn identify(&mut self, session: &Session) -> Result<Identity, TransactionError> {
         Ok(self.database.authenticate(session, &self.catalog, &mut self.transaction).await?)
     }
 
     /// Refuses a caller that is not an admin of `scope`, and selects the audit log of `scope`.
-    pub(crate) async fn require_admin(&mut self, session: &Session, scope: Scope) -> Result<(), Abort> {
+    pub(crate) async fn require_admin(&mut self, session: &Session, scope: Scope) -> Result<(), TransactionError> {
         let identity = self.identify(session).await?;
         identity.require_admin(scope)?;
         self.actor.clone_from(&identity.principal.name);
@@ -54,7 +54,7 @@ impl Attempt<'_> {
         (Directory { database: self.database.id(), catalog: &self.catalog }, &mut self.transaction)
     }
 
-    pub(crate) fn audit(&mut self, action: &str, detail: &str) -> Result<(), Abort> {
+    pub(crate) fn audit(&mut self, action: &str, detail: &str) -> Result<(), TransactionError> {
         Ok(audit::append(
             &mut self.transaction,
             self.owner,

@@ -1,7 +1,7 @@
 //! Reading and checking the audit log.
 
 use crate::auth::{AuditEntry, AuditReport, Scope, audit};
-use crate::{Abort, Database, Session};
+use crate::{Database, Session, TransactionError};
 use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
@@ -15,7 +15,7 @@ impl Database {
         scope: Scope,
         before: Option<u64>,
         limit: usize,
-    ) -> BoxFuture<'f, Result<Vec<AuditEntry>, Abort>> {
+    ) -> BoxFuture<'f, Result<Vec<AuditEntry>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.begin_admin_read(session, scope).await?;
             Ok(audit::page(&mut attempt.transaction, attempt.owner, before, limit).await?)
@@ -30,7 +30,7 @@ impl Database {
         &'f self,
         session: &'f Session,
         scope: Scope,
-    ) -> BoxFuture<'f, Result<AuditReport, Abort>> {
+    ) -> BoxFuture<'f, Result<AuditReport, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.begin_admin_read(session, scope).await?;
             attempt.transaction.read_only();
@@ -48,7 +48,7 @@ impl Database {
         scope: Scope,
         action: &'f str,
         detail: &'f str,
-    ) -> BoxFuture<'f, Result<(), Abort>> {
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {

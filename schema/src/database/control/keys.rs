@@ -10,7 +10,7 @@ use crate::auth::{self, Claim, Expiry, Installed, IssuedKey, KeyInfo, NewKey, Sc
 use crate::database::registry;
 use crate::database::transact::{self, Attempt};
 use crate::meta::{self, CLUSTER, Marker};
-use crate::{Abort, Code, Database, Failure, Session};
+use crate::{ApiError, Code, Database, Session, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_storage::Space;
@@ -21,7 +21,11 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
-    pub fn keys<'f>(&'f self, session: &'f Session, scope: Scope) -> BoxFuture<'f, Result<Vec<KeyInfo>, Abort>> {
+    pub fn keys<'f>(
+        &'f self,
+        session: &'f Session,
+        scope: Scope,
+    ) -> BoxFuture<'f, Result<Vec<KeyInfo>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.begin_admin_read(session, scope).await?;
             Ok(attempt.key_ring().await?.describe(&attempt.transaction)?)
@@ -38,7 +42,7 @@ impl Database {
         session: &'f Session,
         scope: Scope,
         new: NewKey,
-    ) -> BoxFuture<'f, Result<IssuedKey, Abort>> {
+    ) -> BoxFuture<'f, Result<IssuedKey, TransactionError>> {
         Box::pin(async move {
             let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
             let (verifiers, new, token) = (Verifiers::of(&new.name, &token), &new, &token);
@@ -51,7 +55,7 @@ impl Database {
                     if ring.named(&key.name).is_ok() {
                         let message =
                             format!("A key named {} exists: rotate it, revoke it, or choose another name.", key.name);
-                        return Err(Failure::new(Code::UniqueViolation, message).into());
+                        return Err(ApiError::new(Code::UniqueViolation, message).into());
                     }
                     ring.check_room()?;
                     let first = attempt.add_key(&key, "key.create").await?;
@@ -73,7 +77,7 @@ impl Database {
         scope: Scope,
         name: &'f str,
         grace: Duration,
-    ) -> BoxFuture<'f, Result<IssuedKey, Abort>> {
+    ) -> BoxFuture<'f, Result<IssuedKey, TransactionError>> {
         Box::pin(async move {
             let (token, _) = Token::generate(TokenKind::Key, self.node().runtime());
             let (verifiers, token) = (Verifiers::of(name, &token), &token);
@@ -105,7 +109,7 @@ impl Database {
         session: &'f Session,
         scope: Scope,
         name: &'f str,
-    ) -> BoxFuture<'f, Result<(), Abort>> {
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -126,7 +130,11 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn challenge<'f>(&'f self, name: &'f str, consistency: Consistency) -> BoxFuture<'f, Result<Challenge, Abort>> {
+    pub fn challenge<'f>(
+        &'f self,
+        name: &'f str,
+        consistency: Consistency,
+    ) -> BoxFuture<'f, Result<Challenge, TransactionError>> {
         Box::pin(async move {
             let mut transaction = transact::begin(self.node(), consistency, self.default_deadline()).await?;
             transaction.read_only();
@@ -139,9 +147,13 @@ impl Database {
     }
 
     /// See [`crate::database::Databases::install_key`].
-    pub(in crate::database) async fn install_key(&self, name: &str, secret: &Secret) -> Result<Installed, Abort> {
+    pub(in crate::database) async fn install_key(
+        &self,
+        name: &str,
+        secret: &Secret,
+    ) -> Result<Installed, TransactionError> {
         let unsuitable =
-            || Failure::new(Code::BadUserInput, "This token cannot be an admin key: use a new vivk_ token.");
+            || ApiError::new(Code::BadUserInput, "This token cannot be an admin key: use a new vivk_ token.");
         let token =
             Token::parse(secret.expose()).filter(|token| token.kind == TokenKind::Key).ok_or_else(unsuitable)?;
         self.transact(self.control_options(), |attempt| {
@@ -168,24 +180,24 @@ impl Database {
 }
 
 impl Attempt<'_> {
-    async fn key_ring(&mut self) -> Result<KeyRing, Abort> {
+    async fn key_ring(&mut self) -> Result<KeyRing, TransactionError> {
         Ok(KeyRing::read(&mut self.transaction, self.owner).await?)
     }
 
-    fn refuse_rotated_token(&mut self, session: &Session) -> Result<(), Abort> {
+    fn refuse_rotated_token(&mut self, session: &Session) -> Result<(), TransactionError> {
         let Claim::Token(token) = &session.claim else { return Ok(()) };
         for owner in [CLUSTER, self.database.id()] {
             let key: Option<ApiKey> = meta::get(&mut self.transaction, &CellKind::ApiKey.key(owner, &token.digest.0))?;
             if key.is_some_and(|key| key.rotated) {
                 let message = "The old token of a rotated key cannot create, rotate or revoke keys: use the new token.";
-                return Err(Failure::new(Code::Forbidden, message).into());
+                return Err(ApiError::new(Code::Forbidden, message).into());
             }
         }
         Ok(())
     }
 
     /// Writes a new key. Returns whether it is the first.
-    async fn add_key(&mut self, key: &ApiKey, action: &str) -> Result<bool, Abort> {
+    async fn add_key(&mut self, key: &ApiKey, action: &str) -> Result<bool, TransactionError> {
         let (node, transaction) = (self.database.node(), &mut self.transaction);
         auth::require_level(node, transaction).await?;
         transaction.depend_on(Space::Meta, &Marker::Closed.key());
@@ -198,7 +210,7 @@ impl Attempt<'_> {
         } else if first {
             let message = "The first key closes all databases, so it must be a cluster admin key: run `vivarium key \
                            create admin --role admin` first.";
-            return Err(Failure::new(Code::PreconditionFailed, message).into());
+            return Err(ApiError::new(Code::PreconditionFailed, message).into());
         }
         if first {
             Marker::Closed.touch(transaction);

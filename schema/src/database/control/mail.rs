@@ -6,7 +6,7 @@
 use crate::auth::account::Account;
 use crate::auth::{Mail, MailKind, Secret, SignedIn, SignedUp, Token, normalize_login};
 use crate::database::transact::Attempt;
-use crate::{Abort, Code, Database, Failure, GlobalId};
+use crate::{ApiError, Code, Database, GlobalId, TransactionError};
 use vivarium_storage::Space;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -24,12 +24,12 @@ impl Database {
         login: &'f str,
         hash: &'f Secret,
         data_json: Option<&'f str>,
-    ) -> BoxFuture<'f, Result<SignedUp, Abort>> {
+    ) -> BoxFuture<'f, Result<SignedUp, TransactionError>> {
         Box::pin(async move {
             let normalized = &normalize_login(login);
             if !(1..=LOGIN_BYTES_MAX).contains(&normalized.len()) || normalized.contains(char::is_control) {
                 let message = format!("A login has 1 to {LOGIN_BYTES_MAX} bytes and no control characters.");
-                return Err(Failure::new(Code::BadUserInput, message).into());
+                return Err(ApiError::new(Code::BadUserInput, message).into());
             }
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -56,7 +56,11 @@ impl Database {
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
-    pub fn request_mail<'f>(&'f self, login: &'f str, kind: MailKind) -> BoxFuture<'f, Result<Option<Mail>, Abort>> {
+    pub fn request_mail<'f>(
+        &'f self,
+        login: &'f str,
+        kind: MailKind,
+    ) -> BoxFuture<'f, Result<Option<Mail>, TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -75,7 +79,7 @@ impl Database {
     /// # Errors
     /// `UNAUTHENTICATED` for a token that is unknown, used, expired, of another kind or for an earlier address; as
     /// [`Database::request_mail`].
-    pub fn verify_login(&self, token: Token) -> BoxFuture<'_, Result<GlobalId, Abort>> {
+    pub fn verify_login(&self, token: Token) -> BoxFuture<'_, Result<GlobalId, TransactionError>> {
         Box::pin(async move {
             // Marking the login enlarges the record, but a full database must not lock its users out.
             self.transact(self.control_options().without_quota(), |attempt| {
@@ -93,7 +97,11 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::verify_login`].
-    pub fn reset_password<'f>(&'f self, token: Token, new_hash: &'f Secret) -> BoxFuture<'f, Result<SignedIn, Abort>> {
+    pub fn reset_password<'f>(
+        &'f self,
+        token: Token,
+        new_hash: &'f Secret,
+    ) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
             // Marking the login enlarges the record, but a full database must not lock its users out.
             self.transact(self.control_options().without_quota(), |attempt| {
@@ -110,7 +118,7 @@ impl Database {
     }
 
     /// Fails if a sign-up would fail even with a free login. Writes nothing.
-    async fn rehearse_sign_up(&self, login: &str, data_json: Option<&str>) -> Result<(), Abort> {
+    async fn rehearse_sign_up(&self, login: &str, data_json: Option<&str>) -> Result<(), TransactionError> {
         self.transact(self.control_options().nested().dry_run(), |attempt| {
             Box::pin(async move {
                 if let Some(entry) = attempt.directory().0.login_entry(login) {
@@ -124,15 +132,15 @@ impl Database {
 }
 
 impl Attempt<'_> {
-    async fn create_user(&mut self, login: &str, data_json: Option<&str>) -> Result<Account, Abort> {
+    async fn create_user(&mut self, login: &str, data_json: Option<&str>) -> Result<Account, TransactionError> {
         let document = self.database.create_account(&mut self.transaction, login, data_json).await?;
         let collection = self.catalog.account.expect("a user was created").collection;
-        let deleted = || Failure::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
+        let deleted = || ApiError::new(Code::BadUserInput, "The data of a sign-up must not delete the new user.");
         Ok(self.account_by_id(GlobalId { collection, document }).await?.ok_or_else(deleted)?)
     }
 
     /// Completes the sign-up of a new user.
-    fn welcome(&mut self, mut account: Account) -> Result<SignedUp, Abort> {
+    fn welcome(&mut self, mut account: Account) -> Result<SignedUp, TransactionError> {
         if account.user.verified(&self.catalog).is_none() {
             return self.start_session(account).map(SignedUp::SignedIn);
         }
@@ -141,9 +149,9 @@ impl Attempt<'_> {
     }
 
     /// Completes a sign-up with a taken login.
-    fn offer_reset(&mut self, mut account: Account) -> Result<SignedUp, Failure> {
+    fn offer_reset(&mut self, mut account: Account) -> Result<SignedUp, ApiError> {
         if account.user.verified(&self.catalog).is_none() {
-            return Err(Failure::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
+            return Err(ApiError::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
         }
         // Saved even without a mail, so that the answer waits for a commit as that for a new login does.
         account.save(&mut self.transaction);
@@ -167,7 +175,7 @@ impl Attempt<'_> {
     }
 
     /// Uses up a token, which proves the address. The caller saves the account.
-    async fn redeem(&mut self, token: Token, kind: MailKind) -> Result<Account, Abort> {
+    async fn redeem(&mut self, token: Token, kind: MailKind) -> Result<Account, TransactionError> {
         self.require_passwords()?;
         let now = self.now;
         let (directory, transaction) = self.directory();
@@ -181,7 +189,7 @@ impl Attempt<'_> {
         let mut account = Account::by_mail(transaction, directory.database, token.digest)
             .await?
             .filter(accepts)
-            .ok_or_else(|| Failure::new(Code::Unauthenticated, "This token is not valid: request a new mail."))?;
+            .ok_or_else(|| ApiError::new(Code::Unauthenticated, "This token is not valid: request a new mail."))?;
         account.invalidate_mails(kind);
         if account.user.verified(&self.catalog) == Some(false) {
             self.database.mark_verified(&mut self.transaction, account.user.id.document).await?;

@@ -4,7 +4,7 @@ use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, UserInfo, credential};
 use crate::database::transact::Attempt;
-use crate::{Abort, Database, GlobalId, Session};
+use crate::{Database, GlobalId, Session, TransactionError};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Document, Space, key};
@@ -28,7 +28,7 @@ impl Database {
         session: &'f Session,
         after: Option<GlobalId>,
         limit: usize,
-    ) -> BoxFuture<'f, Result<Vec<UserInfo>, Abort>> {
+    ) -> BoxFuture<'f, Result<Vec<UserInfo>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
             attempt.transaction.read_only();
@@ -54,7 +54,11 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::users`]; `NOT_FOUND`.
-    pub fn block_user<'f>(&'f self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+    pub fn block_user<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move { self.manage_user(session, user, UserAction::Block).await })
     }
 
@@ -62,7 +66,11 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::block_user`].
-    pub fn unblock_user<'f>(&'f self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+    pub fn unblock_user<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move { self.manage_user(session, user, UserAction::Unblock).await })
     }
 
@@ -70,7 +78,11 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::block_user`].
-    pub fn sign_out_user<'f>(&'f self, session: &'f Session, user: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+    pub fn sign_out_user<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move { self.manage_user(session, user, UserAction::SignOut).await })
     }
 
@@ -78,7 +90,11 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::users`]; `PRECONDITION_FAILED` during an upgrade.
-    pub fn sign_out_subject<'f>(&'f self, session: &'f Session, subject: &'f str) -> BoxFuture<'f, Result<(), Abort>> {
+    pub fn sign_out_subject<'f>(
+        &'f self,
+        session: &'f Session,
+        subject: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -93,7 +109,7 @@ impl Database {
         })
     }
 
-    async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), Abort> {
+    async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), TransactionError> {
         self.transact(self.control_options(), |attempt| {
             Box::pin(async move {
                 attempt.require_admin(session, Scope::Database).await?;
@@ -106,7 +122,7 @@ impl Database {
 }
 
 impl Attempt<'_> {
-    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), Abort> {
+    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), TransactionError> {
         let now = self.now;
         let (directory, transaction) = self.directory();
         let user = directory.find(transaction, name).await?;
@@ -129,7 +145,7 @@ impl Attempt<'_> {
         self.audit(action, &account.user.id.to_string())
     }
 
-    fn describe(&mut self, user: User) -> Result<UserInfo, Abort> {
+    fn describe(&mut self, user: User) -> Result<UserInfo, TransactionError> {
         let account = Account::of(&mut self.transaction, user)?;
         let expiries = account.session_expiries(&self.transaction)?;
         let Account { user, state } = account;

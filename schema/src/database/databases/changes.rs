@@ -5,7 +5,7 @@ use crate::auth::{self, Scope};
 use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
 use crate::database::transact::Attempt;
 use crate::meta::{DATABASE_ID_END, Marker};
-use crate::{Abort, Code, Failure, Session};
+use crate::{ApiError, Code, Session, TransactionError};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space};
 
@@ -24,7 +24,7 @@ impl Databases {
         session: &'f Session,
         name: &'f str,
         quotas: Quotas,
-    ) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             let create = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| {
                 check_name(all, name)?;
@@ -34,7 +34,7 @@ impl Databases {
                 if all.len() >= DATABASES_MAX || id.0 >= DATABASE_ID_END {
                     let message =
                         format!("The limit of {DATABASES_MAX} databases is reached: drop and purge one first.");
-                    return Err(Failure::new(Code::PreconditionFailed, message).into());
+                    return Err(ApiError::new(Code::PreconditionFailed, message).into());
                 }
                 transaction.depend_on(Space::Meta, &Marker::Closed.key());
                 if Marker::Closed.is_set(transaction) {
@@ -55,7 +55,7 @@ impl Databases {
         session: &'f Session,
         name: &'f str,
         update: impl Fn(Quotas) -> Quotas + Send + Sync + 'f,
-    ) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             self.change(session, "database.quotas", |_, all| {
                 let info = live(all, name)?;
@@ -73,11 +73,11 @@ impl Databases {
         &'f self,
         session: &'f Session,
         name: &'f str,
-    ) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             let hide = |attempt: &mut Attempt<'_>, all: &[DatabaseInfo]| match live(all, name)? {
                 DatabaseInfo { id: MAIN, .. } => {
-                    Err(Failure::new(Code::BadUserInput, "The database main cannot be dropped.").into())
+                    Err(ApiError::new(Code::BadUserInput, "The database main cannot be dropped.").into())
                 }
                 info => Ok(DatabaseInfo { dropped_at: Some(attempt.now), ..info }),
             };
@@ -89,7 +89,11 @@ impl Databases {
     ///
     /// # Errors
     /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again.
-    pub fn undrop<'f>(&'f self, session: &'f Session, name: &'f str) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+    pub fn undrop<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             let undrop = |_: &mut Attempt<'_>, all: &[DatabaseInfo]| {
                 let info = dropped(all, name)?;
@@ -104,7 +108,11 @@ impl Databases {
     ///
     /// # Errors
     /// As [`Databases::set_quotas`].
-    pub fn purge<'f>(&'f self, session: &'f Session, name: &'f str) -> BoxFuture<'f, Result<DatabaseInfo, Abort>> {
+    pub fn purge<'f>(
+        &'f self,
+        session: &'f Session,
+        name: &'f str,
+    ) -> BoxFuture<'f, Result<DatabaseInfo, TransactionError>> {
         Box::pin(async move {
             self.change(session, "database.purge", |_, all| Ok(DatabaseInfo { purging: true, ..dropped(all, name)? }))
                 .await
@@ -116,8 +124,8 @@ impl Databases {
         &self,
         session: &Session,
         action: &str,
-        decide: impl Fn(&mut Attempt<'_>, &[DatabaseInfo]) -> Result<DatabaseInfo, Abort> + Sync,
-    ) -> Result<DatabaseInfo, Abort> {
+        decide: impl Fn(&mut Attempt<'_>, &[DatabaseInfo]) -> Result<DatabaseInfo, TransactionError> + Sync,
+    ) -> Result<DatabaseInfo, TransactionError> {
         let decide = &decide;
         self.main()
             .transact(self.main().control_options(), |attempt| {
@@ -139,20 +147,20 @@ impl Databases {
     }
 }
 
-fn live(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, Failure> {
+fn live(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, ApiError> {
     all.iter().find(|info| info.name == name && info.is_live()).cloned().ok_or_else(|| {
-        Failure::new(Code::NotFound, format!("There is no database named {name}: `vivarium database list` shows all."))
+        ApiError::new(Code::NotFound, format!("There is no database named {name}: `vivarium database list` shows all."))
     })
 }
 
-fn dropped(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, Failure> {
+fn dropped(all: &[DatabaseInfo], name: &str) -> Result<DatabaseInfo, ApiError> {
     let candidates = all.iter().filter(|info| info.name == name && !info.is_live() && !info.purging);
     candidates.max_by_key(|info| info.dropped_at).cloned().ok_or_else(|| {
-        Failure::new(Code::NotFound, format!("There is no dropped database named {name}, or it is purged already."))
+        ApiError::new(Code::NotFound, format!("There is no dropped database named {name}, or it is purged already."))
     })
 }
 
-fn check_name(all: &[DatabaseInfo], name: &str) -> Result<(), Failure> {
+fn check_name(all: &[DatabaseInfo], name: &str) -> Result<(), ApiError> {
     let is_valid = name.len() <= NAME_BYTES_MAX
         && name.starts_with(|first: char| first.is_ascii_lowercase())
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-'));
@@ -160,18 +168,18 @@ fn check_name(all: &[DatabaseInfo], name: &str) -> Result<(), Failure> {
         let message = format!(
             "A database name has up to {NAME_BYTES_MAX} lowercase letters, digits, `_` or `-`, and starts with a letter."
         );
-        return Err(Failure::new(Code::BadUserInput, message));
+        return Err(ApiError::new(Code::BadUserInput, message));
     }
     if live(all, name).is_ok() {
-        return Err(Failure::new(Code::UniqueViolation, format!("A database named {name} exists already.")));
+        return Err(ApiError::new(Code::UniqueViolation, format!("A database named {name} exists already.")));
     }
     Ok(())
 }
 
-fn checked(quotas: Quotas) -> Result<Quotas, Failure> {
+fn checked(quotas: Quotas) -> Result<Quotas, ApiError> {
     let Quotas { bytes, requests_per_second, concurrent_operations, cost } = quotas;
     if [bytes, cost].contains(&Some(0)) || [requests_per_second, concurrent_operations].contains(&Some(0)) {
-        return Err(Failure::new(Code::BadUserInput, "A quota is at least 1: leave it out for no limit."));
+        return Err(ApiError::new(Code::BadUserInput, "A quota is at least 1: leave it out for no limit."));
     }
     Ok(quotas)
 }

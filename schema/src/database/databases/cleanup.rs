@@ -5,7 +5,7 @@ use crate::auth::{Scope, garbage};
 use crate::database::registry::{self, DatabaseInfo};
 use crate::database::transact::{InternalAttempt, TransactOptions, transact_internal};
 use crate::meta::CREDENTIALS;
-use crate::{Abort, Session};
+use crate::{Session, TransactionError};
 use vivarium_consensus::Consistency;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::successor;
@@ -16,7 +16,7 @@ const BATCH: usize = 500;
 
 impl Hosted {
     /// Removes the credentials that were obsolete at `time`, and marks the databases for purging that were due then.
-    pub(super) async fn expire(&self, time: u64) -> Result<(), Abort> {
+    pub(super) async fn expire(&self, time: u64) -> Result<(), TransactionError> {
         self.mark_due_databases(time).await?;
         let mut scan = Scan { range: KeyRange::prefix(&[CREDENTIALS]), reverse: false, limit: BATCH };
         loop {
@@ -51,7 +51,7 @@ impl Hosted {
 
     /// Deletes the cells of the databases that are marked for purging, then their entries. The mark is final, so a stale
     /// read of it suffices.
-    pub(super) async fn purge(&self) -> Result<(), Abort> {
+    pub(super) async fn purge(&self) -> Result<(), TransactionError> {
         let mut purging = self.list()?;
         purging.retain(|info| info.purging);
         for info in &purging {
@@ -71,7 +71,7 @@ impl Hosted {
         Ok(())
     }
 
-    async fn mark_due_databases(&self, time: u64) -> Result<(), Abort> {
+    async fn mark_due_databases(&self, time: u64) -> Result<(), TransactionError> {
         self.main
             .transact(self.main.control_options(), |attempt| {
                 Box::pin(async move {
@@ -88,7 +88,7 @@ impl Hosted {
             .await
     }
 
-    async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), Abort> {
+    async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), TransactionError> {
         let (node, mut scan) = (self.main.node(), Scan { range, reverse: false, limit: BATCH });
         loop {
             let (options, batch) = (TransactOptions::until(self.main.default_deadline()).unqueued(), &scan);

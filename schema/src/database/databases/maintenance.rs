@@ -1,7 +1,7 @@
 //! Periodic work for all databases of a node. Each job has its own task, so that a long one delays no other.
 
 use super::Hosted;
-use crate::Abort;
+use crate::TransactionError;
 use crate::auth::audit;
 use crate::auth::time::DAY;
 use crate::meta::CLUSTER;
@@ -56,7 +56,7 @@ async fn repeat(hosted: Arc<Hosted>, job: Job, interval: Duration) {
         pause = match (done, job) {
             (Ok(()), Job::Measure) => ((runtime::now() - began) * MEASURE_PAUSE_FACTOR).clamp(interval, HOUR),
             (Ok(()), _) => interval,
-            (Err(Abort::Consensus(Error::Stopped(_))), _) => return,
+            (Err(TransactionError::Consensus(Error::Stopped(_))), _) => return,
             (Err(error), _) => {
                 tracing::debug!(?job, ?error, "maintenance is postponed");
                 interval.min(MINUTE)
@@ -66,14 +66,14 @@ async fn repeat(hosted: Arc<Hosted>, job: Job, interval: Duration) {
 }
 
 impl Hosted {
-    pub(super) async fn flush_activity(&self) -> Result<(), Abort> {
+    pub(super) async fn flush_activity(&self) -> Result<(), TransactionError> {
         for database in self.open_all().await? {
             database.flush_activity().await?;
         }
         Ok(())
     }
 
-    async fn measure(&self) -> Result<(), Abort> {
+    async fn measure(&self) -> Result<(), TransactionError> {
         for database in self.open_all().await? {
             if database.quotas().bytes.is_some() {
                 database.measure().await?;
@@ -83,7 +83,7 @@ impl Hosted {
     }
 
     /// Logs the keys that expire soon, and the newest audit hashes, which expose a later rewrite of their chains.
-    async fn report(&self) -> Result<(), Abort> {
+    async fn report(&self) -> Result<(), TransactionError> {
         let owners = self.owners()?;
         for key in self.expiring_keys().await? {
             let database = owners.get(&key.database.unwrap_or(CLUSTER));

@@ -12,7 +12,7 @@ use crate::auth::{Installed, KeyInfo, Scope, Secret};
 use crate::database::transact::{self, OpenTransaction};
 use crate::meta::{CLUSTER, Marker};
 use crate::plan::Limits;
-use crate::{Abort, Session};
+use crate::{Session, TransactionError};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -79,7 +79,7 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn get<'f>(&'f self, name: &'f str) -> BoxFuture<'f, Result<Option<Database>, Abort>> {
+    pub fn get<'f>(&'f self, name: &'f str) -> BoxFuture<'f, Result<Option<Database>, TransactionError>> {
         Box::pin(async move {
             if name == MAIN_NAME {
                 return Ok(Some(self.main().clone()));
@@ -97,7 +97,7 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn is_closed(&self) -> Result<bool, Abort> {
+    pub fn is_closed(&self) -> Result<bool, TransactionError> {
         Ok(self.main().node().store()?.snapshot().catalog_version(Marker::Closed.id()) != Version(0))
     }
 
@@ -105,7 +105,7 @@ impl Databases {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is a cluster admin; those of the node.
-    pub fn list<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, Abort>> {
+    pub fn list<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.main().begin_admin_read(session, Scope::Cluster).await?;
             Ok(registry::all(&mut attempt.transaction).await?)
@@ -116,7 +116,7 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn list_local(&self) -> Result<Vec<DatabaseInfo>, Abort> {
+    pub fn list_local(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
         self.hosted.list()
     }
 
@@ -125,7 +125,11 @@ impl Databases {
     ///
     /// # Errors
     /// `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade; those of the node.
-    pub fn install_key<'f>(&'f self, name: &'f str, token: &'f Secret) -> BoxFuture<'f, Result<Installed, Abort>> {
+    pub fn install_key<'f>(
+        &'f self,
+        name: &'f str,
+        token: &'f Secret,
+    ) -> BoxFuture<'f, Result<Installed, TransactionError>> {
         Box::pin(async move { self.main().install_key(name, token).await })
     }
 
@@ -133,7 +137,7 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn expiring_keys(&self) -> BoxFuture<'_, Result<Vec<KeyInfo>, Abort>> {
+    pub fn expiring_keys(&self) -> BoxFuture<'_, Result<Vec<KeyInfo>, TransactionError>> {
         Box::pin(async move { self.hosted.expiring_keys().await })
     }
 
@@ -142,7 +146,7 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn clean_up(&self) -> BoxFuture<'_, Result<(), Abort>> {
+    pub fn clean_up(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             self.hosted.flush_activity().await?;
             self.hosted.expire(self.hosted.now()).await?;
@@ -156,17 +160,17 @@ impl Hosted {
         self.main.node().runtime().now_micros()
     }
 
-    async fn read(&self, consistency: Consistency) -> Result<OpenTransaction, Abort> {
+    async fn read(&self, consistency: Consistency) -> Result<OpenTransaction, TransactionError> {
         let mut transaction = transact::begin(self.main.node(), consistency, self.main.default_deadline()).await?;
         transaction.read_only();
         Ok(transaction)
     }
 
-    fn list(&self) -> Result<Vec<DatabaseInfo>, Abort> {
+    fn list(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
         Ok(registry::all_in(&self.main.node().store()?.snapshot())?)
     }
 
-    async fn name_table(&self, consistency: Consistency) -> Result<Arc<NameTable>, Abort> {
+    async fn name_table(&self, consistency: Consistency) -> Result<Arc<NameTable>, TransactionError> {
         let mut transaction = self.read(consistency).await?;
         let version = Marker::Registry.version(&transaction);
         if self.others.load().version < version {
@@ -181,7 +185,7 @@ impl Hosted {
     fn open(&self, slot: &Slot) -> Database {
         let open = || {
             let main = &self.main.inner;
-            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), main.hub.clone());
+            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), main.subscriptions.clone());
             database.spawn_tasks();
             database
         };
@@ -189,18 +193,18 @@ impl Hosted {
     }
 
     /// All live databases. Opening one resumes its interrupted schema change; its schema is compiled only on demand.
-    async fn open_all(&self) -> Result<Vec<Database>, Abort> {
+    async fn open_all(&self) -> Result<Vec<Database>, TransactionError> {
         let table = self.name_table(Consistency::Stale).await?;
         Ok([self.main.clone()].into_iter().chain(table.slots.values().map(|slot| self.open(slot))).collect())
     }
 
     /// The owners of keys and audit logs, with their names for the log.
-    fn owners(&self) -> Result<BTreeMap<DatabaseId, String>, Abort> {
+    fn owners(&self) -> Result<BTreeMap<DatabaseId, String>, TransactionError> {
         let live = self.list()?.into_iter().filter(DatabaseInfo::is_live).map(|info| (info.id, info.name));
         Ok(live.chain([(CLUSTER, "(cluster)".to_owned())]).collect())
     }
 
-    async fn expiring_keys(&self) -> Result<Vec<KeyInfo>, Abort> {
+    async fn expiring_keys(&self) -> Result<Vec<KeyInfo>, TransactionError> {
         let (mut transaction, now) = (self.read(Consistency::Stale).await?, self.now());
         let mut expiring = Vec::new();
         for owner in self.owners()?.into_keys() {

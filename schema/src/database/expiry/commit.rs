@@ -7,7 +7,7 @@ use crate::database::transact::TransactOptions;
 use crate::kv::layout;
 use crate::view::{Expiring, Horizons, View};
 use crate::write::{Deferred, Dependents, Origin, Writer};
-use crate::{Abort, Catalog};
+use crate::{Catalog, TransactionError};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vivarium_consensus::{Error, Transaction};
@@ -64,7 +64,7 @@ pub(super) struct Effect {
 impl Committer<'_> {
     /// # Errors
     /// `Conflict` also if the catalog, or the value that the action replaces, has changed.
-    pub(super) async fn commit(&self, action: Action<'_>) -> Result<Effect, Abort> {
+    pub(super) async fn commit(&self, action: Action<'_>) -> Result<Effect, TransactionError> {
         let timeout = Duration::from_millis(self.database.limits().timeout_ms);
         // The round holds its snapshot. Expiry must also work in a full database, where it frees space.
         let options = TransactOptions::attempts(ATTEMPTS_MAX, timeout).nested().without_quota();
@@ -88,7 +88,7 @@ impl Committer<'_> {
         catalog: &Catalog,
         transaction: &mut Transaction,
         action: Action<'_>,
-    ) -> Result<Option<Effect>, Abort> {
+    ) -> Result<Option<Effect>, TransactionError> {
         let (database, mut effect) = (self.database, Effect::default());
         match action {
             Action::SetClock { old, new } => {
@@ -135,7 +135,7 @@ impl Committer<'_> {
         transaction: &mut Transaction,
         mut horizons: Horizons,
         (data, new): (Expiring, Option<i64>),
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let (database, old) = (self.database.id(), horizons.get(data));
         let queue = Queue::all(catalog).into_iter().find(|queue| queue.data() == data);
         if let (Some(queue), Some(old), None) = (queue, old, new)
@@ -155,7 +155,7 @@ impl Committer<'_> {
 
 impl Candidates<'_> {
     /// Those that still exist and are still due.
-    async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, Abort> {
+    async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, TransactionError> {
         let mut horizons = Horizons::default();
         horizons.set(self.source, Some(if mutant("ttl-02") { i64::MAX } else { self.until }));
         let expired = view.expired_under(&horizons, self.collection, self.ids).await?;
@@ -167,7 +167,7 @@ impl Candidates<'_> {
 }
 
 /// Deletes the entries whose rows are still queued: a write that changes an expiry removes its row.
-async fn delete_entries(transaction: &mut Transaction, items: &[Item]) -> Result<usize, Abort> {
+async fn delete_entries(transaction: &mut Transaction, items: &[Item]) -> Result<usize, TransactionError> {
     let rows: Vec<Key> = items.iter().map(|item| item.key.clone()).collect();
     let cells = transaction.get_many(Space::KeyValue, &rows).await?;
     let mut deleted = 0;

@@ -12,7 +12,7 @@ use super::{Database, Inner};
 use crate::auth::Scope;
 use crate::database::transact;
 use crate::view::{Horizons, View};
-use crate::{Abort, Session};
+use crate::{Session, TransactionError};
 use clock::Clock;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -53,7 +53,7 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
-    pub fn expiry_status(&self) -> BoxFuture<'_, Result<ExpiryStatus, Abort>> {
+    pub fn expiry_status(&self) -> BoxFuture<'_, Result<ExpiryStatus, TransactionError>> {
         Box::pin(async move {
             let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
             transaction.read_only();
@@ -71,7 +71,7 @@ impl Database {
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller is an admin; those of the node.
-    pub fn confirm_clock<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<bool, Abort>> {
+    pub fn confirm_clock<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<bool, TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
@@ -92,7 +92,7 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub fn expire(&self) -> BoxFuture<'_, Result<(), Abort>> {
+    pub fn expire(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             let mut sweeper = self.inner.expiry.sweeper.lock().await;
             *sweeper = Sweeper::default();
@@ -114,7 +114,7 @@ impl Database {
             }
             match self.inner.expiry.sweeper.lock().await.round(self).await {
                 Ok(pause) => Some(pause),
-                Err(Abort::Consensus(Error::Stopped(_))) => None,
+                Err(TransactionError::Consensus(Error::Stopped(_))) => None,
                 Err(error) => {
                     tracing::debug!(?error, "expiry is postponed");
                     Some(POLL_INTERVAL)

@@ -1,6 +1,6 @@
 //! Expiry queues: the index of a `@ttl`, or the queue rows of all buckets, read in the order of expiry.
 
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::{Catalog, Ttl};
 use crate::kv::layout;
 use crate::view::{Expiring, IndexRef, View};
@@ -56,15 +56,19 @@ impl Queue {
         start: Key,
         until: i64,
         limit: usize,
-    ) -> Result<Vec<Item>, Abort> {
+    ) -> Result<Vec<Item>, TransactionError> {
         let scan = Scan { range: KeyRange { start, end: self.after(view.database(), until) }, reverse: false, limit };
         let mut items = Vec::new();
         match self {
             _ if scan.range.is_empty() => {}
             Queue::Records(collection, ttl) => {
                 let prefix = key::index(view.database(), ttl.index).len();
-                for entry in
-                    view.unfiltered().entries(IndexRef::new(ttl.index, collection), &[scan]).await?.iter().flatten()
+                for entry in view
+                    .including_hidden()
+                    .entries(IndexRef::new(ttl.index, collection), &[scan])
+                    .await?
+                    .iter()
+                    .flatten()
                 {
                     let Value::DateTime(time) = key::decode(&mut &entry.key()[prefix..], Direction::Ascending)? else {
                         unreachable!("the range lies between two times")

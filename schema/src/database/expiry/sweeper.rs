@@ -3,7 +3,7 @@
 use super::clock::Clock;
 use super::commit::{Action, Candidates, Committer};
 use super::queue::{Item, Queue};
-use crate::Abort;
+use crate::TransactionError;
 use crate::database::Database;
 use crate::database::transact;
 use crate::view::{Horizons, View};
@@ -58,7 +58,7 @@ struct Pass<'a> {
 
 impl Sweeper {
     /// Runs a round, and returns the time until the next: zero if more work may be waiting.
-    pub(super) async fn round(&mut self, database: &Database) -> Result<Duration, Abort> {
+    pub(super) async fn round(&mut self, database: &Database) -> Result<Duration, TransactionError> {
         let mut snapshot = transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         snapshot.read_only();
         if snapshot.required_level()? < FeatureLevel::LIVE_DATA {
@@ -107,7 +107,7 @@ impl Sweeper {
         pause
     }
 
-    pub(super) async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), Abort> {
+    pub(super) async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), TransactionError> {
         let queues = Queue::all(view.catalog());
         if !self.cursors.iter().map(|cursor| &cursor.queue).eq(&queues) {
             let cursor =
@@ -135,7 +135,7 @@ impl Sweeper {
 
 impl Pass<'_> {
     /// Returns the time until the queue needs its next pass.
-    async fn run(&mut self, view: &mut View<'_>) -> Result<Duration, Abort> {
+    async fn run(&mut self, view: &mut View<'_>) -> Result<Duration, TransactionError> {
         let (queue, head, now, database) = (self.cursor.queue, self.cursor.head, self.committer.now, view.database());
         if let Some(horizon) = self.horizon {
             let is_drained = head.is_none_or(|head| head > horizon) && self.cursor.skipped.is_none();
@@ -179,7 +179,7 @@ impl Pass<'_> {
     }
 
     /// Moves the horizon to now, if that hides anything more.
-    async fn hide(&mut self, view: &mut View<'_>) -> Result<(), Abort> {
+    async fn hide(&mut self, view: &mut View<'_>) -> Result<(), TransactionError> {
         let (queue, now) = (self.cursor.queue, self.committer.now);
         if let Some(horizon) = self.horizon
             && (now.saturating_sub(horizon) < HORIZON_STEP_MICROS
@@ -190,7 +190,7 @@ impl Pass<'_> {
         self.set_horizon(Some(now)).await
     }
 
-    async fn set_horizon(&mut self, new: Option<i64>) -> Result<(), Abort> {
+    async fn set_horizon(&mut self, new: Option<i64>) -> Result<(), TransactionError> {
         self.committer.commit(Action::SetHorizon { data: self.cursor.queue.data(), old: self.horizon, new }).await?;
         self.horizon = new;
         Ok(())
@@ -202,7 +202,7 @@ impl Pass<'_> {
         view: &mut View<'_>,
         mut collection: CollectionId,
         due: &[Item],
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let (name, source, until) = (&view.collection(collection).name, self.cursor.queue.data(), self.until());
         let mut ids: Vec<DocumentId> = due.iter().filter_map(|item| item.record).collect();
         let mut obstacle = None;
@@ -243,10 +243,10 @@ impl Pass<'_> {
 }
 
 /// The message of an error that the same deletion would meet again. Other errors are passed on.
-fn as_obstacle(error: Abort) -> Result<String, Abort> {
+fn as_obstacle(error: TransactionError) -> Result<String, TransactionError> {
     match error {
-        Abort::Failed(failure) => Ok(failure.message),
-        Abort::Consensus(error @ Error::TooLarge { .. }) => Ok(error.to_string()),
+        TransactionError::Failed(failure) => Ok(failure.message),
+        TransactionError::Consensus(error @ Error::TooLarge { .. }) => Ok(error.to_string()),
         transient => Err(transient),
     }
 }

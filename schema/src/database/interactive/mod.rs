@@ -17,7 +17,7 @@ use super::transact::{OpenTransaction, WriteChecks};
 use crate::catalog::Collection;
 use crate::plan::Limits;
 use crate::view::View;
-use crate::{Abort, Catalog, Code, Failure, Session};
+use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::{Consistency, Error, ReadLimit, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
@@ -56,7 +56,7 @@ impl Database {
         session: &'f Session,
         mode: Mode,
         deadline: Instant,
-    ) -> BoxFuture<'f, Result<Interactive, Abort>> {
+    ) -> BoxFuture<'f, Result<Interactive, TransactionError>> {
         Box::pin(async move {
             let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
             if mode == Mode::ReadOnly {
@@ -118,7 +118,7 @@ impl Interactive {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` if the credential has been revoked or has expired; `Conflict` if the caller's rules have changed.
-    pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), Abort>> {
+    pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             let recent = Consistency::Within(REVOCATION_LAG_MAX);
             let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
@@ -135,7 +135,7 @@ impl Interactive {
     ///
     /// # Errors
     /// `TooLarge`.
-    pub fn savepoint(&mut self) -> Result<usize, Abort> {
+    pub fn savepoint(&mut self) -> Result<usize, TransactionError> {
         self.checked = self.transaction.savepoint_after(self.checked)?;
         self.savepoints.push(self.checked);
         Ok(self.savepoints.len() - 1)
@@ -164,7 +164,11 @@ impl Interactive {
     /// # Errors
     /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
     /// [`vivarium_consensus::Transaction::commit`].
-    pub fn commit(self, attempts: Option<&mut Attempts>, deadline: Instant) -> BoxFuture<'_, Result<Version, Abort>> {
+    pub fn commit(
+        self,
+        attempts: Option<&mut Attempts>,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
             let Interactive { database, caller, mut transaction, .. } = self;
             if transaction.is_read_only() {
@@ -187,12 +191,12 @@ impl Interactive {
     }
 
     /// A collection of the caller's API, if that has the operation.
-    fn offering(&self, id: CollectionId, verb: &str, has: fn(&Collection) -> bool) -> Result<&Collection, Failure> {
+    fn offering(&self, id: CollectionId, verb: &str, has: fn(&Collection) -> bool) -> Result<&Collection, ApiError> {
         match self.catalog().collection(id) {
             Some(collection) if has(collection) => Ok(collection),
             found => {
                 let name = found.map_or("these records", |collection| &collection.plural);
-                Err(Failure::new(Code::Forbidden, format!("You may not {verb} {name}.")))
+                Err(ApiError::new(Code::Forbidden, format!("You may not {verb} {name}.")))
             }
         }
     }

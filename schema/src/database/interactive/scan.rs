@@ -7,11 +7,11 @@ use crate::filter::{Criterion, Operator};
 use crate::plan::bind::Binder;
 use crate::plan::explain::SelectExplainer;
 use crate::plan::variables::Variables;
-use crate::query::order::{OrderKey, OrderLeaf, Step};
+use crate::query::order::{OrderKey, OrderLeaf, OrderStep};
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
 use crate::view::{EntryCount, IndexRef, Record, Statistics};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -65,7 +65,7 @@ impl Interactive {
     /// # Errors
     /// `FORBIDDEN` for a collection that the caller may not list, or a field that it may not filter or sort by;
     /// `QUERY_TOO_COMPLEX` for a full scan that `limits.refuse_scans` forbids.
-    pub fn scan(&self, query: &Query) -> Result<Scan, Failure> {
+    pub fn scan(&self, query: &Query) -> Result<Scan, ApiError> {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
@@ -102,9 +102,9 @@ impl Interactive {
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller may see plans.
-    pub fn explain(&self, scan: &Scan) -> Result<Vec<String>, Failure> {
+    pub fn explain(&self, scan: &Scan) -> Result<Vec<String>, ApiError> {
         if !self.has_diagnostics() {
-            return Err(Failure::new(Code::Forbidden, "Only admins may see plans."));
+            return Err(ApiError::new(Code::Forbidden, "Only admins may see plans."));
         }
         let explainer = SelectExplainer { catalog: &self.caller.schema.catalog, analysis: None };
         Ok(scan.parts.iter().flat_map(|part| explainer.lines(&part.plan)).collect())
@@ -114,7 +114,7 @@ impl Interactive {
     ///
     /// # Errors
     /// Those of [`Reader::read`].
-    pub fn next<'f>(&'f mut self, scan: &'f mut Scan) -> BoxFuture<'f, Result<Vec<Record>, Abort>> {
+    pub fn next<'f>(&'f mut self, scan: &'f mut Scan) -> BoxFuture<'f, Result<Vec<Record>, TransactionError>> {
         Box::pin(async move {
             while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
                 let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
@@ -143,7 +143,7 @@ impl Interactive {
         &'f mut self,
         collection: CollectionId,
         ids: &'f [DocumentId],
-    ) -> BoxFuture<'f, Result<Vec<Option<Record>>, Abort>> {
+    ) -> BoxFuture<'f, Result<Vec<Option<Record>>, TransactionError>> {
         Box::pin(async move { self.view().records(collection, ids).await })
     }
 
@@ -160,13 +160,13 @@ impl Interactive {
         &'f mut self,
         (collection, field): (CollectionId, FieldId),
         records: &'f [Record],
-    ) -> BoxFuture<'f, Result<Vec<Vec<DocumentId>>, Abort>> {
+    ) -> BoxFuture<'f, Result<Vec<Vec<DocumentId>>, TransactionError>> {
         Box::pin(async move {
             let field = self.catalog().collection(collection).and_then(|collection| collection.field(field));
             let Some(FieldKind::ManyToMany { target, links, .. }) =
                 field.filter(|field| field.is_queryable()).map(|field| field.kind)
             else {
-                return Err(Failure::new(Code::Forbidden, "You may not list these links.").into());
+                return Err(ApiError::new(Code::Forbidden, "You may not list these links.").into());
             };
             let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
             self.view().relatives(IndexRef::new(links, target), &parents, usize::MAX).await
@@ -183,7 +183,7 @@ struct ScanPlanner<'a> {
 
 impl ScanPlanner<'_> {
     /// The parts that yield the records in this order; `None` if that would take a sort of all of them.
-    fn ordered(&self, criteria: &[Criterion], order: &[SortKey]) -> Result<Option<VecDeque<Batches>>, Failure> {
+    fn ordered(&self, criteria: &[Criterion], order: &[SortKey]) -> Result<Option<VecDeque<Batches>>, ApiError> {
         let mut keys = order.iter().map(|key| self.order_key(key, criteria)).collect::<Result<Vec<_>, _>>()?;
         let whole = self.part(criteria, keys.clone())?;
         if order.is_empty() || whole.plan.access_path.streams() {
@@ -211,7 +211,7 @@ impl ScanPlanner<'_> {
         self.collection.indexes.iter().flat_map(|index| &index.elements).any(|element| element.path == path)
     }
 
-    fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, Failure> {
+    fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, ApiError> {
         let mut select = Select::new(self.collection, Window::first(self.limit.unwrap_or(0)));
         select.order = Order::new(self.collection, keys);
         if !criteria.is_empty() {
@@ -223,11 +223,11 @@ impl ScanPlanner<'_> {
         })
     }
 
-    fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, Failure> {
+    fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, ApiError> {
         let (catalog, path) = (self.binder.catalog, key.path.as_slice());
         let field = self.collection.queryable_field(catalog, path);
         let Some(field) = field.filter(|field| matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))) else {
-            return Err(Failure::new(
+            return Err(ApiError::new(
                 Code::Forbidden,
                 format!("You may not sort {} by this field.", self.collection.name),
             ));
@@ -236,7 +236,7 @@ impl ScanPlanner<'_> {
             |length| self.collection.field_at(catalog, &path[..length]).is_some_and(|field| field.is_non_null());
         let is_never_null = (1..=path.len()).all(is_required) || criteria.iter().any(|each| each.rejects_null(path));
         Ok(OrderKey {
-            steps: path[..path.len() - 1].iter().copied().map(Step::Embedded).collect(),
+            steps: path[..path.len() - 1].iter().copied().map(OrderStep::Embedded).collect(),
             leaf: OrderLeaf::Field(field.id),
             direction: key.direction,
             natural_nulls: is_never_null || key.nulls_first == (key.direction == Direction::Ascending),

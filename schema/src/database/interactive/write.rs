@@ -5,7 +5,7 @@
 use super::{Interactive, Mode};
 use crate::catalog::AccessOperation;
 use crate::write::{CASCADE_MAX, Conflict, Deferred, Edit, Origin, Writer};
-use crate::{Abort, Code, Failure, Input};
+use crate::{ApiError, Code, Input, TransactionError};
 use vivarium_consensus::Error;
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DocumentId, IndexId};
@@ -31,7 +31,7 @@ impl Interactive {
         &'f mut self,
         collection: CollectionId,
         data: &'f [Input],
-    ) -> BoxFuture<'f, Result<Vec<DocumentId>, Abort>> {
+    ) -> BoxFuture<'f, Result<Vec<DocumentId>, TransactionError>> {
         Box::pin(async move {
             self.offering(collection, "create", |collection| collection.operations.create)?;
             let (mut deferred, mut ids) = (Deferred::default(), Vec::with_capacity(data.len()));
@@ -54,13 +54,15 @@ impl Interactive {
         collection: CollectionId,
         data: &'f Input,
         key: Option<IndexId>,
-    ) -> BoxFuture<'f, Result<Inserted, Abort>> {
+    ) -> BoxFuture<'f, Result<Inserted, TransactionError>> {
         Box::pin(async move {
             let offered = self.offering(collection, "create", |collection| collection.operations.create)?;
             if key.is_some_and(|key| !offered.index(key).is_some_and(|index| index.unique && index.ready)) {
-                return Err(
-                    Failure::new(Code::Forbidden, format!("You may not find {} by this key.", offered.plural)).into()
-                );
+                return Err(ApiError::new(
+                    Code::Forbidden,
+                    format!("You may not find {} by this key.", offered.plural),
+                )
+                .into());
             }
             let (mut deferred, conflict) = (Deferred::default(), Conflict { key, overwrite: None });
             let mut writer = self.writer(&mut deferred)?;
@@ -81,7 +83,7 @@ impl Interactive {
         &'f mut self,
         collection: CollectionId,
         edits: &'f [(DocumentId, Edit<'_>)],
-    ) -> BoxFuture<'f, Result<Vec<DocumentId>, Abort>> {
+    ) -> BoxFuture<'f, Result<Vec<DocumentId>, TransactionError>> {
         Box::pin(async move {
             self.offering(collection, "update", |collection| collection.operations.update)?;
             let ids = edits.iter().map(|(id, _)| *id).collect();
@@ -111,7 +113,7 @@ impl Interactive {
         &mut self,
         collection: CollectionId,
         ids: Vec<DocumentId>,
-    ) -> BoxFuture<'_, Result<Vec<DocumentId>, Abort>> {
+    ) -> BoxFuture<'_, Result<Vec<DocumentId>, TransactionError>> {
         Box::pin(async move {
             self.offering(collection, "delete", |collection| collection.operations.delete)?;
             self.view().permitted(collection, AccessOperation::Delete, ids).await
@@ -126,7 +128,7 @@ impl Interactive {
         &'f mut self,
         collection: CollectionId,
         ids: &'f [DocumentId],
-    ) -> BoxFuture<'f, Result<(), Abort>> {
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
         Box::pin(async move {
             self.offering(collection, "delete", |collection| collection.operations.delete)?;
             for ids in ids.chunks(CASCADE_MAX) {
@@ -140,9 +142,9 @@ impl Interactive {
         })
     }
 
-    fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, Failure> {
+    fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, ApiError> {
         if self.mode == Mode::ReadOnly {
-            return Err(Failure::new(Code::OperationNotAllowed, "This transaction only reads."));
+            return Err(ApiError::new(Code::OperationNotAllowed, "This transaction only reads."));
         }
         Ok(Writer {
             view: self.caller.view(&self.database, &mut self.transaction),

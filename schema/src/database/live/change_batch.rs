@@ -11,7 +11,7 @@ use crate::database::response;
 use crate::database::transact::OpenTransaction;
 use crate::execute::{Resolver, ResponseData, write_changes};
 use crate::query::Reader;
-use crate::{Abort, Code, Database, Failure};
+use crate::{ApiError, Code, Database, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
 use vivarium_storage::Version;
@@ -79,8 +79,8 @@ impl Batch {
 }
 
 /// The error for a root field that a new schema turned from a change stream into a live query, or the reverse.
-pub(super) fn changed_kind() -> Failure {
-    Failure::new(Code::GraphqlValidationFailed, "The new schema gives this subscription's root field another meaning.")
+pub(super) fn changed_kind() -> ApiError {
+    ApiError::new(Code::GraphqlValidationFailed, "The new schema gives this subscription's root field another meaning.")
 }
 
 async fn render(
@@ -88,7 +88,7 @@ async fn render(
     ready: &PreparedOperation,
     transaction: &mut Transaction,
     page: &ChangePage,
-) -> Result<Rendered, Abort> {
+) -> Result<Rendered, TransactionError> {
     let (limits, began, deadline) = (&database.inner.limits, runtime::now(), database.default_deadline());
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
     let root = &ready.plan.roots[0];
@@ -123,9 +123,10 @@ async fn render(
 }
 
 /// Names the commit that exceeds a limit, so that the client can resume after it.
-fn naming(commit: Version, abort: Abort) -> Abort {
+fn naming(commit: Version, abort: TransactionError) -> TransactionError {
     match abort {
-        Abort::Failed(_) | Abort::Consensus(Error::ReadsTooMuch { .. } | Error::DeadlineExceeded) => {
+        TransactionError::Failed(_)
+        | TransactionError::Consensus(Error::ReadsTooMuch { .. } | Error::DeadlineExceeded) => {
             abort.into_failure().with("version", commit.to_string()).into()
         }
         other => other,
@@ -134,7 +135,7 @@ fn naming(commit: Version, abort: Abort) -> Abort {
 
 /// A token below the watermark reads `@history`. A condition on `HISTORY` would drop changes silently, and filters and
 /// selections can reach any readable collection, so the caller needs that right on all of them, without a condition.
-fn check_reach(caller: &Authorization, after: Version, watermark: Version) -> Result<(), Failure> {
+fn check_reach(caller: &Authorization, after: Version, watermark: Version) -> Result<(), ApiError> {
     let Some(policy) = caller.policy().filter(|_| after < watermark) else { return Ok(()) };
     let is_open = |collection: &Collection| {
         let mut rules = policy.of(collection.id).rules.iter();
@@ -152,7 +153,7 @@ fn check_reach(caller: &Authorization, after: Version, watermark: Version) -> Re
     Err(too_old(message, watermark))
 }
 
-fn expired_token(error: Error) -> Abort {
+fn expired_token(error: Error) -> TransactionError {
     let Error::VersionGone { oldest, .. } = error else { return error.into() };
     let message = format!(
         "The token is too old: this node has the changes after {}. Query the data again, and stream from that query's version.",

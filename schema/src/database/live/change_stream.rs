@@ -5,7 +5,7 @@
 use super::change_batch::Batch;
 use super::message::{Interruption, Message};
 use super::subscriber::{Subscriber, retrying};
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Node, ReadSet};
@@ -39,7 +39,7 @@ impl ChangeStream {
         if let Some(token) = token.filter(|token| *token > newest) {
             let message =
                 format!("The token {token} is beyond the newest commit: use `extensions.version` of a message.");
-            return Err(Failure::new(Code::InvalidCursor, message).into());
+            return Err(ApiError::new(Code::InvalidCursor, message).into());
         }
         let after = match token {
             Some(token) if mutant("feed-02") => Version(token.0.saturating_sub(1)),
@@ -65,7 +65,8 @@ impl ChangeStream {
                 Box::pin(refresh_idle_version(database.node(), self.position)).await;
             }
             let batch =
-                retrying(|| database.inner.hub.evaluate(self.took, read(subscriber.clone(), self.position))).await?;
+                retrying(|| database.inner.subscriptions.evaluate(self.took, read(subscriber.clone(), self.position)))
+                    .await?;
             let is_empty = batch.is_empty;
             let (advanced, message) = ChangeStream::after(batch);
             *self = advanced;

@@ -5,7 +5,7 @@
 use super::change_batch::changed_kind;
 use super::message::{Interruption, Message};
 use super::race::race;
-use super::source::{Source, State, pause_after};
+use super::shared_live_query::{LiveQueryState, SharedLiveQuery, pause_after};
 use super::subscriber::{Subscriber, retrying};
 use crate::database::authorize::Rights;
 use crate::database::fingerprint::Fingerprint;
@@ -19,7 +19,7 @@ use vivarium_storage::runtime::{self, mutant, sometimes};
 
 pub(super) struct LiveQuery {
     /// `None` while it moves to another one.
-    source: Option<Arc<Source>>,
+    source: Option<Arc<SharedLiveQuery>>,
     rights: Rights,
     /// The digest of the last message, and the newest version at which that was the result.
     digest: Fingerprint,
@@ -44,7 +44,7 @@ impl LiveQuery {
     ) -> Result<(LiveQuery, Message), Interruption> {
         let rights = ready.caller.rights();
         let (source, answer) =
-            Source::join(&subscriber.database, (&subscriber.request, ready), at_least, transaction).await?;
+            SharedLiveQuery::join(&subscriber.database, (&subscriber.request, ready), at_least, transaction).await?;
         let (digest, version, took) = (answer.digest, answer.message.version, answer.took);
         Ok((LiveQuery { source: Some(source), rights, digest, version, took }, answer.message))
     }
@@ -60,9 +60,9 @@ impl LiveQuery {
             // Frees its place on a full node.
             self.source = None;
             runtime::sleep(pause_after(self.took)).await;
-            let hub = &subscriber.database.inner.hub;
+            let subscriptions = &subscriber.database.inner.subscriptions;
             let (restarted, message) =
-                retrying(|| hub.evaluate(self.took, restart(subscriber.clone(), at_least))).await?;
+                retrying(|| subscriptions.evaluate(self.took, restart(subscriber.clone(), at_least))).await?;
             if std::mem::replace(self, restarted).digest != self.digest {
                 return Ok(message);
             }
@@ -74,22 +74,23 @@ impl LiveQuery {
         let mut states = source.state.subscribe();
         loop {
             let state = states.borrow_and_update().clone();
-            let offered = if let State::Running { answer, .. } = &state { answer.message.version } else { Version(0) };
+            let offered =
+                if let LiveQueryState::Running { answer, .. } = &state { answer.message.version } else { Version(0) };
             let (checked, rights_changed) = subscriber.watch_rights(offered.max(self.version)).await?;
             let may_have_differed = offered > self.version && checked.user_version > Some(offered);
             if (checked.rights != self.rights || may_have_differed) && !mutant("acc-29") {
                 return Ok(Event::Detached(checked.version));
             }
             match state {
-                State::Outdated => return Ok(Event::Detached(checked.version)),
-                State::Failed(interruption) => return Err(interruption),
-                State::Running { answer, .. } if offered > self.version => {
+                LiveQueryState::Outdated => return Ok(Event::Detached(checked.version)),
+                LiveQueryState::Failed(interruption) => return Err(interruption),
+                LiveQueryState::Running { answer, .. } if offered > self.version => {
                     (self.version, self.took) = (offered, answer.took);
                     if std::mem::replace(&mut self.digest, answer.digest) != answer.digest {
                         return Ok(Event::Changed(answer.message));
                     }
                 }
-                State::Running { answer, .. } => drop(answer),
+                LiveQueryState::Running { answer, .. } => drop(answer),
             }
             let published = async { states.changed().await.expect("the source holds the sender") };
             race(pin!(published), pin!(rights_changed)).await;

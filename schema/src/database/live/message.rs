@@ -1,7 +1,7 @@
 //! What a subscription yields: messages, and the reason for its end.
 
 use crate::database::{Request, Response, response};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::Error;
 use vivarium_storage::Version;
@@ -43,7 +43,7 @@ pub enum EndReason {
 #[derive(Clone, Debug)]
 pub(super) struct Interruption {
     reason: EndReason,
-    pub(super) failures: Vec<Failure>,
+    pub(super) failures: Vec<ApiError>,
 }
 
 impl Interruption {
@@ -57,8 +57,8 @@ impl Interruption {
     }
 }
 
-impl From<Vec<Failure>> for Interruption {
-    fn from(failures: Vec<Failure>) -> Interruption {
+impl From<Vec<ApiError>> for Interruption {
+    fn from(failures: Vec<ApiError>) -> Interruption {
         let reason = match failures.first().map(|failure| failure.code) {
             Some(Code::Unauthenticated) => EndReason::Unauthenticated,
             Some(Code::Unavailable | Code::TransactionConflict | Code::RateLimited) => EndReason::Unavailable,
@@ -69,16 +69,16 @@ impl From<Vec<Failure>> for Interruption {
     }
 }
 
-impl From<Failure> for Interruption {
-    fn from(failure: Failure) -> Interruption {
+impl From<ApiError> for Interruption {
+    fn from(failure: ApiError) -> Interruption {
         failure.all().into()
     }
 }
 
-impl From<Abort> for Interruption {
-    fn from(abort: Abort) -> Interruption {
+impl From<TransactionError> for Interruption {
+    fn from(abort: TransactionError) -> Interruption {
         match abort {
-            Abort::Consensus(Error::Stopped(_)) => {
+            TransactionError::Consensus(Error::Stopped(_)) => {
                 Interruption { reason: EndReason::Stopped, failures: vec![abort.into_failure()] }
             }
             abort => abort.into_failure().into(),
@@ -88,6 +88,6 @@ impl From<Abort> for Interruption {
 
 impl From<Error> for Interruption {
     fn from(error: Error) -> Interruption {
-        Abort::from(error).into()
+        TransactionError::from(error).into()
     }
 }

@@ -4,24 +4,23 @@
 
 mod change_batch;
 mod change_stream;
-mod hub;
 mod live_query;
 mod message;
 mod monitor;
 mod race;
-mod source;
+mod shared_live_query;
 mod subscriber;
+mod subscription_registry;
 
-pub(super) use hub::Hub;
-pub use hub::LiveMetrics;
 pub use message::{EndReason, Message, SubscriptionEnd};
+pub use subscription_registry::LiveMetrics;
+pub(super) use subscription_registry::SubscriptionRegistry;
 
 use super::operation::{self, catch_panic};
 use super::prepared_operation::PreparedOperation;
 use super::{Database, Request, Response, response};
-use crate::{Code, Failure, Session};
+use crate::{ApiError, Code, Session};
 use change_stream::ChangeStream;
-use hub::Reservation;
 use live_query::LiveQuery;
 use message::Interruption;
 use monitor::Monitor;
@@ -29,6 +28,7 @@ use race::race;
 use std::pin::pin;
 use std::sync::Arc;
 use subscriber::Subscriber;
+use subscription_registry::Reservation;
 use tracing::Instrument;
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, BoxFuture};
@@ -86,7 +86,7 @@ impl Database {
 
     /// The counters of the subscriptions of all databases of this node.
     pub fn live_metrics(&self) -> LiveMetrics {
-        self.inner.hub.metrics()
+        self.inner.subscriptions.metrics()
     }
 }
 
@@ -100,7 +100,7 @@ impl Subscription {
         Box::pin(async move {
             match self.next.as_mut().map_err(|end| end.clone())?.await {
                 Ok((active, message)) => {
-                    active.subscriber.database.inner.hub.messages.increment();
+                    active.subscriber.database.inner.subscriptions.messages.increment();
                     self.next = Ok(active.step());
                     Ok(message)
                 }
@@ -150,17 +150,18 @@ fn start_or_refuse(
 
 async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscription, Interruption> {
     let Subscriber { database, request, .. } = &**subscriber;
-    let (hub, limits) = (&database.inner.hub, &database.inner.limits);
-    let mut reserved = vec![hub.admit_subscription(limits)?, hub.reserve_memory(limits, request.text_bytes())?];
+    let (subscriptions, limits) = (&database.inner.subscriptions, &database.inner.limits);
+    let mut reserved =
+        vec![subscriptions.admit_subscription(limits)?, subscriptions.reserve_memory(limits, request.text_bytes())?];
     let (caller, transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;
     let ready = PreparedOperation::new(database, caller, request).await?;
     if !ready.prepared.operation.is_subscription() {
         let message = "This operation is not a subscription: send it as an ordinary request.";
-        return Err(Failure::new(Code::OperationNotAllowed, message).into());
+        return Err(ApiError::new(Code::OperationNotAllowed, message).into());
     }
     let is_change_stream = ready.bound.change_stream().is_some();
     let (producer, first) = if let Some((_, after)) = ready.bound.change_stream() {
-        reserved.push(hub.count_change_stream());
+        reserved.push(subscriptions.count_change_stream());
         let newest = transaction.version();
         drop(transaction);
         let (stream, first) = ChangeStream::start(subscriber, request.resume_after.or(after), newest).await?;
@@ -169,7 +170,7 @@ async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscr
         let (query, first) = LiveQuery::start(subscriber, ready, transaction.version(), transaction).await?;
         (Producer::LiveQuery(query), first)
     };
-    let monitor = hub.monitor(database.node());
+    let monitor = subscriptions.monitor(database.node());
     let active = Box::new(Active { subscriber: subscriber.clone(), producer, monitor, _reserved: reserved });
     Ok(Subscription { next: Ok(Box::pin(std::future::ready(Ok((active, first))))), is_change_stream })
 }

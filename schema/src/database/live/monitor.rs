@@ -1,9 +1,9 @@
 //! Detects that a node with subscribers is cut off, which they could not tell from an idle database.
 
-use super::hub::Counter;
 use super::message::Interruption;
+use super::subscription_registry::Counter;
 use crate::database::transact;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use std::time::Duration;
 use tokio::sync::watch;
 use vivarium_consensus::{Consistency, Error, Node};
@@ -59,7 +59,7 @@ async fn probe(node: &Node, cut_offs: &Counter) -> Interruption {
                 cut_offs.increment();
                 let message =
                     "This node has lost contact with the leader: subscribe again, at another node if possible.";
-                return Failure::new(Code::Unavailable, message).into();
+                return ApiError::new(Code::Unavailable, message).into();
             }
         }
     }

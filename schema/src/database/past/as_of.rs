@@ -9,7 +9,7 @@ use crate::database::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
 use crate::database::transact::OpenTransaction;
 use crate::plan::tree::{Root, Slot};
-use crate::{Abort, Code, Database, Failure, Request, Session};
+use crate::{ApiError, Code, Database, Request, Session, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::Version;
@@ -21,7 +21,7 @@ pub(in crate::database) async fn begin_as_of(
     (request, session): (&Request, &Session),
     version: Version,
     deadline: Instant,
-) -> Result<Begun, Abort> {
+) -> Result<Begun, TransactionError> {
     let (mut caller, mut transaction) = authorize(database, session, version, deadline).await?;
     if version < caller.schema.version {
         check_existed(database, version, &mut transaction).await?;
@@ -59,10 +59,10 @@ async fn authorize(
     session: &Session,
     version: Version,
     deadline: Instant,
-) -> Result<(Authorization, OpenTransaction), Abort> {
+) -> Result<(Authorization, OpenTransaction), TransactionError> {
     let (mut caller, mut transaction) = database.authorize_newest(session, deadline).await?;
     if caller.policy().is_some() && !caller.schema.catalog.collections.iter().any(|each| has_history(&caller, each)) {
-        return Err(Failure::new(Code::Forbidden, "@asOf needs an access rule that allows HISTORY.").into());
+        return Err(ApiError::new(Code::Forbidden, "@asOf needs an access rule that allows HISTORY.").into());
     }
     if version > transaction.version() {
         drop(transaction);
@@ -71,7 +71,7 @@ async fn authorize(
             Err(Error::VersionGone { .. }) => {
                 let message =
                     format!("@asOf names {}, which is in the future by the leader's clock.", describe(version));
-                return Err(Failure::new(Code::BadUserInput, message).into());
+                return Err(ApiError::new(Code::BadUserInput, message).into());
             }
             closed => closed?,
         }
@@ -82,7 +82,11 @@ async fn authorize(
 }
 
 /// Refuses a version before the first schema.
-async fn check_existed(database: &Database, version: Version, transaction: &mut Transaction) -> Result<(), Abort> {
+async fn check_existed(
+    database: &Database,
+    version: Version,
+    transaction: &mut Transaction,
+) -> Result<(), TransactionError> {
     match Archived::at(transaction, database.id(), Version(0)).await? {
         Some(Archived { served, .. }) if version < served.end => {
             let message = format!("The database had no schema before {}: ask for a later time.", describe(served.end));
@@ -98,7 +102,7 @@ async fn schema_at(
     today: &CompiledSchema,
     version: Version,
     transaction: &mut Transaction,
-) -> Result<Arc<CompiledSchema>, Abort> {
+) -> Result<Arc<CompiledSchema>, TransactionError> {
     let oldest = transaction.oldest_database_version(database.id());
     let archived = Archived::at(transaction, database.id(), version).await?;
     let refusal = match archived {
@@ -119,18 +123,18 @@ fn has_history(caller: &Authorization, collection: &Collection) -> bool {
     caller.policy().is_none_or(|policy| policy.allows(collection.id, AccessOperation::History)) || mutant("acc-30")
 }
 
-fn check(ready: &PreparedOperation) -> Result<(), Failure> {
+fn check(ready: &PreparedOperation) -> Result<(), ApiError> {
     // A signed cursor would open this version to queries without HISTORY.
     if ready.bound.keeps_version {
         let message =
             "@asOf already names a snapshot: leave out @consistency, and send the same @asOf with every page.";
-        return Err(Failure::new(Code::BadUserInput, message));
+        return Err(ApiError::new(Code::BadUserInput, message));
     }
     if ready.plan.reads_past {
-        return Err(Failure::new(Code::BadUserInput, "A record's history cannot be read with @asOf: leave it out."));
+        return Err(ApiError::new(Code::BadUserInput, "A record's history cannot be read with @asOf: leave it out."));
     }
     if ready.plan.roots.iter().any(|root| matches!(root.kind, Root::Kv(_))) {
-        return Err(Failure::new(Code::BadUserInput, "Buckets keep no history: read them without @asOf."));
+        return Err(ApiError::new(Code::BadUserInput, "Buckets keep no history: read them without @asOf."));
     }
     // The view hides these records anyway, but an empty list would look like an answer.
     let mut collections = ready.plan.slots.iter().filter_map(|slot| match slot {
@@ -139,7 +143,7 @@ fn check(ready: &PreparedOperation) -> Result<(), Failure> {
         _ => None,
     });
     collections.find(|collection| !has_history(&ready.caller, collection)).map_or(Ok(()), |closed| {
-        Err(Failure::new(
+        Err(ApiError::new(
             Code::Forbidden,
             format!("@asOf needs an access rule that allows HISTORY of {}.", closed.name),
         ))

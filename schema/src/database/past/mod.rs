@@ -13,7 +13,7 @@ use super::prepared_operation::PreparedOperation;
 use super::{Database, Request};
 use crate::catalog::{Catalog, Collection};
 use crate::plan::tree::Root;
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use timeline::Timeline;
@@ -95,7 +95,7 @@ impl Database {
         collection: CollectionId,
         token: Version,
         transaction: &mut Transaction,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         if token >= today.version {
             return Ok(());
         }
@@ -125,7 +125,7 @@ impl PreparedOperation {
         database: &Database,
         request: &Request,
         transaction: &mut Transaction,
-    ) -> Result<PreparedOperation, Abort> {
+    ) -> Result<PreparedOperation, TransactionError> {
         if !self.plan.reads_past {
             return Ok(self);
         }
@@ -139,7 +139,7 @@ impl PreparedOperation {
         // Writes need all indexes, and one that is younger than the data would leave old relatives out.
         if self.plan.mutation && !has_all_indexes && self.plan.past_slots.iter().any(|slots| !slots.is_empty()) {
             let message = "After a schema change, a mutation cannot list the relatives of old versions: read the history in a query.";
-            return Err(Failure::new(Code::BadUserInput, message).into());
+            return Err(ApiError::new(Code::BadUserInput, message).into());
         }
         if self.plan.mutation || has_all_indexes {
             self.caller.upgrades = caller.upgrades;
@@ -160,8 +160,8 @@ fn may_use(caller: &Authorization, request: &Request, name: &str) -> bool {
 }
 
 /// Names the collection in the error for a read below its retention, if the caller's catalog has it.
-pub(super) fn name_collection(catalog: &Catalog, abort: Abort) -> Abort {
-    let Abort::Consensus(Error::NotRetained { version, oldest, space, id }) = abort else { return abort };
+pub(super) fn name_collection(catalog: &Catalog, abort: TransactionError) -> TransactionError {
+    let TransactionError::Consensus(Error::NotRetained { version, oldest, space, id }) = abort else { return abort };
     let is_owner = |collection: &&Collection| match space {
         Space::Document => collection.id.0 == id,
         _ => super::schema_change::index_ids(collection).any(|index| index.0 == id),
@@ -171,7 +171,7 @@ pub(super) fn name_collection(catalog: &Catalog, abort: Abort) -> Abort {
 }
 
 /// The error for a read of `what` at a version that is no longer kept.
-pub(super) fn not_retained(what: &str, version: Version, oldest: Version) -> Failure {
+pub(super) fn not_retained(what: &str, version: Version, oldest: Version) -> ApiError {
     let (version, since) = (describe(version), describe(oldest));
     too_old(
         format!("{what} is kept since {since}, and {version} is older. @history(retain:) keeps a collection longer."),
@@ -180,8 +180,8 @@ pub(super) fn not_retained(what: &str, version: Version, oldest: Version) -> Fai
 }
 
 /// `INVALID_CURSOR`, with the oldest version that works.
-pub(super) fn too_old(message: String, oldest: Version) -> Failure {
-    Failure::new(Code::InvalidCursor, message).with("oldest", format!("{:016}", oldest.0))
+pub(super) fn too_old(message: String, oldest: Version) -> ApiError {
+    ApiError::new(Code::InvalidCursor, message).with("oldest", format!("{:016}", oldest.0))
 }
 
 /// A version with its time, for messages.

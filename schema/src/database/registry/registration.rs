@@ -2,7 +2,7 @@
 
 use super::{DatabaseInfo, MAIN, Quotas};
 use crate::meta::{self, CLUSTER, Marker};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use vivarium_consensus::{Error, Node, Transaction};
@@ -29,13 +29,13 @@ impl Registration {
     }
 
     /// Fails in a dropped database, and makes the transaction's commit conflict with a drop.
-    pub(crate) fn check_live(&self, transaction: &mut Transaction) -> Result<(), Abort> {
+    pub(crate) fn check_live(&self, transaction: &mut Transaction) -> Result<(), TransactionError> {
         if self.id == MAIN {
             return Ok(());
         }
         transaction.depend_on(Space::Meta, &self.key);
         if self.state_in(transaction)?.dropped {
-            return Err(Failure::new(Code::NotFound, "This database was dropped.").into());
+            return Err(ApiError::new(Code::NotFound, "This database was dropped.").into());
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use super::{Error, diff};
 use crate::auth::{self, audit};
 use crate::database::registry::Registration;
-use crate::{Abort, Catalog, feature_level};
+use crate::{Catalog, TransactionError, feature_level};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 
@@ -14,8 +14,8 @@ pub(super) async fn check_applicable(
     target: &Catalog,
 ) -> Result<(), Error> {
     let refused = |abort| match abort {
-        Abort::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
-        Abort::Consensus(error) => error.into(),
+        TransactionError::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
+        TransactionError::Consensus(error) => error.into(),
     };
     Registration::new(database).check_live(transaction).map_err(refused)?;
     if target.has_rules() || target.account.is_some() {

@@ -6,7 +6,7 @@
 
 use super::catalog_store::{self, ResumePoint};
 use super::pairs::{self, LinkState};
-use super::progress::{ProgressReport, Step};
+use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use super::throttle::{TINY_BATCH_ROWS, Throttle};
 use crate::catalog::{Collection, Conversion, Pairs};
@@ -150,7 +150,7 @@ impl<'a> Backfill<'a> {
                 runtime::sometimes("a backfill resumes in the middle of a collection");
             }
             let of = size::records(self.node, self.database, collection.id).await?;
-            self.report.begin(&collection.name, Step::Fill, self.resume_point.rows, of);
+            self.report.begin(&collection.name, SchemaChangeStep::Fill, self.resume_point.rows, of);
         }
         self.batches(task, range).await
     }

@@ -7,7 +7,7 @@ use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use crate::catalog::{Catalog, Conversion, PendingCatalog};
 use crate::database::Database;
 use crate::migrate::Migration;
-use crate::{Abort, Failure};
+use crate::{ApiError, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Transaction;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
@@ -21,7 +21,7 @@ pub(in crate::database) async fn dual_write(
     database: &Database,
     transaction: &mut Transaction,
     catalog: &Catalog,
-) -> Result<(), Abort> {
+) -> Result<(), TransactionError> {
     let Some(pending) = &catalog.pending else { return Ok(()) };
     // Planted bug: writes during a schema change are not migrated.
     if transaction.is_read_only() || mutant("idx-06") {
@@ -33,7 +33,7 @@ pub(in crate::database) async fn dual_write(
         InvalidDocument::Consensus(error) => error.into(),
         InvalidDocument::Data(code, sentence) => {
             let message = format!("The schema is being changed, and this write does not fit the next one: {sentence}");
-            Failure::new(code, message).into()
+            ApiError::new(code, message).into()
         }
     })
 }

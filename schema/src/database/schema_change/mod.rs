@@ -36,7 +36,7 @@ use vivarium_storage::{CollectionId, DatabaseId};
 pub(super) use dual_write::dual_write;
 
 pub use apply::apply;
-pub use progress::{Progress, ProgressReport, Step};
+pub use progress::{Progress, ProgressReport, SchemaChangeStep};
 pub use runner::resume;
 
 /// What a change costs.

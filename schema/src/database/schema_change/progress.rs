@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// What is done with the records of a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum SchemaChangeStep {
     /// Validating records.
     Check,
     /// Migrating and indexing records.
@@ -18,7 +18,7 @@ pub struct Progress {
     /// The type name of the current collection.
     pub collection: String,
     /// The current step.
-    pub step: Step,
+    pub step: SchemaChangeStep,
     /// Records that are done.
     pub records: u64,
     /// The collection's size at the start of the step.
@@ -41,7 +41,7 @@ impl ProgressReport {
     }
 
     /// Starts a step, with `records` already done if it is resumed.
-    pub(super) fn begin(&self, collection: &str, step: Step, records: u64, of: Size) {
+    pub(super) fn begin(&self, collection: &str, step: SchemaChangeStep, records: u64, of: Size) {
         *self.lock() = Some(Progress { collection: collection.to_owned(), step, records, of });
     }
 

@@ -5,7 +5,7 @@ use super::{pairs, transition};
 use crate::catalog::{Catalog, Collection, Conversion, Index};
 use crate::migrate::{DocumentMigrator, LostValues, Migration, record_name};
 use crate::write::{entries, sequence_key};
-use crate::{Code, Failure, compute};
+use crate::{ApiError, Code, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::runtime::mutant;
@@ -40,8 +40,8 @@ impl From<vivarium_storage::Error> for InvalidDocument {
     }
 }
 
-impl From<Failure> for InvalidDocument {
-    fn from(failure: Failure) -> InvalidDocument {
+impl From<ApiError> for InvalidDocument {
+    fn from(failure: ApiError) -> InvalidDocument {
         InvalidDocument::Data(failure.code, failure.message)
     }
 }

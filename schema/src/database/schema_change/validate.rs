@@ -1,7 +1,7 @@
 //! Validates existing documents against the target catalog, without writing.
 
 use super::backfill::{BackfillError, deadline, occupied_range, records};
-use super::progress::{ProgressReport, Step};
+use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
 use crate::catalog::{Catalog, Collection};
@@ -75,7 +75,7 @@ impl Validator<'_> {
         mut visit: impl FnMut(DocumentId, Document<'_>) -> Result<(), BackfillError>,
     ) -> Result<LostValues, BackfillError> {
         let of = size::records(self.node, self.database, collection.id).await?;
-        self.report.begin(&collection.name, Step::Check, 0, of);
+        self.report.begin(&collection.name, SchemaChangeStep::Check, 0, of);
         let migrator = self.migrator(collection);
         let all = key::documents(self.database, collection.id);
         let Some(mut range) = occupied_range(self.node, Space::Document, all).await? else {

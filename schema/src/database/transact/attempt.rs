@@ -3,7 +3,7 @@
 use super::{OpenTransaction, RetryCause};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::{Abort, Catalog};
+use crate::{Catalog, TransactionError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Node, Outcome};
@@ -45,7 +45,7 @@ impl<'a> Attempt<'a> {
     ///
     /// # Errors
     /// `NOT_FOUND` in a dropped database; those of the node.
-    pub fn begin(database: &'a Database, deadline: Instant) -> BoxFuture<'a, Result<Attempt<'a>, Abort>> {
+    pub fn begin(database: &'a Database, deadline: Instant) -> BoxFuture<'a, Result<Attempt<'a>, TransactionError>> {
         Box::pin(async move {
             let (mut transaction, schema) = database.begin_with_schema(Consistency::Strong, deadline).await?;
             database.inner.registration.check_live(&mut transaction)?;

@@ -5,7 +5,7 @@
 
 use super::Attempts;
 use crate::database::{Database, schema_change};
-use crate::{Abort, Catalog, Failure};
+use crate::{ApiError, Catalog, TransactionError};
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicBool, Ordering};
 use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Outcome, ReadSet, RetryTicket, Transaction};
@@ -68,7 +68,7 @@ impl Database {
         checks: WriteChecks<'_>,
         attempts: Option<&mut Attempts>,
         deadline: Instant,
-    ) -> Result<Version, Abort> {
+    ) -> Result<Version, TransactionError> {
         before_commit(self, &mut transaction, checks).await?;
         let ticket = attempts.map(|attempts| &mut attempts.ticket);
         Ok(submit(transaction, CommitOptions::default(), ticket, deadline).await?.version)
@@ -89,15 +89,17 @@ pub(super) fn before_commit<'f>(
     database: &'f Database,
     transaction: &'f mut Transaction,
     checks: WriteChecks<'f>,
-) -> BoxFuture<'f, Result<(), Abort>> {
+) -> BoxFuture<'f, Result<(), TransactionError>> {
     Box::pin(async move {
         match schema_change::dual_write(database, transaction, checks.catalog).await {
-            Err(Abort::Failed(failure)) => {
+            Err(TransactionError::Failed(failure)) => {
                 if let Some(refused) = checks.dual_write_refused {
                     refused.store(true, Ordering::Relaxed);
                 }
                 let redacted = "The schema is being changed, and this write does not fit the next one.";
-                return Err(if checks.has_diagnostics { *failure } else { Failure::new(failure.code, redacted) }.into());
+                return Err(
+                    if checks.has_diagnostics { *failure } else { ApiError::new(failure.code, redacted) }.into()
+                );
             }
             migrated => migrated?,
         }

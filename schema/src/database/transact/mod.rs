@@ -20,7 +20,7 @@ pub use retry::Attempts;
 pub(super) use retry::RetryCause;
 
 use super::Database;
-use crate::Abort;
+use crate::TransactionError;
 use retry::Retry;
 use vivarium_consensus::{Consistency, Error, Node, Outcome};
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -43,8 +43,8 @@ impl Database {
     pub(super) async fn transact<'a, T>(
         &'a self,
         options: TransactOptions,
-        body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, Abort>>,
-    ) -> Result<T, Abort> {
+        body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, TransactionError>>,
+    ) -> Result<T, TransactionError> {
         match self.transact_request(options, None, body).await? {
             Committed::Now(value, _) => Ok(value),
             Committed::Earlier(_) => unreachable!("a body that uses an idempotency key runs in transact_request"),
@@ -60,8 +60,8 @@ impl Database {
         &'a self,
         options: TransactOptions,
         mut first: Option<Attempt<'a>>,
-        body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, Abort>>,
-    ) -> Result<Committed<T>, Abort> {
+        body: impl for<'t> Fn(&'t mut Attempt<'a>) -> BoxFuture<'t, Result<T, TransactionError>>,
+    ) -> Result<Committed<T>, TransactionError> {
         let mut retry = Retry::new(self.node(), options);
         loop {
             let mut attempt = match first.take() {
@@ -90,11 +90,11 @@ impl Database {
                 }
             };
             match abort {
-                Abort::Consensus(error) => retry.after_error(error).await?,
+                TransactionError::Consensus(error) => retry.after_error(error).await?,
                 // What an older snapshot forbids, the newest may allow.
-                Abort::Failed(_) if !is_newest && !mutant("txn-12") => retry.after_stale_refusal().await?,
+                TransactionError::Failed(_) if !is_newest && !mutant("txn-12") => retry.after_stale_refusal().await?,
                 // The violation may come from a duplicate of this request that has committed meanwhile.
-                Abort::Failed(_) => {
+                TransactionError::Failed(_) => {
                     let Some(key) = key else { return Err(abort) };
                     return self.node().outcome(&key, retry.deadline).await?.map(Committed::Earlier).ok_or(abort);
                 }

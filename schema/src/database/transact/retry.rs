@@ -3,7 +3,7 @@
 use super::commit::{before_commit, submit};
 use super::options::RetryLimit;
 use super::{Attempt, OnUnknownOutcome, OpenTransaction, TransactOptions, WriteChecks, begin};
-use crate::Abort;
+use crate::TransactionError;
 use crate::database::Database;
 use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Node, Outcome, RetryTicket};
@@ -69,7 +69,7 @@ impl<'a> Retry<'a> {
     }
 
     /// Checks and commits an attempt whose body has succeeded.
-    pub(super) fn commit<'f>(&'f mut self, attempt: Attempt<'f>) -> BoxFuture<'f, Result<Outcome, Abort>> {
+    pub(super) fn commit<'f>(&'f mut self, attempt: Attempt<'f>) -> BoxFuture<'f, Result<Outcome, TransactionError>> {
         Box::pin(async move {
             let Attempt { database, mut transaction, catalog, has_diagnostics, dual_write_refused, commit, .. } =
                 attempt;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::database::{ApplyOptions, Databases, Quotas};
 use crate::plan::Limits;
-use crate::{Code, Failure, Session};
+use crate::{ApiError, Code, Session};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use vivarium_consensus::{IdempotencyKey, NodeOptions, Transaction};
@@ -36,7 +36,7 @@ async fn read(transaction: &mut Transaction) -> Result<u8, Error> {
     Ok(transaction.get_many(Space::KeyValue, &[counter()]).await?.pop().flatten().map_or(0, |cell| cell.value[0]))
 }
 
-async fn increment(transaction: &mut Transaction) -> Result<u8, Abort> {
+async fn increment(transaction: &mut Transaction) -> Result<u8, TransactionError> {
     let next = read(transaction).await? + 1;
     transaction.put(Space::KeyValue, counter(), vec![next]);
     Ok(next)
@@ -80,7 +80,7 @@ fn a_failed_body_and_a_dry_run_write_nothing() {
         let failed = database.transact::<()>(options(), |attempt| {
             Box::pin(async move {
                 increment(&mut attempt.transaction).await?;
-                Err(Failure::new(Code::CheckViolation, "no").into())
+                Err(ApiError::new(Code::CheckViolation, "no").into())
             })
         });
         assert_eq!(failed.await.unwrap_err().into_failure().code, Code::CheckViolation);

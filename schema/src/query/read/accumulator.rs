@@ -4,7 +4,7 @@ use super::exact_sum::{DecimalSum, FloatSum};
 use crate::catalog::{Aggregation, Scalar};
 use crate::query::aggregate::FieldAggregate;
 use crate::scalar::Representation;
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -34,21 +34,21 @@ impl AggregateBudget {
         AggregateBudget { distinct: DISTINCT_MAX, groups: GROUPS_MAX, group_bytes: GROUP_BYTES_MAX }
     }
 
-    fn take_distinct(&mut self) -> Result<(), Abort> {
+    fn take_distinct(&mut self) -> Result<(), TransactionError> {
         let left = self.distinct.checked_sub(1);
         self.distinct = left.ok_or_else(|| {
             let message = format!("More than {DISTINCT_MAX} different values would be kept: filter to fewer records.");
-            Failure::new(Code::QueryTooComplex, message).with("limit", DISTINCT_MAX)
+            ApiError::new(Code::QueryTooComplex, message).with("limit", DISTINCT_MAX)
         })?;
         Ok(())
     }
 
-    pub(super) fn take_group(&mut self, bytes: usize) -> Result<(), Abort> {
+    pub(super) fn take_group(&mut self, bytes: usize) -> Result<(), TransactionError> {
         let left = self.groups.checked_sub(1).zip(self.group_bytes.checked_sub(bytes));
         (self.groups, self.group_bytes) = left.ok_or_else(|| {
             let message =
                 format!("More than {GROUPS_MAX} groups would be kept: filter, or group by something coarser.");
-            Failure::new(Code::QueryTooComplex, message).with("limit", GROUPS_MAX)
+            ApiError::new(Code::QueryTooComplex, message).with("limit", GROUPS_MAX)
         })?;
         Ok(())
     }
@@ -152,7 +152,11 @@ impl Accumulator {
     }
 
     /// Adds an encoded, non-null value to the distinct count.
-    pub(super) fn count_distinct(&mut self, encoded: &[u8], budget: &mut AggregateBudget) -> Result<(), Abort> {
+    pub(super) fn count_distinct(
+        &mut self,
+        encoded: &[u8],
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
         match &mut self.distinct {
             Distinct::Unused => {}
             Distinct::Sorted { last, count } => {
@@ -201,7 +205,7 @@ impl Accumulator {
     }
 
     /// Adds a value by its encoding, which is not null.
-    pub(super) fn add_encoded(&mut self, mut encoded: &[u8], direction: Direction) -> Result<(), Abort> {
+    pub(super) fn add_encoded(&mut self, mut encoded: &[u8], direction: Direction) -> Result<(), TransactionError> {
         match (&mut self.sum, key::short_number(encoded, direction)) {
             (Sum::Whole(sum), Some((whole, 0))) => *sum += i128::from(whole),
             (Sum::Decimal(sum), Some((mantissa, scale))) => sum.add_short(mantissa, scale),
@@ -239,11 +243,11 @@ impl Accumulator {
         &self,
         plan: &FieldAggregate,
         direction: Direction,
-    ) -> Result<Option<(Value, Value)>, Abort> {
+    ) -> Result<Option<(Value, Value)>, TransactionError> {
         let (Some((first, last)), Some(scalar)) = (&self.extremes, plan.scalar()) else { return Ok(None) };
         let value = |encoded: &Vec<u8>| {
             let value = key::decode(&mut encoded.as_slice(), direction)?;
-            Ok::<Value, Abort>(typed(scalar, plan.scale, &value))
+            Ok::<Value, TransactionError>(typed(scalar, plan.scale, &value))
         };
         let (first, last) = (value(first)?, value(last)?);
         Ok(Some(if direction == Direction::Ascending { (first, last) } else { (last, first) }))

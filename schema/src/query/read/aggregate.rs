@@ -6,7 +6,7 @@ use super::index_ids::CandidateIds;
 use super::ordered_range::OrderedRange;
 use super::selection::AggregateRows;
 use super::{BATCH, Reader};
-use crate::Abort;
+use crate::TransactionError;
 use crate::filter::Filter;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
 use crate::query::planner::aggregate::{AggregatePlan, fields_to_read};
@@ -28,7 +28,7 @@ impl Reader<'_> {
         &mut self,
         plans: &[AggregatePlan],
         parents: Option<&[DocumentId]>,
-    ) -> Result<Vec<AggregateRows>, Abort> {
+    ) -> Result<Vec<AggregateRows>, TransactionError> {
         if plans.is_empty() {
             return Ok(Vec::new());
         }
@@ -66,7 +66,8 @@ impl Reader<'_> {
             None => vec![0],
         };
         let finish = |aggregators: Vec<Aggregator<'_>>| {
-            let aggregated = aggregators.into_iter().map(Aggregator::finish).collect::<Result<_, Abort>>()?;
+            let aggregated =
+                aggregators.into_iter().map(Aggregator::finish).collect::<Result<_, TransactionError>>()?;
             Ok(AggregateRows { of: of.clone(), aggregated })
         };
         aggregators.into_iter().map(finish).collect()
@@ -79,7 +80,7 @@ impl Reader<'_> {
         parents: Option<&[DocumentId]>,
         aggregates: &mut [Aggregator<'_>],
         budget: &mut AggregateBudget,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let elements = match &access_path.access {
             Access::Index { elements, .. } => self.resolve_subqueries(elements).await?,
             _ => Vec::new(),
@@ -135,7 +136,7 @@ impl Reader<'_> {
         range: KeyRange,
         aggregate: &mut Aggregator<'_>,
         budget: &mut AggregateBudget,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         let mut scan = self.view.scan(ScanSource::Index(access_path.index()), range, false);
         while !scan.has_ended() {
             self.check_deadline()?;
@@ -160,7 +161,7 @@ impl Reader<'_> {
         fields: &[FieldId],
         filter: Option<&Filter>,
         found: Vec<Record>,
-    ) -> Result<Vec<Record>, Abort> {
+    ) -> Result<Vec<Record>, TransactionError> {
         let mut records = self.matching(filter, found).await?;
         self.view.mask_references(access_path.collection, fields, &mut records).await?;
         Ok(records)
@@ -173,13 +174,13 @@ impl Reader<'_> {
         parents: Option<&[DocumentId]>,
         aggregates: &mut [Vec<Aggregator<'_>>],
         budget: &mut AggregateBudget,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         fn add(
             aggregates: &mut [Vec<Aggregator<'_>>],
             at: usize,
             document: Document<'_>,
             budget: &mut AggregateBudget,
-        ) -> Result<(), Abort> {
+        ) -> Result<(), TransactionError> {
             let mut aggregates =
                 aggregates.iter_mut().map(|aggregates| &mut aggregates[at]).filter(|aggregate| !aggregate.is_covered());
             aggregates.try_for_each(|aggregate| aggregate.document(document, budget))

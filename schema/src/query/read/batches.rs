@@ -4,7 +4,7 @@
 
 use super::index_ids::CandidateIds;
 use super::{BATCH, Reader};
-use crate::Abort;
+use crate::TransactionError;
 use crate::query::{Cursor, Outputs, SelectPlan};
 use crate::view::Record;
 use vivarium_storage::Version;
@@ -52,7 +52,7 @@ impl Batches {
     }
 
     /// The next records, which may be none although more follow; `None` at the end.
-    pub(crate) async fn next(&mut self, reader: &mut Reader<'_>) -> Result<Option<Vec<Record>>, Abort> {
+    pub(crate) async fn next(&mut self, reader: &mut Reader<'_>) -> Result<Option<Vec<Record>>, TransactionError> {
         let (size, plan) = (self.size, &mut self.plan);
         let outputs = Outputs { records: true, ..Outputs::default() };
         (self.size, self.is_new) = (BATCH.min(GROWTH * size), false);

@@ -4,7 +4,7 @@
 
 use super::Reader;
 use super::ordered_range::OrderedRange;
-use crate::Abort;
+use crate::TransactionError;
 use crate::query::order::{Order, OrderKey};
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
 use std::cmp::Ordering;
@@ -57,7 +57,7 @@ impl Reader<'_> {
         fixed: &[(usize, Value)],
         order: &Order,
         position: &[u8],
-    ) -> Result<CursorPosition, Abort> {
+    ) -> Result<CursorPosition, TransactionError> {
         let place = ordered.seek(self.view.database(), access_path, fixed, order, position);
         if !place.shared {
             return Ok(place);

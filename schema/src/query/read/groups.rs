@@ -1,7 +1,7 @@
 //! The aggregator: assigns records to groups, accumulates them, then filters, sorts and pages the groups.
 
 use super::accumulator::{Accumulator, AggregateBudget, Total, typed};
-use crate::Abort;
+use crate::TransactionError;
 use crate::filter::Truth;
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping};
 use crate::query::having::{GroupValues, Statistic};
@@ -138,7 +138,7 @@ impl<'b> Aggregator<'b> {
     }
 
     /// Counts the current record in its group and returns the group's position.
-    fn assign_group(&mut self, budget: &mut AggregateBudget) -> Result<usize, Abort> {
+    fn assign_group(&mut self, budget: &mut AggregateBudget) -> Result<usize, TransactionError> {
         if self.bound.groups.is_some() && self.groups.get(self.last).is_none_or(|group| *group.key != *self.key) {
             // A planted bug: a group whose keys come again after those of another one begins anew.
             self.last = match self.places.get(self.key.as_slice()) {
@@ -156,7 +156,11 @@ impl<'b> Aggregator<'b> {
     }
 
     /// Adds a record.
-    pub(super) fn document(&mut self, document: Document<'_>, budget: &mut AggregateBudget) -> Result<(), Abort> {
+    pub(super) fn document(
+        &mut self,
+        document: Document<'_>,
+        budget: &mut AggregateBudget,
+    ) -> Result<(), TransactionError> {
         let bound = self.bound;
         self.key.clear();
         for (at, key) in bound.keys.iter().enumerate() {
@@ -186,7 +190,7 @@ impl<'b> Aggregator<'b> {
     }
 
     /// Adds an entry of the covering index.
-    pub(super) fn entry(&mut self, entry: &[u8], budget: &mut AggregateBudget) -> Result<(), Abort> {
+    pub(super) fn entry(&mut self, entry: &[u8], budget: &mut AggregateBudget) -> Result<(), TransactionError> {
         let bound = self.bound;
         let columns = bound.columns.as_deref().unwrap_or_default();
         // The end offset of each needed element.
@@ -264,7 +268,7 @@ impl<'b> Aggregator<'b> {
     }
 
     /// The result: the single row, or the page of groups in order.
-    pub(super) fn finish(self) -> Result<Vec<AggregateRow>, Abort> {
+    pub(super) fn finish(self) -> Result<Vec<AggregateRow>, TransactionError> {
         let bound = self.bound;
         let mut rows = Vec::with_capacity(self.groups.len());
         for group in self.groups {
@@ -293,7 +297,7 @@ impl Column {
     }
 }
 
-fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, Abort> {
+fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, TransactionError> {
     let mut keys = Vec::with_capacity(bound.keys.len());
     let mut rest: &[u8] = &group.key;
     for key in &bound.keys {
@@ -314,7 +318,7 @@ fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, Abort> {
         Ok(AggregationResult { count, distinct, sum, average, extremes: accumulator.extremes(plan, direction)? })
     };
     let accumulators = bound.aggregations.iter().zip(group.accumulators).enumerate();
-    let aggregations = accumulators.map(result).collect::<Result<Vec<AggregationResult>, Abort>>()?;
+    let aggregations = accumulators.map(result).collect::<Result<Vec<AggregationResult>, TransactionError>>()?;
     Ok(AggregateRow { keys, count: group.count, aggregations, encoded: group.key.into_vec() })
 }
 

@@ -3,7 +3,7 @@
 //! The ids are sorted, distinct and a superset of the matches. The residual filter is applied to their records.
 
 use super::{BATCH, Reader};
-use crate::Abort;
+use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
 use crate::query::planner::key_ranges::key_ranges;
 use crate::view::{IndexRef, ScanSource};
@@ -28,7 +28,7 @@ pub(super) struct CandidateIds {
 
 impl Reader<'_> {
     /// Runs the subqueries among the bounds and replaces them with their ids.
-    pub(super) async fn resolve_subqueries(&mut self, elements: &[Element]) -> Result<Vec<Element>, Abort> {
+    pub(super) async fn resolve_subqueries(&mut self, elements: &[Element]) -> Result<Vec<Element>, TransactionError> {
         let mut resolved = Vec::with_capacity(elements.len());
         for element in elements {
             let bound = match &element.bound {
@@ -45,12 +45,12 @@ impl Reader<'_> {
 
     /// The reader for a subquery. Its ids are transient, so nothing is charged to this reader's budget.
     fn subquery_reader(&mut self, subquery: &AccessPath) -> Reader<'_> {
-        let view = if subquery.is_of_rule { self.view.unrestricted() } else { self.view.reborrow() };
+        let view = if subquery.is_of_rule { self.view.without_rules() } else { self.view.reborrow() };
         Reader { view, analysis: self.analysis, deadline: self.deadline, memory: self.memory.clone() }
     }
 
     /// The sorted ids of all records that match an access path and its filter.
-    pub(super) async fn matching_ids(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, Abort> {
+    pub(super) async fn matching_ids(&mut self, access_path: &AccessPath) -> Result<Vec<DocumentId>, TransactionError> {
         if let (Access::Documents { .. }, filter) = (&access_path.access, &access_path.residual) {
             let mut stream = self.view.full_scan(ScanSource::Collection(access_path.collection));
             let mut ids = Vec::new();
@@ -81,7 +81,10 @@ impl Reader<'_> {
     }
 
     /// All ids that an access leads to, before any filter.
-    pub(super) async fn all_candidate_ids(&mut self, access_path: &AccessPath) -> Result<CandidateIds, Abort> {
+    pub(super) async fn all_candidate_ids(
+        &mut self,
+        access_path: &AccessPath,
+    ) -> Result<CandidateIds, TransactionError> {
         Ok(self.candidate_ids(access_path, usize::MAX).await?.expect("nothing is more than the most"))
     }
 
@@ -91,7 +94,7 @@ impl Reader<'_> {
         &mut self,
         access_path: &AccessPath,
         most: usize,
-    ) -> Result<Option<CandidateIds>, Abort> {
+    ) -> Result<Option<CandidateIds>, TransactionError> {
         let mut complete = true;
         let mut ids = match &access_path.access {
             Access::Ids(ids) => self.view.screened(access_path.collection, ids.clone()).await?,
@@ -141,7 +144,7 @@ impl Reader<'_> {
     }
 
     /// Intersects the ids of the parts. A part that is too large is left to the filter.
-    async fn intersect(&mut self, parts: &[AccessPath], most: usize) -> Result<Option<CandidateIds>, Abort> {
+    async fn intersect(&mut self, parts: &[AccessPath], most: usize) -> Result<Option<CandidateIds>, TransactionError> {
         let (first, others) = parts.split_first().expect("an intersection has parts");
         let Some(mut candidates) = self.candidate_ids(first, most).await? else { return Ok(None) };
         for part in others {
@@ -199,7 +202,7 @@ impl Reader<'_> {
         ranges: Vec<KeyRange>,
         elements: &[Element],
         most: usize,
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         let has_null = |element: &Element| match &element.bound {
             ElementBound::Values(values) => values.iter().any(Value::is_null),
             ElementBound::Range { .. } | ElementBound::Prefix(_) => true,
@@ -215,7 +218,12 @@ impl Reader<'_> {
     }
 
     /// The id of each entry in the ranges. Stops once there are more than `most`.
-    async fn entries(&mut self, index: IndexRef, ranges: Vec<KeyRange>, most: usize) -> Result<Vec<DocumentId>, Abort> {
+    async fn entries(
+        &mut self,
+        index: IndexRef,
+        ranges: Vec<KeyRange>,
+        most: usize,
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         let mut ids = Vec::new();
         let enough = most.saturating_add(1);
         if ranges.len() == 1 {
@@ -249,7 +257,7 @@ impl Reader<'_> {
         collection: CollectionId,
         selected: &[DocumentId],
         target: CollectionId,
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         let mut ids = BTreeSet::new();
         for selected in selected.chunks(BATCH) {
             self.check_deadline()?;

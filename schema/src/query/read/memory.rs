@@ -1,7 +1,7 @@
 //! The memory budget of an operation: results that are kept until the response is written, and temporary buffers.
 
 use crate::view::Record;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 
 /// The total size of documents above which shared buffers are detected.
 const SHARED_MIN: usize = 1 << 20;
@@ -22,13 +22,13 @@ impl MemoryBudget {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not fit.
-    pub(crate) fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), Failure> {
+    pub(crate) fn keep(&mut self, records: &[Record], keys: &[Vec<u8>]) -> Result<(), ApiError> {
         let keys: usize = keys.iter().map(|key| size_of_val(key) + key.len()).sum();
         self.keep_bytes(bytes_of(records) + keys)
     }
 
     /// As [`MemoryBudget::keep`], for other results.
-    pub(crate) fn keep_bytes(&mut self, bytes: usize) -> Result<(), Failure> {
+    pub(crate) fn keep_bytes(&mut self, bytes: usize) -> Result<(), ApiError> {
         self.kept += bytes;
         self.check(0)
     }
@@ -37,7 +37,7 @@ impl MemoryBudget {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not.
-    pub(crate) fn check(&self, bytes: usize) -> Result<(), Failure> {
+    pub(crate) fn check(&self, bytes: usize) -> Result<(), ApiError> {
         let limit = self.bytes_max;
         if self.kept.saturating_add(bytes) <= limit {
             return Ok(());
@@ -46,7 +46,7 @@ impl MemoryBudget {
             "The operation needs more than {limit} bytes of memory (limits.memory_bytes_max): ask for smaller pages, or page \
              with a cursor instead of an offset."
         );
-        Err(Failure::new(Code::QueryTooComplex, message).with("limit", limit))
+        Err(ApiError::new(Code::QueryTooComplex, message).with("limit", limit))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::Reader;
 use super::page::Pages;
 use super::selection::Page;
-use crate::Abort;
+use crate::TransactionError;
 use crate::query::planner::SelectPlan;
 use crate::query::select::Outputs;
 use crate::query::window::Window;
@@ -24,7 +24,11 @@ pub(crate) struct Merged {
 impl Reader<'_> {
     /// One window of selects over different collections whose sort keys are comparable, like an ordered `UNION ALL`. Each plan's own window
     /// must be the [`input_window`] of `window`.
-    pub(crate) async fn read_merged(&mut self, plans: &[SelectPlan], window: &Window) -> Result<Merged, Abort> {
+    pub(crate) async fn read_merged(
+        &mut self,
+        plans: &[SelectPlan],
+        window: &Window,
+    ) -> Result<Merged, TransactionError> {
         let mut parts = Vec::with_capacity(plans.len());
         for plan in plans {
             parts.push(self.root_page(plan, input_outputs(plan.outputs)).await?);

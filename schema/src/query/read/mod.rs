@@ -19,7 +19,7 @@ pub(crate) mod sort;
 mod top_k;
 
 use super::planner::SelectPlan;
-use crate::Abort;
+use crate::TransactionError;
 use crate::filter::Filter;
 use crate::view::{Record, View};
 use analysis::{Analysis, StepStart};
@@ -52,7 +52,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` beyond the memory budget; the deadline; those of the transaction.
-    pub async fn read(&mut self, plan: &SelectPlan) -> Result<Selection, Abort> {
+    pub async fn read(&mut self, plan: &SelectPlan) -> Result<Selection, TransactionError> {
         assert!(plan.via.is_none(), "a select over a relation is read for its parents");
         let pages = self.root_page(plan, plan.outputs).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
@@ -63,7 +63,11 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// As [`Reader::read`].
-    pub async fn read_related(&mut self, plan: &SelectPlan, parents: &[DocumentId]) -> Result<Selection, Abort> {
+    pub async fn read_related(
+        &mut self,
+        plan: &SelectPlan,
+        parents: &[DocumentId],
+    ) -> Result<Selection, TransactionError> {
         assert!(plan.via.is_some(), "only a select over a relation has parents");
         let pages = self.related_pages(plan, plan.outputs, parents).await?;
         self.memory.keep(&pages.records, &pages.keys)?;
@@ -71,7 +75,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Fails if the deadline has passed. Called between batches.
-    pub(crate) fn check_deadline(&self) -> Result<(), Abort> {
+    pub(crate) fn check_deadline(&self) -> Result<(), TransactionError> {
         if runtime::now() > self.deadline {
             return Err(vivarium_consensus::Error::DeadlineExceeded.into());
         }
@@ -92,7 +96,11 @@ impl<'a> Reader<'a> {
     }
 
     /// The visible records among `ids`, in that order.
-    pub(crate) async fn records(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, Abort> {
+    pub(crate) async fn records(
+        &mut self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Vec<Record>, TransactionError> {
         self.records_unless_mutant(false, collection, ids).await
     }
 
@@ -102,7 +110,7 @@ impl<'a> Reader<'a> {
         is_active: bool,
         collection: CollectionId,
         ids: &[DocumentId],
-    ) -> Result<Vec<Record>, Abort> {
+    ) -> Result<Vec<Record>, TransactionError> {
         self.view.unless_mutant(is_active).visible(collection, ids).await
     }
 
@@ -111,7 +119,7 @@ impl<'a> Reader<'a> {
         &mut self,
         filter: Option<&Filter>,
         mut records: Vec<Record>,
-    ) -> Result<Vec<Record>, Abort> {
+    ) -> Result<Vec<Record>, TransactionError> {
         let Some(filter) = filter.filter(|filter| !filter.is_trivial()) else { return Ok(records) };
         let matches = self.view.matches(filter, &records).await?;
         let mut matches = matches.into_iter();

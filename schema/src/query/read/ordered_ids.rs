@@ -4,7 +4,7 @@
 use super::page::{PageRequest, Slice, SliceRecords, require_all};
 use super::selection::Page;
 use super::{BATCH, Reader};
-use crate::Abort;
+use crate::TransactionError;
 use crate::query::planner::access_path::{Access, AccessPath, ElementBound};
 use crate::view::{RangeScan, Record};
 use vivarium_storage::runtime::sometimes;
@@ -31,7 +31,7 @@ impl Reader<'_> {
         request: PageRequest<'_>,
         index: &AccessPath,
         ids: &[DocumentId],
-    ) -> Result<Option<(Vec<Record>, Page)>, Abort> {
+    ) -> Result<Option<(Vec<Record>, Page)>, TransactionError> {
         let Access::Index { elements, .. } = &index.access else { return Ok(None) };
         let selects = elements.iter().any(|element| matches!(element.bound, ElementBound::Selected(_)));
         let wanted = (request.window.offset + request.window.count + 1) as f64;
@@ -60,7 +60,7 @@ impl Reader<'_> {
         collection: CollectionId,
         id_scan: &mut OrderedIdScan<'_>,
         slice: Slice,
-    ) -> Result<SliceRecords, Abort> {
+    ) -> Result<SliceRecords, TransactionError> {
         let (mut found, mut skipped, mut more) = (Vec::new(), 0, false);
         let mut batch = (4 * (slice.offset + slice.count + 1)).clamp(BATCH_MIN, BATCH);
         while !more && (slice.more || found.len() < slice.count) && skipped + found.len() < id_scan.ids.len() {

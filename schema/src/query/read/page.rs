@@ -8,7 +8,7 @@ use super::selection::Page;
 use super::sort::SortKeys;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
-use crate::Abort;
+use crate::TransactionError;
 use crate::query::order::Order;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound};
@@ -58,7 +58,7 @@ pub(super) struct PageRequest<'a> {
 
 impl Reader<'_> {
     /// The page of a select without parents. Its records are not charged to the memory budget.
-    pub(crate) async fn root_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<Pages, Abort> {
+    pub(crate) async fn root_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<Pages, TransactionError> {
         if outputs == Outputs::default() {
             return Ok(Pages { pages: vec![Page::default()], ..Pages::default() });
         }
@@ -82,7 +82,7 @@ impl Reader<'_> {
         &mut self,
         request: PageRequest<'_>,
         access_path: &AccessPath,
-    ) -> Result<(Vec<Record>, Page), Abort> {
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
         let PageRequest { order, window, outputs } = request;
         let part = input_window(window);
         let wanted = PageRequest { order, window: &part, outputs: input_outputs(outputs) };
@@ -112,7 +112,7 @@ impl Reader<'_> {
     }
 
     /// Adds sort keys to a page, so that it can be merged.
-    async fn sorted(&mut self, order: &Order, records: Vec<Record>, page: Page) -> Result<Pages, Abort> {
+    async fn sorted(&mut self, order: &Order, records: Vec<Record>, page: Page) -> Result<Pages, TransactionError> {
         let keys = self.sort_keys(order, &records).await?;
         Ok(Pages { records, keys, pages: vec![page] })
     }
@@ -125,7 +125,7 @@ impl Reader<'_> {
         access_path: &AccessPath,
         elements: &[Element],
         mut id_scan: Option<&mut OrderedIdScan<'_>>,
-    ) -> Result<(Vec<Record>, Page), Abort> {
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
         let PageRequest { order, window, outputs } = request;
         let Some(ordered) = OrderedRange::of(self.view.database(), access_path, elements, None) else {
             return Ok((Vec::new(), Page::default()));
@@ -197,7 +197,7 @@ impl Reader<'_> {
         access_path: &AccessPath,
         id_scan: Option<&mut OrderedIdScan<'_>>,
         slice: Slice,
-    ) -> Result<SliceRecords, Abort> {
+    ) -> Result<SliceRecords, TransactionError> {
         if let Some(id_scan) = id_scan {
             return self.slice_of_ids(stream, access_path.collection, id_scan, slice).await;
         }
@@ -256,14 +256,18 @@ impl Reader<'_> {
         range: KeyRange,
         access_path: &AccessPath,
         id_scan: Option<&mut OrderedIdScan<'_>>,
-    ) -> Result<bool, Abort> {
+    ) -> Result<bool, TransactionError> {
         let mut stream = self.view.scan(source, range, false);
         let slice = Slice { offset: 0, count: 0, more: true };
         Ok(self.read_slice(&mut stream, access_path, id_scan, slice).await?.more)
     }
 
     /// The page of an unordered access: reads all matches and keeps the top k.
-    async fn sorted_page(&mut self, list: &SelectPlan, outputs: Outputs) -> Result<(Vec<Record>, Page), Abort> {
+    async fn sorted_page(
+        &mut self,
+        list: &SelectPlan,
+        outputs: Outputs,
+    ) -> Result<(Vec<Record>, Page), TransactionError> {
         let access_path = &list.access_path;
         let mut top_k = TopK::new(list);
         if let Access::Documents { .. } = access_path.access {
@@ -323,7 +327,7 @@ impl Reader<'_> {
         &mut self,
         collection: CollectionId,
         records: Vec<Record>,
-    ) -> Result<Vec<Record>, Abort> {
+    ) -> Result<Vec<Record>, TransactionError> {
         if records.iter().all(|record| !record.bytes().is_empty()) {
             return Ok(records);
         }
@@ -355,10 +359,10 @@ fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
 }
 
 /// Unwraps the records of index entries. A missing one means that the data is corrupt.
-pub(super) fn require_all(found: Vec<Option<Record>>) -> Result<Vec<Record>, Abort> {
+pub(super) fn require_all(found: Vec<Option<Record>>) -> Result<Vec<Record>, TransactionError> {
     let dangling = || {
         let message = "an index entry leads to a document that is not there";
-        Abort::from(crate::Failure::new(crate::Code::InternalServerError, message))
+        TransactionError::from(crate::ApiError::new(crate::Code::InternalServerError, message))
     };
     found.into_iter().map(|record| record.ok_or_else(dangling)).collect()
 }

@@ -5,7 +5,7 @@ use super::page::{Pages, require_all};
 use super::selection::Page;
 use super::top_k::TopK;
 use super::{BATCH, Reader};
-use crate::Abort;
+use crate::TransactionError;
 use crate::catalog::AccessOperation;
 use crate::query::planner::SelectPlan;
 use crate::query::planner::access_path::{Access, AccessPath, Element};
@@ -26,7 +26,7 @@ impl Reader<'_> {
         list: &SelectPlan,
         outputs: Outputs,
         parents: &[DocumentId],
-    ) -> Result<Pages, Abort> {
+    ) -> Result<Pages, TransactionError> {
         if outputs == Outputs::default() {
             return Ok(Pages { pages: vec![Page::default(); parents.len()], ..Pages::default() });
         }
@@ -68,7 +68,7 @@ impl Reader<'_> {
         outputs: Outputs,
         elements: &[Element],
         parents: &[DocumentId],
-    ) -> Result<Option<Pages>, Abort> {
+    ) -> Result<Option<Pages>, TransactionError> {
         let (access_path, window) = (&list.access_path, &list.window);
         // One extra entry shows whether there is another page. Most totals are small enough for the same batch.
         let shown = window.offset + window.count + 1;
@@ -129,7 +129,7 @@ impl Reader<'_> {
         list: &SelectPlan,
         elements: &[Element],
         parents: &[DocumentId],
-    ) -> Result<Pages, Abort> {
+    ) -> Result<Pages, TransactionError> {
         let access_path = &list.access_path;
         let pairs = self.related_pairs(access_path, elements, parents).await?;
         let mut top_k: Vec<TopK<'_>> = parents.iter().map(|_| TopK::new(list)).collect();
@@ -168,7 +168,7 @@ impl Reader<'_> {
         access_path: &AccessPath,
         elements: &[Element],
         parents: &[DocumentId],
-    ) -> Result<Vec<(DocumentId, usize)>, Abort> {
+    ) -> Result<Vec<(DocumentId, usize)>, TransactionError> {
         let mut under = Vec::with_capacity(parents.len());
         let mut all = Vec::with_capacity(parents.len());
         for parent in parents {

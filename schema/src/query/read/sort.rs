@@ -1,8 +1,8 @@
 //! Sort keys of records: relations on the way are followed in batches.
 
 use super::Reader;
-use crate::Abort;
-use crate::query::order::{Order, OrderKey, OrderLeaf, Step};
+use crate::TransactionError;
+use crate::query::order::{Order, OrderKey, OrderLeaf, OrderStep};
 use crate::view::{IndexRef, Record};
 use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
@@ -14,7 +14,7 @@ pub(crate) type SortKeys = Vec<Vec<u8>>;
 
 impl Reader<'_> {
     /// The bytes that each record sorts by.
-    pub(crate) async fn sort_keys(&mut self, order: &Order, records: &[Record]) -> Result<SortKeys, Abort> {
+    pub(crate) async fn sort_keys(&mut self, order: &Order, records: &[Record]) -> Result<SortKeys, TransactionError> {
         let mut keys: SortKeys = records.iter().map(|_| Vec::with_capacity(24)).collect();
         for key in &order.keys {
             match own_steps(key) {
@@ -38,14 +38,14 @@ impl Reader<'_> {
         key: &OrderKey,
         records: &[Record],
         keys: &mut SortKeys,
-    ) -> Result<(), Abort> {
+    ) -> Result<(), TransactionError> {
         // The record that the path has reached so far, for each input record.
         let mut at: Vec<Option<Record>> = records.iter().cloned().map(Some).collect();
         let mut embedded: Vec<FieldId> = Vec::new();
         for step in &key.steps {
             match *step {
-                Step::Embedded(field) => embedded.push(field),
-                Step::Reference { field, target } => {
+                OrderStep::Embedded(field) => embedded.push(field),
+                OrderStep::Reference { field, target } => {
                     let path = std::mem::take(&mut embedded);
                     let reference = |record: &Option<Record>| {
                         let scope = record.as_ref().map(Record::document)?;
@@ -57,7 +57,7 @@ impl Reader<'_> {
                     let ids: Vec<Option<DocumentId>> = at.iter().map(reference).collect();
                     at = self.fetch_each(target, &ids).await?;
                 }
-                Step::OneToOne { index, target } => {
+                OrderStep::OneToOne { index, target } => {
                     let ids: Vec<Option<DocumentId>> = at.iter().map(|record| Some(record.as_ref()?.id)).collect();
                     let ids = self.referring(IndexRef::new(index, target), &ids).await?;
                     at = self.fetch_each(target, &ids).await?;
@@ -86,7 +86,7 @@ impl Reader<'_> {
         &mut self,
         target: CollectionId,
         ids: &[Option<DocumentId>],
-    ) -> Result<Vec<Option<Record>>, Abort> {
+    ) -> Result<Vec<Option<Record>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
         let found = self.view.unless_mutant(mutant("acc-09")).records(target, &distinct).await?;
         let record = |id: &Option<DocumentId>| found[distinct.binary_search(&(*id)?).ok()?].clone();
@@ -97,13 +97,17 @@ impl Reader<'_> {
         &mut self,
         index: IndexRef,
         ids: &[Option<DocumentId>],
-    ) -> Result<Vec<Option<DocumentId>>, Abort> {
+    ) -> Result<Vec<Option<DocumentId>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
         let found = self.view.referrers(index, &distinct).await?;
         Ok(ids.iter().map(|id| found[distinct.binary_search(&(*id)?).ok()?]).collect())
     }
 
-    async fn counts(&mut self, index: IndexRef, ids: &[Option<DocumentId>]) -> Result<Vec<Option<i64>>, Abort> {
+    async fn counts(
+        &mut self,
+        index: IndexRef,
+        ids: &[Option<DocumentId>],
+    ) -> Result<Vec<Option<i64>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
         let relatives = self.view.unless_mutant(mutant("acc-07")).relatives(index, &distinct, usize::MAX).await?;
         let counts = relatives.iter().map(|ids| i64::try_from(ids.len()).unwrap_or(i64::MAX));
@@ -114,8 +118,8 @@ impl Reader<'_> {
 
 /// The embedded values that a key leads through, when it stays in the record's own document.
 fn own_steps(key: &OrderKey) -> Option<Vec<FieldId>> {
-    let embedded = |step: &Step| match step {
-        Step::Embedded(field) => Some(*field),
+    let embedded = |step: &OrderStep| match step {
+        OrderStep::Embedded(field) => Some(*field),
         _ => None,
     };
     match key.leaf {

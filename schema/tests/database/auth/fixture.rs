@@ -9,7 +9,7 @@ use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
 use vivarium_schema::auth::{Expiry, Identity, NewKey, Scope, Secret, SignedIn, SignedUp, Token};
 use vivarium_schema::database::{ApplyOptions, Databases};
 use vivarium_schema::plan::Limits;
-use vivarium_schema::{Abort, Catalog, Code, Database, Session};
+use vivarium_schema::{Catalog, Code, Database, Session, TransactionError};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::{Key, KeyRange, Space};
 
@@ -80,7 +80,7 @@ impl Host {
         }
     }
 
-    pub async fn sign_in(&self, login: &str) -> Result<Session, Abort> {
+    pub async fn sign_in(&self, login: &str) -> Result<Session, TransactionError> {
         let password = self.main.password_of_login(login).await?.unwrap();
         Ok(bearer(&self.main.sign_in(&password).await?.token))
     }
@@ -134,7 +134,7 @@ pub async fn accepts(database: &Database, session: &Session) -> bool {
 }
 
 #[track_caller]
-pub fn code<T>(result: Result<T, impl Into<Abort>>) -> Code {
+pub fn code<T>(result: Result<T, impl Into<TransactionError>>) -> Code {
     result.err().expect("the call is refused").into().into_failure().code
 }
 

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use serde_json::{Value as Json, json};
 use vivarium_consensus::{CommitOptions, Consistency};
 use vivarium_schema::catalog::FieldKind;
-use vivarium_schema::database::{Applied, ApplyOptions, Error, ProgressReport, Step, apply, resume};
+use vivarium_schema::database::{Applied, ApplyOptions, Error, ProgressReport, SchemaChangeStep, apply, resume};
 use vivarium_schema::write::Writer;
 use vivarium_schema::{Catalog, scalar};
 use vivarium_storage::engine::catalog_key;
@@ -456,8 +456,8 @@ fn a_change_reports_progress() {
             let records = seen.iter().filter(|(at, records)| *at == step && *records > 0).map(|(_, records)| *records);
             records.collect::<Vec<_>>()
         };
-        assert_eq!(steps(Step::Fill), [256, 512, 600]);
-        assert_eq!(steps(Step::Check), [256, 512, 600]);
+        assert_eq!(steps(SchemaChangeStep::Fill), [256, 512, 600]);
+        assert_eq!(steps(SchemaChangeStep::Check), [256, 512, 600]);
     });
 }
 
@@ -467,7 +467,8 @@ fn a_killed_change_continues_at_its_resume_point() {
         let mut fixture = many_people(BEFORE, 3_000).await;
         let wanted_sdl = changed("  name: String!\n", "  name: String! @unique\n  shoe: Int! @default(value: 42)\n");
         let (report, again) = (ProgressReport::default(), ProgressReport::default());
-        let filled = |report: &ProgressReport| report.read().filter(|at| at.step == Step::Fill).map(|at| at.records);
+        let filled =
+            |report: &ProgressReport| report.read().filter(|at| at.step == SchemaChangeStep::Fill).map(|at| at.records);
         let applying = apply(&fixture.node, DATABASE, &report, &wanted_sdl, ApplyOptions::default());
         interrupted(applying, || filled(&report) >= Some(700)).await;
         let done = filled(&report).unwrap();

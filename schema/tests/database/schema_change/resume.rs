@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, DATABASE, answer, node, soon, until};
 use serde_json::{Value as Json, json};
 use vivarium_consensus::{CommitOptions, Consistency};
-use vivarium_schema::database::{ApplyOptions, Step, verify};
+use vivarium_schema::database::{ApplyOptions, SchemaChangeStep, verify};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Catalog, Database, sdl};
 use vivarium_storage::engine::catalog_key;
@@ -35,7 +35,8 @@ async fn interrupt(worker: &Database, watcher: &Database) {
     let change = runtime::spawn("change", async move {
         let _ = changing.apply_schema(INDEXED, ApplyOptions::default()).await;
     });
-    let is_under_way = || worker.schema_progress().is_some_and(|at| at.step == Step::Fill && at.records > 0);
+    let is_under_way =
+        || worker.schema_progress().is_some_and(|at| at.step == SchemaChangeStep::Fill && at.records > 0);
     until("the index is being built", || async { is_under_way() && indexes(watcher).await == [false] }).await;
     change.end().await;
 }

@@ -6,7 +6,7 @@ use crate::fixtures::writes::{global, show};
 use serde_json::{Value as Json, json};
 use vivarium_consensus::{CommitOptions, Consistency, Error, Transaction};
 use vivarium_schema::write::{Deferred, Edit, Writer};
-use vivarium_schema::{Abort, Code};
+use vivarium_schema::{Code, TransactionError};
 use vivarium_storage::{DatabaseId, DocumentId, KeyRange, Space};
 
 const SCHEMA: &str = include_str!("relations.graphql");
@@ -229,7 +229,7 @@ async fn commit(fixture: &TestNode, statements: &[String]) -> Result<(), Code> {
     result.map_err(|failure| failure.code)
 }
 
-async fn execute(fixture: &TestNode, writer: &mut Writer<'_>, statements: &[String]) -> Result<(), Abort> {
+async fn execute(fixture: &TestNode, writer: &mut Writer<'_>, statements: &[String]) -> Result<(), TransactionError> {
     let expand = |word: &&str| match record(word.trim_start_matches('&')) {
         Some((name, id)) if word.starts_with('&') => json!(global(fixture, name, id)).to_string(),
         Some((name, id)) => json!({ "id": global(fixture, name, id) }).to_string(),

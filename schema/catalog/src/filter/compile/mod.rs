@@ -6,7 +6,7 @@ use super::Filter;
 use super::comparison::{Operator, Test};
 use super::predicate::{Condition, ListTest, Predicate, Quantifier, Relation, RelationKind};
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind, Scalar};
-use crate::{Code, Failure, Input, PathItem};
+use crate::{ApiError, Code, Input, PathItem};
 use operators::Operand;
 use vivarium_storage::{CollectionId, Value};
 
@@ -26,7 +26,7 @@ pub(super) enum EmptyConditions {
 
 /// Where a predicate comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum FilterOrigin {
     Client,
     /// An access rule. An id of another collection is an error, because under `ne` it would match every record.
     Rule,
@@ -38,7 +38,7 @@ pub(super) enum Source {
 pub(super) struct Compiler<'a> {
     catalog: &'a Catalog,
     empty: EmptyConditions,
-    source: Source,
+    source: FilterOrigin,
     path: Vec<PathItem>,
     /// Places of the input whose values came in variables.
     supplied: &'a [Vec<PathItem>],
@@ -49,7 +49,7 @@ pub(super) struct Compiler<'a> {
     regexes: usize,
 }
 
-type Compiled<T> = Result<T, Failure>;
+type Compiled<T> = Result<T, ApiError>;
 /// A compiled condition; `None` if it is empty.
 type Part = Compiled<Option<Predicate>>;
 type Fields = [(String, Input)];
@@ -60,7 +60,7 @@ impl<'a> Compiler<'a> {
         Compiler {
             catalog,
             empty,
-            source: Source::Client,
+            source: FilterOrigin::Client,
             path,
             supplied: &[],
             negated: false,
@@ -70,7 +70,7 @@ impl<'a> Compiler<'a> {
         }
     }
 
-    pub(super) fn of(self, source: Source) -> Compiler<'a> {
+    pub(super) fn of(self, source: FilterOrigin) -> Compiler<'a> {
         Compiler { source, ..self }
     }
 
@@ -321,9 +321,9 @@ impl<'a> Compiler<'a> {
         let fields: &Fields = fields;
         if fields.is_empty() && self.empty == EmptyConditions::Refused {
             return Err(self.failure(match self.source {
-                Source::Client => "The filter is empty: give a condition, or leave the filter out.",
+                FilterOrigin::Client => "The filter is empty: give a condition, or leave the filter out.",
                 // Leaving it out would open more.
-                Source::Rule | Source::RuleTemplate => {
+                FilterOrigin::Rule | FilterOrigin::RuleTemplate => {
                     "The filter is empty: give a condition. For `none: {}`, write count: { eq: 0 }."
                 }
             }));
@@ -355,16 +355,16 @@ impl<'a> Compiler<'a> {
         self.within(PathItem::Name(name.to_owned()), inner)
     }
 
-    fn failure(&self, message: impl Into<String>) -> Failure {
+    fn failure(&self, message: impl Into<String>) -> ApiError {
         let path = serde_json::to_value(&self.path).expect("names and numbers are JSON");
-        Failure::new(Code::BadUserInput, message).with("inputPath", path)
+        ApiError::new(Code::BadUserInput, message).with("inputPath", path)
     }
 
-    fn not_an_object(&self, found: &Input) -> Failure {
+    fn not_an_object(&self, found: &Input) -> ApiError {
         self.failure(format!("Expected an object, found {}.", kind(found)))
     }
 
-    fn unknown_operator(&self, name: &str) -> Failure {
+    fn unknown_operator(&self, name: &str) -> ApiError {
         self.failure(format!("There is no operator \"{name}\" here."))
     }
 }

@@ -1,12 +1,12 @@
 //! Compiles the operators on ids, scalars, lists and JSON, and coerces their operands.
 
-use super::{Compiled, Compiler, EmptyConditions, Part, Source, all, kind};
+use super::{Compiled, Compiler, EmptyConditions, FilterOrigin, Part, all, kind};
 use crate::catalog::{Catalog, Field, FieldKind, Scalar};
 use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
 use crate::filter::json::JsonTest;
 use crate::filter::predicate::{ListTest, Predicate};
 use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
-use crate::{Failure, GlobalId, Input, PathItem, scalar};
+use crate::{ApiError, GlobalId, Input, PathItem, scalar};
 use regex::RegexBuilder;
 use std::ops::RangeInclusive;
 use vivarium_storage::{CollectionId, FieldId, Value};
@@ -48,12 +48,12 @@ impl Compiler<'_> {
                     Input::Int(_) => None,
                     other => return Err(compiler.failure(format!("Expected an ID, found {}.", kind(other)))),
                 };
-                if text.is_none() && compiler.source != Source::Client && !compiler.is_any_claim(value) {
+                if text.is_none() && compiler.source != FilterOrigin::Client && !compiler.is_any_claim(value) {
                     let name = &compiler.target(collection).name;
                     return Err(compiler
                         .failure(format!("The id of {name} is compared with a value that is not an id of {name}.")));
                 }
-                if text.is_none() && compiler.source == Source::Client {
+                if text.is_none() && compiler.source == FilterOrigin::Client {
                     compiler.refuse_table_key(collection, value)?;
                 }
                 ids.extend(text);
@@ -169,7 +169,7 @@ impl Compiler<'_> {
     }
 
     fn operator(&mut self, operand: &Operand<'_>, name: &str, value: &Input, fold: bool) -> Compiled<Operator> {
-        let one = |compiler: &Self| Ok::<_, Failure>(folded(compiler.operand(operand, value)?, fold));
+        let one = |compiler: &Self| Ok::<_, ApiError>(folded(compiler.operand(operand, value)?, fold));
         Ok(match name {
             "eq" => Operator::Equal(one(self)?),
             "ne" => Operator::NotEqual(one(self)?),
@@ -203,7 +203,7 @@ impl Compiler<'_> {
                 if text.chars().count() > REGEX_LENGTH_MAX {
                     return Err(self.failure(format!("The regex is longer than {REGEX_LENGTH_MAX} characters.")));
                 }
-                if self.source == Source::RuleTemplate && [ANY_CLAIM, ANY_TEXT].contains(&text.as_str()) {
+                if self.source == FilterOrigin::RuleTemplate && [ANY_CLAIM, ANY_TEXT].contains(&text.as_str()) {
                     return Err(
                         self.failure("A $user or $jwt value cannot be a regex: use eq, startsWith or contains.")
                     );
@@ -254,7 +254,7 @@ impl Compiler<'_> {
     }
 
     fn is_any_claim(&self, input: &Input) -> bool {
-        self.source == Source::RuleTemplate && matches!(input, Input::String(text) if text == ANY_CLAIM)
+        self.source == FilterOrigin::RuleTemplate && matches!(input, Input::String(text) if text == ANY_CLAIM)
     }
 
     fn values(&mut self, operand: &Operand<'_>, input: &Input) -> Compiled<Vec<Value>> {

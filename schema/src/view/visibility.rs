@@ -3,7 +3,7 @@
 
 use super::gate::{BATCH, Evaluation};
 use super::{ScanSource, View};
-use crate::Abort;
+use crate::TransactionError;
 use std::collections::BTreeSet;
 use vivarium_storage::engine::{Bytes, Scan};
 use vivarium_storage::runtime::mutant;
@@ -11,7 +11,7 @@ use vivarium_storage::{Cell, CollectionId, DocumentId, key};
 
 impl View<'_> {
     /// Whether the rows that point to the collection's records must be screened.
-    pub(super) async fn screens(&mut self, collection: CollectionId) -> Result<bool, Abort> {
+    pub(super) async fn screens(&mut self, collection: CollectionId) -> Result<bool, TransactionError> {
         Ok(self.newest_may_hide(collection) || self.backlog(collection).await?.is_some() && !mutant("ttl-03"))
     }
 
@@ -20,7 +20,7 @@ impl View<'_> {
         &mut self,
         collection: CollectionId,
         mut ids: Vec<DocumentId>,
-    ) -> Result<Vec<DocumentId>, Abort> {
+    ) -> Result<Vec<DocumentId>, TransactionError> {
         if self.screens(collection).await? {
             let passing = self.passing(collection, &ids).await?;
             ids.retain(|id| passing.contains(id));
@@ -29,7 +29,11 @@ impl View<'_> {
     }
 
     /// The rows of each scan. Only those that pass screening count towards its limit.
-    pub(super) async fn rows(&mut self, source: ScanSource, scans: &[Scan]) -> Result<Vec<Vec<(Bytes, Cell)>>, Abort> {
+    pub(super) async fn rows(
+        &mut self,
+        source: ScanSource,
+        scans: &[Scan],
+    ) -> Result<Vec<Vec<(Bytes, Cell)>>, TransactionError> {
         if !self.screens(source.collection()).await? {
             return Ok(self.transaction.scan_many(source.space(), scans).await?);
         }
@@ -46,7 +50,7 @@ impl View<'_> {
         ids: &'f [DocumentId],
     ) -> Evaluation<'f, BTreeSet<DocumentId>> {
         Box::pin(async move {
-            let mut view = if self.newest_may_hide(collection) { self.reborrow() } else { self.unrestricted() };
+            let mut view = if self.newest_may_hide(collection) { self.reborrow() } else { self.without_rules() };
             let mut passing = BTreeSet::new();
             for ids in ids.chunks(BATCH) {
                 passing.extend(view.visible(collection, ids).await?.iter().map(|record| record.id));
@@ -55,7 +59,7 @@ impl View<'_> {
         })
     }
 
-    async fn screened_rows(&mut self, source: ScanSource, scan: &Scan) -> Result<Vec<(Bytes, Cell)>, Abort> {
+    async fn screened_rows(&mut self, source: ScanSource, scan: &Scan) -> Result<Vec<(Bytes, Cell)>, TransactionError> {
         let (mut kept, mut rest) = (Vec::new(), Scan { limit: scan.limit.min(BATCH), ..scan.clone() });
         while kept.len() < scan.limit && !rest.range.is_empty() {
             let rows = self.transaction.scan_many(source.space(), std::slice::from_ref(&rest)).await?.concat();
@@ -65,7 +69,8 @@ impl View<'_> {
                 None => rest.range.start = rest.range.end.clone(),
             }
             rest.limit = BATCH.min(2 * rest.limit);
-            let ids = rows.iter().map(|(key, cell)| source.id(key, cell)).collect::<Result<Vec<_>, Abort>>()?;
+            let ids =
+                rows.iter().map(|(key, cell)| source.id(key, cell)).collect::<Result<Vec<_>, TransactionError>>()?;
             let passing = self.passing(source.collection(), &ids).await?;
             kept.extend(rows.into_iter().zip(&ids).filter(|(_, id)| passing.contains(id)).map(|(row, _)| row));
         }

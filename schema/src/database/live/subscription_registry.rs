@@ -2,10 +2,10 @@
 
 use super::message::Interruption;
 use super::monitor::Monitor;
-use super::source::Sources;
+use super::shared_live_query::SharedLiveQueries;
 use crate::database::operation::catch_panic;
 use crate::plan::Limits;
-use crate::{Code, Failure};
+use crate::{ApiError, Code};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -42,8 +42,8 @@ pub struct LiveMetrics {
     pub cut_offs: u64,
 }
 
-pub(in crate::database) struct Hub {
-    pub(super) sources: Sources,
+pub(in crate::database) struct SubscriptionRegistry {
+    pub(super) sources: SharedLiveQueries,
     pub(super) evaluations: Counter,
     pub(super) messages: Counter,
     subscriptions: Counter,
@@ -66,10 +66,10 @@ pub(super) struct Reservation {
     amount: u64,
 }
 
-impl Default for Hub {
-    fn default() -> Hub {
-        Hub {
-            sources: Sources::default(),
+impl Default for SubscriptionRegistry {
+    fn default() -> SubscriptionRegistry {
+        SubscriptionRegistry {
+            sources: SharedLiveQueries::default(),
             evaluations: Counter::default(),
             messages: Counter::default(),
             subscriptions: Counter::default(),
@@ -85,7 +85,7 @@ impl Default for Hub {
     }
 }
 
-impl Hub {
+impl SubscriptionRegistry {
     pub(super) fn metrics(&self) -> LiveMetrics {
         LiveMetrics {
             live_queries: self.subscriptions.get().saturating_sub(self.change_streams.get()),
@@ -99,16 +99,16 @@ impl Hub {
         }
     }
 
-    pub(super) fn admit_subscription(&self, limits: &Limits) -> Result<Reservation, Failure> {
+    pub(super) fn admit_subscription(&self, limits: &Limits) -> Result<Reservation, ApiError> {
         self.within(self.subscriptions.reserve(1), limits.subscriptions_max, "subscriptions (limits.subscriptions_max)")
     }
 
-    pub(super) fn admit_source(&self, limits: &Limits) -> Result<Reservation, Failure> {
+    pub(super) fn admit_source(&self, limits: &Limits) -> Result<Reservation, ApiError> {
         let what = "distinct live queries (limits.live_queries_max)";
         self.within(self.source_count.reserve(1), limits.live_queries_max, what)
     }
 
-    pub(super) fn reserve_memory(&self, limits: &Limits, bytes: usize) -> Result<Reservation, Failure> {
+    pub(super) fn reserve_memory(&self, limits: &Limits, bytes: usize) -> Result<Reservation, ApiError> {
         let what = "bytes for subscriptions (limits.subscription_memory_bytes_max)";
         self.within(self.memory_bytes.reserve(bytes as u64), limits.subscription_memory_bytes_max, what)
     }
@@ -150,14 +150,14 @@ impl Hub {
         }
     }
 
-    fn within(&self, reservation: Reservation, limit: usize, what: &str) -> Result<Reservation, Failure> {
+    fn within(&self, reservation: Reservation, limit: usize, what: &str) -> Result<Reservation, ApiError> {
         if reservation.counter.get() <= limit as u64 {
             return Ok(reservation);
         }
         self.refused.increment();
         let message =
             format!("This node has reached its limit of {limit} {what}: try again later, or at another node.");
-        Err(Failure::new(Code::RateLimited, message).with("limit", limit).with("retryAfterMs", RETRY_AFTER_MS))
+        Err(ApiError::new(Code::RateLimited, message).with("limit", limit).with("retryAfterMs", RETRY_AFTER_MS))
     }
 }
 

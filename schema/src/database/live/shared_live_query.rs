@@ -2,15 +2,15 @@
 //!
 //! It knows no credential: each subscriber checks its own before it takes a result.
 
-use super::hub::{Hub, Reservation};
 use super::message::{Interruption, Message};
 use super::subscriber::{begin_recent, retrying};
+use super::subscription_registry::{Reservation, SubscriptionRegistry};
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::fingerprint::{self, Fingerprint, hash};
 use crate::database::prepared_operation::PreparedOperation;
 use crate::database::transact::OpenTransaction;
 use crate::database::{operation, response};
-use crate::{Database, Failure, Request};
+use crate::{ApiError, Database, Request};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -27,11 +27,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The sources of a node. Each lives as long as it has subscribers.
 #[derive(Default)]
-pub(super) struct Sources(Mutex<BTreeMap<SourceKey, Weak<Source>>>);
+pub(super) struct SharedLiveQueries(Mutex<BTreeMap<LiveQueryKey, Weak<SharedLiveQuery>>>);
 
 /// Everything that a result depends on besides the data.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct SourceKey {
+struct LiveQueryKey {
     request: Fingerprint,
     database: DatabaseId,
     rights: Rights,
@@ -39,18 +39,18 @@ struct SourceKey {
     cost_max: Option<u64>,
 }
 
-pub(super) struct Source {
-    pub(super) state: Arc<watch::Sender<State>>,
-    key: SourceKey,
-    hub: Arc<Hub>,
+pub(super) struct SharedLiveQuery {
+    pub(super) state: Arc<watch::Sender<LiveQueryState>>,
+    key: LiveQueryKey,
+    subscriptions: Arc<SubscriptionRegistry>,
     _task: Task,
     _reserved: [Reservation; 2],
 }
 
 #[derive(Clone)]
-pub(super) enum State {
+pub(super) enum LiveQueryState {
     Running {
-        answer: Answer,
+        answer: LiveResult,
         /// The newest version at which a subscriber has evaluated the query by itself. That result may differ from
         /// `answer`, so the subscriber has to be woken even if the next one does not.
         joined_at: Version,
@@ -61,7 +61,7 @@ pub(super) enum State {
 }
 
 #[derive(Clone)]
-pub(super) struct Answer {
+pub(super) struct LiveResult {
     pub(super) message: Message,
     /// Of the data alone.
     pub(super) digest: Fingerprint,
@@ -76,7 +76,7 @@ struct Query {
     request: Request,
 }
 
-impl Source {
+impl SharedLiveQuery {
     /// The source of an operation, and a result that includes `at_least`. Unless the source has such a result, the
     /// operation is evaluated in `transaction`.
     pub(super) async fn join(
@@ -84,8 +84,9 @@ impl Source {
         (request, ready): (&Request, PreparedOperation),
         at_least: Version,
         transaction: OpenTransaction,
-    ) -> Result<(Arc<Source>, Answer), Interruption> {
-        let (key, sources) = (SourceKey::new(database, request, &ready.caller), &database.inner.hub.sources);
+    ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
+        let (key, sources) =
+            (LiveQueryKey::new(database, request, &ready.caller), &database.inner.subscriptions.sources);
         let known = sources.lock().get(&key).and_then(Weak::upgrade);
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
@@ -102,27 +103,29 @@ impl Source {
         Ok((sources.get_or_start(key, query, answer.clone(), reads)?, answer))
     }
 
-    fn start(key: SourceKey, query: Query, answer: Answer, reads: ReadSet) -> Result<Source, Failure> {
-        let (hub, limits) = (query.database.inner.hub.clone(), &query.database.inner.limits);
-        let reserved = [hub.admit_source(limits)?, hub.reserve_memory(limits, query.request.text_bytes())?];
+    fn start(key: LiveQueryKey, query: Query, answer: LiveResult, reads: ReadSet) -> Result<SharedLiveQuery, ApiError> {
+        let (subscriptions, limits) = (query.database.inner.subscriptions.clone(), &query.database.inner.limits);
+        let reserved =
+            [subscriptions.admit_source(limits)?, subscriptions.reserve_memory(limits, query.request.text_bytes())?];
         let memory = query.reserve_memory(&answer, &reads)?;
-        let state = Arc::new(watch::channel(State::Running { answer: answer.clone(), joined_at: Version(0) }).0);
+        let state =
+            Arc::new(watch::channel(LiveQueryState::Running { answer: answer.clone(), joined_at: Version(0) }).0);
         let (query, published) = (Arc::new(query), state.clone());
         let task = runtime::spawn("live query", async move {
             let end = query.follow(&published, (answer, reads), memory).await;
-            published.send_replace(end.map_or_else(State::Failed, |()| State::Outdated));
+            published.send_replace(end.map_or_else(LiveQueryState::Failed, |()| LiveQueryState::Outdated));
         });
-        Ok(Source { state, key, hub, _task: task, _reserved: reserved })
+        Ok(SharedLiveQuery { state, key, subscriptions, _task: task, _reserved: reserved })
     }
 
-    fn answer(&self) -> Option<Answer> {
-        if let State::Running { answer, .. } = &*self.state.borrow() { Some(answer.clone()) } else { None }
+    fn answer(&self) -> Option<LiveResult> {
+        if let LiveQueryState::Running { answer, .. } = &*self.state.borrow() { Some(answer.clone()) } else { None }
     }
 }
 
-impl Drop for Source {
+impl Drop for SharedLiveQuery {
     fn drop(&mut self) {
-        let mut sources = self.hub.sources.lock();
+        let mut sources = self.subscriptions.sources.lock();
         // A source that had failed may have been replaced.
         if sources.get(&self.key).is_some_and(|source| source.strong_count() == 0) {
             sources.remove(&self.key);
@@ -130,10 +133,10 @@ impl Drop for Source {
     }
 }
 
-impl SourceKey {
-    fn new(database: &Database, request: &Request, caller: &Authorization) -> SourceKey {
+impl LiveQueryKey {
+    fn new(database: &Database, request: &Request, caller: &Authorization) -> LiveQueryKey {
         let rights = caller.rights();
-        SourceKey {
+        LiveQueryKey {
             request: fingerprint::verbatim(request),
             database: database.id(),
             rights: if mutant("watch-06") { Rights { policy: None, ..rights } } else { rights },
@@ -143,8 +146,14 @@ impl SourceKey {
     }
 }
 
-impl Sources {
-    fn get_or_start(&self, key: SourceKey, query: Query, own: Answer, reads: ReadSet) -> Result<Arc<Source>, Failure> {
+impl SharedLiveQueries {
+    fn get_or_start(
+        &self,
+        key: LiveQueryKey,
+        query: Query,
+        own: LiveResult,
+        reads: ReadSet,
+    ) -> Result<Arc<SharedLiveQuery>, ApiError> {
         // Declared first, so that it is dropped after the lock: dropping a source takes that lock.
         let known;
         let mut sources = self.lock();
@@ -152,19 +161,19 @@ impl Sources {
         if let Some(source) = known.as_ref().filter(|source| source.answer().is_some()) {
             sometimes("a subscriber joins a live query with a newer result of its own");
             source.state.send_if_modified(|state| {
-                if let State::Running { joined_at, .. } = state {
+                if let LiveQueryState::Running { joined_at, .. } = state {
                     *joined_at = own.message.version.max(*joined_at);
                 }
                 false
             });
             return Ok(source.clone());
         }
-        let source = Arc::new(Source::start(key, query, own, reads)?);
+        let source = Arc::new(SharedLiveQuery::start(key, query, own, reads)?);
         sources.insert(key, Arc::downgrade(&source));
         Ok(source)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SourceKey, Weak<Source>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<LiveQueryKey, Weak<SharedLiveQuery>>> {
         // Poisoning is harmless: every update is a single call.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -174,11 +183,11 @@ impl Query {
     /// Publishes results until the schema changes.
     async fn follow(
         self: &Arc<Query>,
-        state: &watch::Sender<State>,
-        (mut latest, mut reads): (Answer, ReadSet),
+        state: &watch::Sender<LiveQueryState>,
+        (mut latest, mut reads): (LiveResult, ReadSet),
         mut memory: Reservation,
     ) -> Result<(), Interruption> {
-        let (node, hub) = (self.database.node(), &self.database.inner.hub);
+        let (node, subscriptions) = (self.database.node(), &self.database.inner.subscriptions);
         loop {
             let (mut since, rested) = (latest.message.version, runtime::now() + pause_after(latest.took));
             if mutant("watch-05") {
@@ -190,13 +199,15 @@ impl Query {
                 sometimes("a commit concerns a live query during its pause");
                 runtime::sleep(left).await;
             }
-            let evaluated = retrying(|| hub.evaluate(latest.took, self.clone().refresh(since))).await?;
+            let evaluated = retrying(|| subscriptions.evaluate(latest.took, self.clone().refresh(since))).await?;
             let Some(evaluated) = evaluated else { return Ok(()) };
             (latest, reads) = evaluated;
             drop(memory);
             memory = self.reserve_memory(&latest, &reads)?;
             state.send_if_modified(|state| {
-                let State::Running { answer, joined_at } = state else { unreachable!("only this task ends a source") };
+                let LiveQueryState::Running { answer, joined_at } = state else {
+                    unreachable!("only this task ends a source")
+                };
                 let previous = std::mem::replace(answer, latest.clone());
                 previous.digest != latest.digest || *joined_at > previous.message.version
             });
@@ -204,7 +215,7 @@ impl Query {
     }
 
     /// Plans the query again, since the best index changes with the data, and evaluates it. `None` under a new schema.
-    async fn refresh(self: Arc<Query>, at_least: Version) -> Result<Option<(Answer, ReadSet)>, Interruption> {
+    async fn refresh(self: Arc<Query>, at_least: Version) -> Result<Option<(LiveResult, ReadSet)>, Interruption> {
         let (transaction, schema) = begin_recent(&self.database, at_least).await?;
         if schema.version != self.caller.schema.version {
             return Ok(None);
@@ -217,21 +228,21 @@ impl Query {
         &self,
         ready: PreparedOperation,
         mut transaction: OpenTransaction,
-    ) -> Result<(Answer, ReadSet), Interruption> {
+    ) -> Result<(LiveResult, ReadSet), Interruption> {
         let (database, began, version) = (&self.database, runtime::now(), transaction.version());
-        database.inner.hub.evaluations.increment();
+        database.inner.subscriptions.evaluations.increment();
         let ready = ready.with_history(database, &self.request, &mut transaction).await?;
         let data = operation::read(database, &ready, &mut transaction, database.default_deadline()).await?;
         let digest = hash([data.data.as_slice()].into_iter());
         let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;
         // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
         let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());
-        Ok((Answer { message: Message { body: body.into(), version }, digest, took }, transaction.into_reads()))
+        Ok((LiveResult { message: Message { body: body.into(), version }, digest, took }, transaction.into_reads()))
     }
 
-    fn reserve_memory(&self, answer: &Answer, reads: &ReadSet) -> Result<Reservation, Failure> {
+    fn reserve_memory(&self, answer: &LiveResult, reads: &ReadSet) -> Result<Reservation, ApiError> {
         let inner = &self.database.inner;
-        inner.hub.reserve_memory(&inner.limits, answer.message.body.len() + reads.bytes())
+        inner.subscriptions.reserve_memory(&inner.limits, answer.message.body.len() + reads.bytes())
     }
 }
 
