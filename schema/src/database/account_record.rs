@@ -1,14 +1,14 @@
 //! The writes that sign-up and verification make to a user's record. The caller commits them with the credentials.
 
+use super::Database;
 use super::authorize::Authorization;
-use super::{Database, schema_change};
 use crate::access::{Principal, USER, field_input};
 use crate::catalog::{Collection, Field};
 use crate::error::bad_input;
 use crate::plan::variables::Variables;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
-use crate::{Abort, Code, Failure, GlobalId, Input, PathItem};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, TransactionError};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 use vivarium_consensus::Transaction;
@@ -21,11 +21,12 @@ impl Database {
         transaction: &mut Transaction,
         login: &str,
         data_json: Option<&str>,
-    ) -> Result<DocumentId, Abort> {
+    ) -> Result<DocumentId, TransactionError> {
         let id = self.node().runtime().document_id();
         let principal = Principal { roles: [USER.to_owned()].into(), user: Some(id), ..Principal::default() };
         let caller = self.authorize_sign_up(self.compiled_schema(transaction).await?, Arc::new(principal));
-        let closed = || Failure::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
+        let closed =
+            || ApiError::new(Code::Forbidden, "Sign-up is closed: no rule lets users create their own record.");
         let users = caller.api.catalog.users().filter(|users| users.operations.create).ok_or_else(closed)?;
         let field = caller.api.catalog.account.and_then(|account| users.field(account.login?)).ok_or_else(closed)?;
         let mut data = self.sign_up_data(&caller, users, (field, login), data_json)?;
@@ -34,12 +35,15 @@ impl Database {
         let mut writer = self.writer(caller.view(self, transaction), &mut deferred, Origin::Application);
         writer.create_one(users, &Input::Object(data), &[PathItem::Name("data".to_owned())]).await?;
         writer.check_deferred().await?;
-        caller.dual_write(self, transaction).await?;
         Ok(id)
     }
 
     /// Sets a user's `verified` field to now, if the schema has one.
-    pub(super) async fn mark_verified(&self, transaction: &mut Transaction, user: DocumentId) -> Result<(), Abort> {
+    pub(super) async fn mark_verified(
+        &self,
+        transaction: &mut Transaction,
+        user: DocumentId,
+    ) -> Result<(), TransactionError> {
         let catalog = self.compiled_schema(transaction).await?.catalog.clone();
         let Some((account, users)) = catalog.account.zip(catalog.users()) else { return Ok(()) };
         let Some(field) = account.verified.and_then(|verified| users.field(verified)) else { return Ok(()) };
@@ -49,8 +53,7 @@ impl Database {
             self.writer(View::new(self.node(), self.id(), &catalog, transaction), &mut deferred, Origin::Copy);
         let now = field_input(&catalog, field, ValueRef::DateTime(writer.now_micros));
         writer.update(users, &[user], &Edit::of(Input::Object(vec![(field.name.clone(), now)]))).await?;
-        writer.check_deferred().await?;
-        schema_change::dual_write(self, transaction, &catalog).await
+        writer.check_deferred().await
     }
 
     /// Validates the data against the Create input of the user's API, and adds the login.
@@ -60,7 +63,7 @@ impl Database {
         users: &Collection,
         (field, login): (&Field, &str),
         data_json: Option<&str>,
-    ) -> Result<Vec<(String, Input)>, Failure> {
+    ) -> Result<Vec<(String, Input)>, ApiError> {
         let refuse = |message: &str| bad_input(message, &[PathItem::Name("data".to_owned())]);
         let data = serde_json::from_str::<Option<Map<String, Value>>>(data_json.unwrap_or("null"));
         let mut data = data.map_err(|_| refuse("data must be a JSON object."))?.unwrap_or_default();
@@ -69,7 +72,7 @@ impl Database {
         }
         data.extend(field.is_created().then(|| (field.name.clone(), login.into())));
         let chained =
-            |failures: Vec<Failure>| failures.into_iter().reduce(Failure::and).expect("a refusal has a reason");
+            |failures: Vec<ApiError>| failures.into_iter().reduce(ApiError::and).expect("a refusal has a reason");
         let query = format!(
             "mutation($data: {}!) {{ {}(data: $data) {{ __typename }} }}",
             users.create_type(),

@@ -2,15 +2,15 @@
 
 use super::Database;
 use super::compiled_schema::CompiledSchema;
-use super::control::Retry;
+use super::transact::{self, OpenTransaction};
 
 use crate::auth::user::Directory;
 use crate::auth::{Identity, Refusal};
-use crate::{Abort, Catalog, Session};
+use crate::{Catalog, Session, TransactionError};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// The pause while the local store is behind the cached catalog, as it is during a rebuild.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
@@ -36,36 +36,41 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::authenticate`].
-    pub async fn identify(&self, session: &Session, consistency: Consistency) -> Result<Identity, Refusal> {
-        match self.identify_at(session, consistency).await? {
-            (Err(_), false) => self.identify_at(session, Consistency::Strong).await?.0,
-            (identified, _) => identified,
-        }
+    pub fn identify<'f>(
+        &'f self,
+        session: &'f Session,
+        consistency: Consistency,
+    ) -> BoxFuture<'f, Result<Identity, Refusal>> {
+        Box::pin(async move {
+            match self.identify_at(session, consistency).await? {
+                (Err(_), false) => self.identify_at(session, Consistency::Strong).await?.0,
+                (identified, _) => identified,
+            }
+        })
     }
 
     /// The caller as of the local store, however stale it is. Needs no leader.
     ///
     /// # Errors
     /// As [`Database::authenticate`].
-    pub async fn identify_local(&self, session: &Session) -> Result<Identity, Refusal> {
-        self.identify_at(session, Consistency::Stale).await?.0
+    pub fn identify_local<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Identity, Refusal>> {
+        Box::pin(async move { self.identify_at(session, Consistency::Stale).await?.0 })
     }
 
     /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.
-    pub(super) async fn flush_activity(&self) -> Result<(), Abort> {
+    pub(super) async fn flush_activity(&self) -> Result<(), TransactionError> {
         let queue = &self.inner.authenticator.activity;
         let pending = &queue.pending();
         if !pending.is_empty() {
-            Retry::new(self)
-                .run(|attempt| {
-                    Box::pin(async move {
-                        for activity in pending {
-                            activity.write(&mut attempt.transaction, attempt.now).await?;
-                        }
-                        Ok(())
-                    })
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    for activity in pending {
+                        activity.write(&mut attempt.transaction, attempt.now).await?;
+                    }
+                    Ok(())
                 })
-                .await?;
+            })
+            .await?;
             queue.remove(pending);
         }
         Ok(())
@@ -76,9 +81,9 @@ impl Database {
         &self,
         consistency: Consistency,
         deadline: Instant,
-    ) -> Result<(Transaction, Arc<CompiledSchema>), Error> {
+    ) -> Result<(OpenTransaction, Arc<CompiledSchema>), Error> {
         loop {
-            let mut transaction = self.node().begin(consistency, deadline).await?;
+            let mut transaction = transact::begin(self.node(), consistency, deadline).await?;
             match self.compiled_schema(&mut transaction).await {
                 Err(Error::Conflict | Error::Reopened) if runtime::now() < deadline => {
                     runtime::sleep(CATCH_UP_PAUSE).await

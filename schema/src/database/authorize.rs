@@ -1,16 +1,17 @@
 //! From an authenticated caller to its API and its policy, as of an operation's snapshot.
 
+use super::Database;
 use super::compiled_api::CompiledApi;
 use super::compiled_schema::CompiledSchema;
 use super::fingerprint::{Fingerprint, hash};
-use super::{Database, schema_change};
+use super::transact::OpenTransaction;
 use crate::access::{Arguments, Principal, Roles, all_roles};
 use crate::auth::Identity;
 use crate::migrate::Upgrades;
 use crate::plan::Limits;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
-use crate::{Abort, Catalog, Failure, Session, auth};
+use crate::{Catalog, Session, TransactionError, auth};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use std::collections::BTreeSet;
@@ -18,7 +19,7 @@ use std::sync::{Arc, Weak};
 
 use vivarium_consensus::{Consistency, Error, Transaction};
 use vivarium_storage::Version;
-use vivarium_storage::runtime::{Instant, mutant};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 
 /// Retries of one request after a catalog change or a reopened node.
 pub(super) const CHANGES_MAX: usize = 5;
@@ -69,9 +70,11 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED`; those of the node.
-    pub async fn api_for(&self, session: &Session) -> Result<(Arc<str>, u32), Abort> {
-        let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
-        Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
+    pub fn api_for<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(Arc<str>, u32), TransactionError>> {
+        Box::pin(async move {
+            let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
+            Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
+        })
     }
 
     /// The catalog that the caller's API is generated from: as of this node's store with `Consistency::Stale`, which
@@ -79,19 +82,27 @@ impl Database {
     ///
     /// # Errors
     /// As [`Database::api_for`].
-    pub async fn catalog_for(&self, session: &Session, consistency: Consistency) -> Result<Arc<Catalog>, Abort> {
-        let (caller, _) = self.authorize_at(session, consistency, self.default_deadline()).await?;
-        Ok(caller.api.catalog.clone())
+    pub fn catalog_for<'f>(
+        &'f self,
+        session: &'f Session,
+        consistency: Consistency,
+    ) -> BoxFuture<'f, Result<Arc<Catalog>, TransactionError>> {
+        Box::pin(async move {
+            let (caller, _) = self.authorize_at(session, consistency, self.default_deadline()).await?;
+            Ok(caller.api.catalog.clone())
+        })
     }
 
     /// All roles of the caller, including `public` and those in its record.
     ///
     /// # Errors
     /// As [`Database::api_for`].
-    pub async fn roles_of(&self, session: &Session) -> Result<BTreeSet<String>, Abort> {
-        let (caller, mut transaction) = self.authorize_newest(session, self.default_deadline()).await?;
-        let user = self.user_record(&caller.schema.catalog, &caller.principal, &mut transaction).await?;
-        Ok(all_roles(&caller.schema.catalog, &caller.principal, user.as_ref().map(Record::document)))
+    pub fn roles_of<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<BTreeSet<String>, TransactionError>> {
+        Box::pin(async move {
+            let (caller, mut transaction) = self.authorize_newest(session, self.default_deadline()).await?;
+            let user = self.user_record(&caller.schema.catalog, &caller.principal, &mut transaction).await?;
+            Ok(all_roles(&caller.schema.catalog, &caller.principal, user.as_ref().map(Record::document)))
+        })
     }
 
     /// Authorizes a session at the newest snapshot.
@@ -99,7 +110,7 @@ impl Database {
         &self,
         session: &Session,
         deadline: Instant,
-    ) -> Result<(Authorization, Transaction), Abort> {
+    ) -> Result<(Authorization, OpenTransaction), TransactionError> {
         self.authorize_at(session, Consistency::Strong, deadline).await
     }
 
@@ -108,12 +119,12 @@ impl Database {
         session: &Session,
         consistency: Consistency,
         deadline: Instant,
-    ) -> Result<(Authorization, Transaction), Abort> {
+    ) -> Result<(Authorization, OpenTransaction), TransactionError> {
         let mut changes = 0;
         loop {
             let (mut transaction, schema) = self.begin_with_schema(consistency, deadline).await?;
             match self.authorize_under(schema, session, &mut transaction).await {
-                Err(Abort::Consensus(Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
+                Err(TransactionError::Consensus(Error::Reopened)) if changes < CHANGES_MAX => changes += 1,
                 authorized => return Ok((authorized?, transaction)),
             }
         }
@@ -125,7 +136,7 @@ impl Database {
         &self,
         session: &Session,
         transaction: &mut Transaction,
-    ) -> Result<Authorization, Abort> {
+    ) -> Result<Authorization, TransactionError> {
         let schema = self.compiled_schema(transaction).await?;
         self.authorize_under(schema, session, transaction).await
     }
@@ -136,7 +147,7 @@ impl Database {
         schema: Arc<CompiledSchema>,
         session: &Session,
         transaction: &mut Transaction,
-    ) -> Result<Authorization, Abort> {
+    ) -> Result<Authorization, TransactionError> {
         let Identity { principal, user_version, fresh_until, .. } =
             self.authenticate(session, &schema.catalog, transaction).await?;
         if principal.is_admin() {
@@ -201,7 +212,7 @@ impl Database {
         catalog: &Catalog,
         principal: &Principal,
         transaction: &mut Transaction,
-    ) -> Result<Option<Record>, Abort> {
+    ) -> Result<Option<Record>, TransactionError> {
         let Some(id) = principal.user else { return Ok(None) };
         let account = catalog.account.ok_or_else(auth::invalid_token)?;
         let mut view = View::new(self.node(), self.id(), catalog, transaction);
@@ -265,24 +276,12 @@ impl Authorization {
             .upgrading(self.upgrades.as_deref())
     }
 
-    /// Migrates the caller's writes to a pending schema. The reason of a refusal may quote hidden records.
-    pub(super) async fn dual_write(&self, database: &Database, transaction: &mut Transaction) -> Result<(), Abort> {
-        match schema_change::dual_write(database, transaction, &self.schema.catalog).await {
-            Err(Abort::Failed(failure)) if !self.has_diagnostics() => Err(Failure::new(
-                failure.code,
-                "The schema is being changed, and this write does not fit the next one.",
-            )
-            .into()),
-            written => written,
-        }
-    }
-
     /// `None` for an admin, which may read any version.
     pub(super) async fn cursor_signer(
         &self,
         database: &Database,
         transaction: &mut Transaction,
-    ) -> Result<Option<CursorSigner>, Abort> {
+    ) -> Result<Option<CursorSigner>, TransactionError> {
         let Some(restriction) = &self.restriction else { return Ok(None) };
         // There is no secret before the first API key, when every local caller can be an admin anyway.
         let key = auth::cursor_key(transaction, database.id()).await?.unwrap_or_default();

@@ -18,6 +18,7 @@ mod kv;
 mod live;
 mod mutate;
 mod operation;
+mod operation_kind;
 mod past;
 mod prepared_operation;
 mod quota;
@@ -28,13 +29,15 @@ mod schema_change;
 mod size;
 mod sweep;
 mod syntax;
+pub(crate) mod transact;
 mod verify;
+mod versioned_record;
 
 use crate::auth::Authenticator;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
-use crate::{Abort, Catalog, Failure, Session};
+use crate::{ApiError, Catalog, Session, TransactionError};
 use arc_swap::ArcSwap;
 use compiled_schema::CompiledSchema;
 use index_usage::IndexUsage;
@@ -46,19 +49,24 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::catalog_key;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
 pub use databases::Databases;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use index_usage::IndexUse;
 pub use live::{EndReason, LiveMetrics, Message, Subscription, SubscriptionEnd};
+pub use operation_kind::OperationKind;
 pub use registry::{DatabaseInfo, MAIN, MAIN_NAME, Quotas, backup_filter};
 pub use request::{Explain, Request, Response, Timing};
+#[doc(hidden)]
+pub use schema_change::SchemaChangeStep as Step;
 pub use schema_change::{
-    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaVersion, Step, apply, resume,
+    Applied, ApplyOptions, Change, Progress, ProgressReport, Safety, SchemaChangeStep, SchemaVersion, apply, resume,
 };
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
+pub use versioned_record::VersionedRecord;
 
 /// A database served by a node. Cheap to clone.
 #[derive(Clone)]
@@ -77,7 +85,7 @@ struct Inner {
     authenticator: Authenticator,
     registration: Registration,
     /// Shared by all databases of the node.
-    hub: Arc<live::Hub>,
+    subscriptions: Arc<live::SubscriptionRegistry>,
     expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
@@ -120,9 +128,9 @@ fn lines(changes: &[Change]) -> String {
     changes.iter().map(|change| format!("\n{change}")).collect()
 }
 
-impl Abort {
+impl TransactionError {
     /// The failure to report. The message of an `INTERNAL_SERVER_ERROR` is for the log, not for the client.
-    pub fn into_failure(self) -> Failure {
+    pub fn into_failure(self) -> ApiError {
         response::failure(self)
     }
 }
@@ -133,41 +141,51 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn open(node: Node, database: DatabaseId, limits: Limits) -> Result<Database, Error> {
-        let opened = Database::new(node, database, limits, Arc::default());
-        opened.load().await?;
-        opened.spawn_tasks();
-        Ok(opened)
+    pub fn open(node: Node, database: DatabaseId, limits: Limits) -> BoxFuture<'static, Result<Database, Error>> {
+        Box::pin(async move {
+            let opened = Database::new(node, database, limits, Arc::default());
+            opened.load().await?;
+            opened.spawn_tasks();
+            Ok(opened)
+        })
     }
 
     /// Answers one GraphQL request. Never fails: what goes wrong is in the answer.
-    pub async fn execute(&self, request: impl Into<Arc<Request>>, session: &Session) -> Response {
-        let request = request.into();
+    pub fn execute(&self, request: Arc<Request>, session: &Session) -> impl Future<Output = Response> + Send + use<> {
+        // The work is boxed already, and starts at the first poll.
         runtime::offload(operation::preparing(&request), operation::execute(self.clone(), request, session.clone()))
-            .await
     }
 
     /// The plan of an operation without running it, as text for people.
     ///
     /// # Errors
     /// The failures that the operation would have been refused with, as a response.
-    pub async fn explain(&self, request: Request, session: &Session) -> Result<String, Response> {
-        runtime::offload(operation::preparing(&request), operation::explain(self.clone(), request, session.clone()))
-            .await
+    pub fn explain<'f>(&'f self, request: Request, session: &'f Session) -> BoxFuture<'f, Result<String, Response>> {
+        Box::pin(async move {
+            runtime::offload(operation::preparing(&request), operation::explain(self.clone(), request, session.clone()))
+                .await
+        })
     }
 
     /// The generated SDL and the schema version that it belongs to (an ETag).
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn api(&self) -> Result<(Arc<str>, u32), Error> {
-        let compiled_schema = self.newest().await?;
-        Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
+    pub fn api(&self) -> BoxFuture<'_, Result<(Arc<str>, u32), Error>> {
+        Box::pin(async move {
+            let compiled_schema = self.latest_schema().await?;
+            Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
+        })
     }
 
     /// The version of the schema that it served last; 0 before any.
-    pub fn served(&self) -> u32 {
+    pub fn schema_version(&self) -> u32 {
         self.inner.compiled_schema.load().catalog.version
+    }
+
+    #[doc(hidden)]
+    pub fn served(&self) -> u32 {
+        self.schema_version()
     }
 
     /// The node that serves it.
@@ -181,7 +199,7 @@ impl Database {
     }
 
     /// A handle that has read nothing yet. The first request loads the catalog.
-    fn new(node: Node, id: DatabaseId, limits: Limits, hub: Arc<live::Hub>) -> Database {
+    fn new(node: Node, id: DatabaseId, limits: Limits, subscriptions: Arc<live::SubscriptionRegistry>) -> Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -194,7 +212,7 @@ impl Database {
             node,
             id,
             limits,
-            hub,
+            subscriptions,
         };
         Database { inner: Arc::new(inner) }
     }
@@ -202,7 +220,7 @@ impl Database {
     /// Adopts an older release's pending schema change, and loads the newest catalog.
     async fn load(&self) -> Result<(), Error> {
         schema_change::adopt(self.node(), self.id()).await?;
-        self.newest().await?;
+        self.latest_schema().await?;
         self.expire_overdue().await;
         Ok(())
     }
@@ -218,8 +236,8 @@ impl Database {
     }
 
     /// What the newest catalog serves.
-    async fn newest(&self) -> Result<Arc<CompiledSchema>, Error> {
-        let mut transaction = self.node().begin(Consistency::Strong, self.default_deadline()).await?;
+    async fn latest_schema(&self) -> Result<Arc<CompiledSchema>, Error> {
+        let mut transaction = transact::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
         transaction.read_only();
         Ok(self.compiled_schema(&mut transaction).await?)
     }

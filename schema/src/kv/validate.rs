@@ -1,47 +1,27 @@
 //! The limits of names, keys, values and lifetimes.
 
 use crate::catalog::Scalar;
+use crate::catalog::limits::BUCKET_PAGE_MAX as PAGE_MAX;
 use crate::error::bad_argument;
-use crate::{Code, Failure, Input, scalar};
+use crate::{ApiError, Code, Input, scalar};
 use serde_json::value::RawValue;
 use std::time::Duration;
 use vivarium_storage::Value;
 
-/// The longest name of a bucket.
-pub const BUCKET_BYTES_MAX: usize = 64;
 /// The longest key.
 pub const KEY_BYTES_MAX: usize = 1 << 10;
 /// The largest value, as JSON text.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
-/// The entries of a page unless the caller gives a number.
-pub const PAGE_DEFAULT: usize = 100;
-/// The most entries of a page.
-pub const PAGE_MAX: usize = 1_000;
 /// Common parsers stop at 128 levels, and must still read a response that contains the value.
 const VALUE_DEPTH_MAX: usize = 100;
 /// A hundred years, which keeps every expiry a valid `DateTime`.
 const TTL_MAX: Duration = Duration::from_secs(36_500 * 86_400);
 
-/// Checks the name of a bucket.
-///
-/// # Errors
-/// `BAD_USER_INPUT`.
-pub fn check_bucket(name: &str) -> Result<(), Failure> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte);
-    if (1..=BUCKET_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
-        return Ok(());
-    }
-    Err(bad_argument(
-        "bucket",
-        &format!("A bucket's name has 1 to {BUCKET_BYTES_MAX} ASCII letters, digits, '_', '.' or '-'."),
-    ))
-}
-
 /// Parses a lifetime such as `PT30M`.
 ///
 /// # Errors
 /// `BAD_USER_INPUT`.
-pub fn parse_ttl(text: &str) -> Result<Duration, Failure> {
+pub fn parse_ttl(text: &str) -> Result<Duration, ApiError> {
     let value = scalar::coerce(Scalar::Duration, None, &Input::String(text.to_owned()));
     let Value::Duration(micros) = value.map_err(|reason| bad_argument("ttl", &reason))? else {
         unreachable!("it was coerced")
@@ -51,7 +31,7 @@ pub fn parse_ttl(text: &str) -> Result<Duration, Failure> {
 }
 
 /// The end of a lifetime that begins at `now_micros`.
-pub(super) fn expiry(ttl: Duration, now_micros: i64) -> Result<i64, Failure> {
+pub(super) fn expiry(ttl: Duration, now_micros: i64) -> Result<i64, ApiError> {
     match i64::try_from(ttl.as_micros()) {
         Ok(micros @ 1..) if ttl <= TTL_MAX => Ok(now_micros.saturating_add(micros)),
         _ => Err(bad_argument(
@@ -61,11 +41,11 @@ pub(super) fn expiry(ttl: Duration, now_micros: i64) -> Result<i64, Failure> {
     }
 }
 
-pub(super) fn check_key(key: &str) -> Result<(), Failure> {
+pub(super) fn check_key(key: &str) -> Result<(), ApiError> {
     if key.is_empty() { Err(bad_argument("key", "A key cannot be empty.")) } else { check_length("key", key) }
 }
 
-pub(super) fn check_length(argument: &str, key: &str) -> Result<(), Failure> {
+pub(super) fn check_length(argument: &str, key: &str) -> Result<(), ApiError> {
     if key.len() <= KEY_BYTES_MAX {
         return Ok(());
     }
@@ -73,15 +53,15 @@ pub(super) fn check_length(argument: &str, key: &str) -> Result<(), Failure> {
         .with("limit", KEY_BYTES_MAX))
 }
 
-pub(super) fn check_page(first: usize) -> Result<(), Failure> {
+pub(super) fn check_page(first: usize) -> Result<(), ApiError> {
     if first <= PAGE_MAX {
         return Ok(());
     }
     let message = format!("A page has at most {PAGE_MAX} entries: continue after its last key.");
-    Err(Failure { code: Code::PageTooLarge, ..bad_argument("first", &message) }.with("limit", PAGE_MAX))
+    Err(ApiError { code: Code::PageTooLarge, ..bad_argument("first", &message) }.with("limit", PAGE_MAX))
 }
 
-pub(super) fn check_value(value: &[u8]) -> Result<(), Failure> {
+pub(super) fn check_value(value: &[u8]) -> Result<(), ApiError> {
     if value.len() > VALUE_BYTES_MAX {
         let message = format!("A value has at most {VALUE_BYTES_MAX} bytes, not {}.", value.len());
         return Err(bad_argument("value", &message).with("limit", VALUE_BYTES_MAX));

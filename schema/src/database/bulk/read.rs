@@ -6,16 +6,18 @@
 use super::order::in_import_order;
 use super::row::natural_key;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys};
+use crate::database::transact::{self, OpenTransaction};
 use crate::database::{Database, read_catalog, response};
 use crate::field_path::referenced_ids;
 use crate::view::{View, relation_prefix};
-use crate::{Abort, Code, Failure, GlobalId, scalar};
+use crate::{ApiError, Code, GlobalId, TransactionError, scalar};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node, Transaction};
+use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
 };
@@ -48,7 +50,7 @@ pub struct BulkRead {
     database: DatabaseId,
     catalog: Arc<Catalog>,
     collection: CollectionId,
-    transaction: Transaction,
+    transaction: OpenTransaction,
     with_ids: bool,
     links: Vec<Links>,
     /// What is not read yet.
@@ -86,33 +88,39 @@ impl Database {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn catalog(&self) -> Result<Arc<Catalog>, Failure> {
-        let begun = self.node().begin(Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
-        let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
-        transaction.read_only();
-        let compiled_schema =
-            self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
-        Ok(compiled_schema.catalog.clone())
+    pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, ApiError>> {
+        Box::pin(async move {
+            let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
+            let mut transaction = begun.map_err(|error| response::failure(error.into()))?;
+            transaction.read_only();
+            let compiled_schema =
+                self.compiled_schema(&mut transaction).await.map_err(|error| response::failure(error.into()))?;
+            Ok(compiled_schema.catalog.clone())
+        })
     }
 
     /// Begins to read a collection.
     ///
     /// # Errors
     /// An unknown collection, a version that is too old, or an error of the node.
-    pub async fn bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Failure> {
-        self.try_bulk_read(collection, options).await.map_err(response::failure)
+    pub fn bulk_read<'f>(
+        &'f self,
+        collection: &'f str,
+        options: BulkReadOptions,
+    ) -> BoxFuture<'f, Result<BulkRead, ApiError>> {
+        Box::pin(async move { self.try_bulk_read(collection, options).await.map_err(response::failure) })
     }
 
-    async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, Abort> {
+    async fn try_bulk_read(&self, collection: &str, options: BulkReadOptions) -> Result<BulkRead, TransactionError> {
         let consistency = options.version.map_or(Consistency::Strong, Consistency::At);
-        let mut transaction = self.node().begin(consistency, runtime::now() + BEGIN_TIMEOUT).await?;
+        let mut transaction = transact::begin(self.node(), consistency, runtime::now() + BEGIN_TIMEOUT).await?;
         transaction.read_only();
         // As of the version that is read, which may be older than what is served.
         let cell = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?.pop().flatten();
         let catalog = Arc::new(cell.map_or_else(|| Ok(Catalog::default()), |cell| read_catalog(&cell.value))?);
         let Some(found) = catalog.collection_named(collection) else {
             let message = format!("There is no collection {collection}.");
-            return Err(Failure::new(Code::BadUserInput, message).into());
+            return Err(ApiError::new(Code::BadUserInput, message).into());
         };
         Ok(BulkRead {
             node: self.node().clone(),
@@ -142,11 +150,11 @@ impl BulkRead {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn next(&mut self, out: &mut Vec<u8>) -> Result<bool, Failure> {
-        self.try_next(out).await.map_err(response::failure)
+    pub fn next<'f>(&'f mut self, out: &'f mut Vec<u8>) -> BoxFuture<'f, Result<bool, ApiError>> {
+        Box::pin(async move { self.try_next(out).await.map_err(response::failure) })
     }
 
-    async fn try_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Abort> {
+    async fn try_next(&mut self, out: &mut Vec<u8>) -> Result<bool, TransactionError> {
         while out.len() < BYTES_WANTED {
             if let Some(linking) = self.linking.take() {
                 self.link(linking, out).await?;
@@ -164,7 +172,7 @@ impl BulkRead {
     }
 
     /// Reads the next records, as many as are likely to fit.
-    async fn read(&mut self) -> Result<bool, Abort> {
+    async fn read(&mut self) -> Result<bool, TransactionError> {
         let scan = Scan { range: self.range.clone(), reverse: false, limit: self.limit };
         let rows = self.transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
         let Some((last, _)) = rows.last() else { return Ok(false) };
@@ -191,7 +199,7 @@ impl BulkRead {
     }
 
     /// Drops the expired rows, and finds the expired records that the others refer to.
-    async fn skip_expired(&mut self) -> Result<(), Abort> {
+    async fn skip_expired(&mut self) -> Result<(), TransactionError> {
         let mut view = View::new(&self.node, self.database, &self.catalog, &mut self.transaction);
         let ids: Vec<DocumentId> = self.rows.iter().map(|(id, _)| *id).collect();
         let expired = view.expired(self.collection, &ids).await?;
@@ -215,7 +223,7 @@ impl BulkRead {
     async fn keys_of(
         &mut self,
         mut records: Vec<(CollectionId, DocumentId)>,
-    ) -> Result<BTreeMap<(CollectionId, DocumentId), Vec<u8>>, Abort> {
+    ) -> Result<BTreeMap<(CollectionId, DocumentId), Vec<u8>>, TransactionError> {
         records.sort_unstable();
         records.dedup();
         let database = self.database;
@@ -278,7 +286,7 @@ impl BulkRead {
     }
 
     /// Writes some links of a record, and the end of its line behind the last.
-    async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), Abort> {
+    async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), TransactionError> {
         let scan = Scan { range: linking.range.clone(), reverse: false, limit: LINKS_MAX };
         let rows = self.transaction.scan_many(Space::Index, &[scan]).await?.pop().unwrap_or_default();
         let target = self.links[linking.at].target;

@@ -8,24 +8,19 @@ use super::matching::{Found, Row, can_wait};
 use super::{read, row, source};
 use crate::catalog::foreign_keys;
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
-use crate::database::{Database, response, schema_change};
+use crate::database::transact::{Attempt, TransactOptions};
+use crate::database::{Database, response};
 use crate::input_path::InputPath;
 use crate::view::View;
 use crate::view::relation_prefix;
 use crate::write::{Deferred, Edit, Origin, Sequences, Writer};
-use crate::{Abort, Code, Failure, Input};
+use crate::{ApiError, Code, Input, TransactionError};
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error as NodeError, Node, Transaction};
+use std::sync::atomic::{AtomicBool, Ordering};
+use vivarium_consensus::{Node, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{self, BoxFuture, sometimes};
 use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
-
-/// The most attempts at a batch that conflicts, with exponential backoff.
-const ATTEMPTS_MAX: u32 = 12;
-/// The longest wait before the second attempt; a random part of it is taken.
-const BACKOFF_MICROS: u64 = 1_000;
 
 impl Database {
     /// Writes records of a collection through the checks of all writes, but for what applications may not do: read-only fields
@@ -34,28 +29,28 @@ impl Database {
     /// # Errors
     /// An unknown collection, or an error of the node. Either nothing was written or the outcome is unknown; the batch
     /// can be sent again.
-    pub async fn bulk_write(&self, batch: &BulkBatch) -> Result<BulkWritten, Failure> {
-        let deadline = runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms);
-        for attempt in 1.. {
-            match self.try_bulk_write(batch, deadline).await {
-                Ok(Err(failure)) => return self.bisect_batch(batch, &failure).await,
-                Err(Abort::Consensus(NodeError::Conflict | NodeError::Reopened)) if attempt < ATTEMPTS_MAX => {
-                    sometimes("a bulk write is run again");
-                    let longest = BACKOFF_MICROS << attempt;
-                    runtime::sleep(Duration::from_micros(self.node().runtime().random() % longest)).await;
+    pub fn bulk_write<'f>(&'f self, batch: &'f BulkBatch) -> BoxFuture<'f, Result<BulkWritten, ApiError>> {
+        Box::pin(async move {
+            let is_unfit = &AtomicBool::new(false);
+            let written = self.transact(TransactOptions::until(self.default_deadline()), |attempt| {
+                attempt.has_diagnostics = true;
+                attempt.dual_write_refused = Some(is_unfit);
+                Box::pin(self.try_bulk_write(attempt, batch))
+            });
+            match written.await {
+                Err(TransactionError::Failed(failure)) if is_unfit.load(Ordering::Relaxed) => {
+                    self.bisect_batch(batch, &failure).await
                 }
-                Ok(Ok(written)) => return Ok(written),
-                Err(abort) => return Err(response::failure(abort)),
+                written => written.map_err(response::failure),
             }
-        }
-        unreachable!("the attempts are counted above")
+        })
     }
 
     /// Bisects a batch to find the rows that violate the schema that is being applied.
-    async fn bisect_batch(&self, batch: &BulkBatch, failure: &Failure) -> Result<BulkWritten, Failure> {
+    async fn bisect_batch(&self, batch: &BulkBatch, failure: &ApiError) -> Result<BulkWritten, ApiError> {
         if let [row] = batch.rows.as_slice() {
             sometimes("a row of a bulk write does not fit the next schema");
-            let Failure { code, message, .. } = failure.clone();
+            let ApiError { code, message, .. } = failure.clone();
             let refusal = BulkRefusal { row: 0, field: String::new(), code, message, missing: None, begun: row.begun };
             return Ok(BulkWritten { refused: vec![refusal], ..BulkWritten::default() });
         }
@@ -63,7 +58,7 @@ impl Database {
         let (first, second) = batch.rows.split_at(batch.rows.len() / 2);
         for (rows, offset) in [(first, 0), (second, first.len())] {
             let half = BulkBatch { rows: rows.to_vec(), collection: batch.collection.clone(), ..*batch };
-            let half = Box::pin(self.bulk_write(&half)).await?;
+            let half = self.bulk_write(&half).await?;
             let moved = |refusal: BulkRefusal| BulkRefusal { row: refusal.row + offset, ..refusal };
             written.created += half.created;
             written.there += half.there;
@@ -75,44 +70,35 @@ impl Database {
         Ok(written)
     }
 
-    /// One attempt at a batch. The inner error is a violation of the schema that is being applied.
-    fn try_bulk_write<'f>(
-        &'f self,
-        batch: &'f BulkBatch,
-        deadline: runtime::Instant,
-    ) -> BoxFuture<'f, Result<Result<BulkWritten, Box<Failure>>, Abort>> {
-        Box::pin(async move {
-            let mut transaction = self.node().begin(Consistency::Strong, deadline).await?;
-            let catalog: Arc<Catalog> = self.compiled_schema(&mut transaction).await?.catalog.clone();
-            let Some(collection) = catalog.collection_named(&batch.collection) else {
-                let message = format!("There is no collection {}.", batch.collection);
-                return Err(Failure::new(Code::BadUserInput, message).into());
-            };
-            let runtime = self.node().runtime();
-            let mut load = BatchImport {
-                catalog: &catalog,
-                collection,
-                database: self.id(),
-                transaction: &mut transaction,
-                node: self.node(),
-                sequences: &self.inner.sequences,
-                now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
-                batch,
-                written: BulkWritten::default(),
-                resumed: BTreeSet::new(),
-            };
-            load.run().await?;
-            let mut written = load.written;
-            match schema_change::dual_write(self, &mut transaction, &catalog).await {
-                Err(Abort::Failed(failure)) => return Ok(Err(failure)),
-                followed => followed?,
-            }
-            self.check_write(&mut transaction).await?;
-            transaction.commit(CommitOptions::default(), deadline).await?;
-            written.refused.sort_by_key(|refusal| refusal.row);
-            written.waiting.sort_by_key(|refusal| refusal.row);
-            Ok(Ok(written))
-        })
+    async fn try_bulk_write(
+        &self,
+        attempt: &mut Attempt<'_>,
+        batch: &BulkBatch,
+    ) -> Result<BulkWritten, TransactionError> {
+        if attempt.retry_cause.is_some() {
+            sometimes("a bulk write is run again");
+        }
+        let Some(collection) = attempt.catalog.collection_named(&batch.collection) else {
+            let message = format!("There is no collection {}.", batch.collection);
+            return Err(ApiError::new(Code::BadUserInput, message).into());
+        };
+        let mut load = BatchImport {
+            catalog: &attempt.catalog,
+            collection,
+            database: self.id(),
+            transaction: &mut attempt.transaction,
+            node: self.node(),
+            sequences: &self.inner.sequences,
+            now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
+            batch,
+            written: BulkWritten::default(),
+            resumed: BTreeSet::new(),
+        };
+        load.run().await?;
+        let mut written = load.written;
+        written.refused.sort_by_key(|refusal| refusal.row);
+        written.waiting.sort_by_key(|refusal| refusal.row);
+        Ok(written)
     }
 }
 
@@ -139,7 +125,7 @@ enum Part {
 }
 
 impl<'a> BatchImport<'a> {
-    async fn run(&mut self) -> Result<(), Abort> {
+    async fn run(&mut self) -> Result<(), TransactionError> {
         let batch = self.batch;
         let mut rows = Vec::with_capacity(batch.rows.len());
         for (at, given) in batch.rows.iter().enumerate() {
@@ -157,7 +143,7 @@ impl<'a> BatchImport<'a> {
                 None if row.given.begun && self.batch.stage == Stage::Last => {}
                 None if row.given.begun => {
                     let message = "The record that these relations belong to is not there.";
-                    let failure = Failure::new(Code::NotFound, message).with("type", self.collection.name.as_str());
+                    let failure = ApiError::new(Code::NotFound, message).with("type", self.collection.name.as_str());
                     self.refuse(row.at, &failure, true);
                 }
                 None => match self.find_by_relations(&row).await? {
@@ -186,7 +172,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Creates all rows at once, which is fastest, or none of them.
-    async fn create_all(&mut self, rows: &mut [Row<'_>]) -> Result<bool, Abort> {
+    async fn create_all(&mut self, rows: &mut [Row<'_>]) -> Result<bool, TransactionError> {
         if rows.len() < 2 || self.batch.stage == Stage::Partial {
             return Ok(rows.is_empty());
         }
@@ -207,7 +193,7 @@ impl<'a> BatchImport<'a> {
                 self.written.created += rows.len() as u64;
                 Ok(true)
             }
-            Err(Abort::Failed(_)) => {
+            Err(TransactionError::Failed(_)) => {
                 sometimes("a row of a bulk write is refused");
                 self.transaction.roll_back();
                 rows.iter_mut().zip(inputs).for_each(|(row, input)| row.input = input);
@@ -218,7 +204,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Creates one record, or says why not. Gives its id when relations of it are left to be written.
-    async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, Abort> {
+    async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, TransactionError> {
         let failure = match self.try_create(&row.input).await? {
             Ok(id) => {
                 self.remember(row, id);
@@ -250,7 +236,7 @@ impl<'a> BatchImport<'a> {
         }
     }
 
-    async fn try_create(&mut self, input: &Input) -> Result<Result<DocumentId, Box<Failure>>, Abort> {
+    async fn try_create(&mut self, input: &Input) -> Result<Result<DocumentId, Box<ApiError>>, TransactionError> {
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
@@ -262,7 +248,7 @@ impl<'a> BatchImport<'a> {
         self.roll_back_if_refused(created)
     }
 
-    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<Failure>>, Abort> {
+    async fn try_update(&mut self, id: DocumentId, data: Input) -> Result<Result<(), Box<ApiError>>, TransactionError> {
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
@@ -275,10 +261,13 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Rolls a refused row back to the savepoint.
-    fn roll_back_if_refused<T>(&mut self, done: Result<T, Abort>) -> Result<Result<T, Box<Failure>>, Abort> {
+    fn roll_back_if_refused<T>(
+        &mut self,
+        done: Result<T, TransactionError>,
+    ) -> Result<Result<T, Box<ApiError>>, TransactionError> {
         match done {
             Ok(done) => Ok(Ok(done)),
-            Err(Abort::Failed(failure)) => {
+            Err(TransactionError::Failed(failure)) => {
                 self.transaction.roll_back();
                 Ok(Err(failure))
             }
@@ -287,7 +276,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Applies the conflict policy to an existing record.
-    async fn reconcile(&mut self, row: &Row<'_>, found: Found) -> Result<(), Abort> {
+    async fn reconcile(&mut self, row: &Row<'_>, found: Found) -> Result<(), TransactionError> {
         if row.given.begun {
             return self.complete(row, found.id).await;
         }
@@ -355,7 +344,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Writes the relations of a record that was created without them.
-    async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), Abort> {
+    async fn complete(&mut self, row: &Row<'_>, id: DocumentId) -> Result<(), TransactionError> {
         let relations = self.part(&row.input, Part::Relations);
         let mark = source::begun_key(self.database, self.collection.id, id);
         let Err(mut failure) = self.try_update(id, relations).await? else {
@@ -388,7 +377,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Whether another record leads to this one.
-    async fn is_needed(&mut self, id: DocumentId) -> Result<bool, Abort> {
+    async fn is_needed(&mut self, id: DocumentId) -> Result<bool, TransactionError> {
         let own = self.collection.id;
         let references = foreign_keys(self.catalog).into_iter().filter(|holder| holder.target == own);
         let references = references.map(|holder| holder.index.id);
@@ -459,7 +448,7 @@ impl<'a> BatchImport<'a> {
     }
 
     /// Notes why a row is not written; one that refers to what may still come waits.
-    fn refuse(&mut self, row: usize, failure: &Failure, begun: bool) {
+    fn refuse(&mut self, row: usize, failure: &ApiError, begun: bool) {
         let missing = missing(failure);
         let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
         let text = |value: &serde_json::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -497,7 +486,7 @@ fn fill_omitted<'d>(
 }
 
 /// The collection of the record that a relation should lead to and that is not there.
-fn missing(failure: &Failure) -> Option<String> {
+fn missing(failure: &ApiError) -> Option<String> {
     let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
     match failure.code {
         Code::NotFound => extra("type")?.as_str().map(str::to_owned),
@@ -508,7 +497,7 @@ fn missing(failure: &Failure) -> Option<String> {
 }
 
 /// A record is there under the same key, with other values.
-fn conflict_error(collection: &Collection, input: &Input, differences: &[String]) -> Failure {
+fn conflict_error(collection: &Collection, input: &Input, differences: &[String]) -> ApiError {
     let given = |fields: &Vec<&crate::catalog::Field>| {
         fields.iter().all(|field| input.field(&field.name).is_some_and(|value| *value != Input::Null))
     };
@@ -520,5 +509,5 @@ fn conflict_error(collection: &Collection, input: &Input, differences: &[String]
         collection.name,
         differences.join(", ")
     );
-    Failure::new(Code::UniqueViolation, message).with("inputPath", serde_json::json!([key]))
+    ApiError::new(Code::UniqueViolation, message).with("inputPath", serde_json::json!([key]))
 }

@@ -1,42 +1,51 @@
 //! Sign-in, refresh, sign-out and password changes. The server hashes and compares passwords between two calls, so the
 //! second call checks that the hash is still the stored one.
 
-use super::{Attempt, Retry};
 use crate::auth::account::{Account, SessionToken};
 use crate::auth::{
     Claim, Secret, SignedIn, StoredPassword, Token, TokenKind, credential, invalid_token, wrong_password,
 };
-use crate::{Abort, Code, Database, Failure, GlobalId, Session};
+use crate::database::transact::Attempt;
+use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
+use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
     /// The password hash of a login, if there is such a user and it has a password.
     ///
     /// # Errors
     /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
-    pub async fn password_of_login(&self, login: &str) -> Result<Option<StoredPassword>, Abort> {
-        Ok(Retry::new(self).begin().await?.account_by_login(login).await?.and_then(Account::stored_password))
+    pub fn password_of_login<'f>(
+        &'f self,
+        login: &'f str,
+    ) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
+        Box::pin(async move {
+            Ok(self.begin_read().await?.account_by_login(login).await?.and_then(Account::stored_password))
+        })
     }
 
     /// The password hash of a signed-in user.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` without a valid session token; those of the node.
-    pub async fn password_of_session(&self, session: &Session) -> Result<Option<StoredPassword>, Abort> {
-        Ok(Retry::new(self).begin().await?.own_session(session).await?.1.stored_password())
+    pub fn password_of_session<'f>(
+        &'f self,
+        session: &'f Session,
+    ) -> BoxFuture<'f, Result<Option<StoredPassword>, TransactionError>> {
+        Box::pin(async move { Ok(self.begin_read().await?.own_session(session).await?.1.stored_password()) })
     }
 
     /// Starts a session, after the server has found the password to match.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; those of the node.
-    pub async fn sign_in(&self, matched: &StoredPassword) -> Result<SignedIn, Abort> {
-        Retry::new(self)
-            .run(|attempt| {
+    pub fn sign_in<'f>(&'f self, matched: &'f StoredPassword) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
                     let account = attempt.account_by_id(matched.user).await?;
                     let account = account.filter(|account| account.has_password(matched)).ok_or_else(wrong_password)?;
                     if account.state.blocked {
-                        return Err(Failure::new(
+                        return Err(ApiError::new(
                             Code::Forbidden,
                             "This account is blocked: contact the administrator.",
                         )
@@ -45,21 +54,22 @@ impl Database {
                     if account.user.verified(&attempt.catalog) == Some(false) {
                         let message =
                             "This address is not verified yet: follow the link in the mail, or request a new one.";
-                        return Err(Failure::new(Code::Forbidden, message).into());
+                        return Err(ApiError::new(Code::Forbidden, message).into());
                     }
                     attempt.start_session(account)
                 })
             })
             .await
+        })
     }
 
     /// Replaces a session's token. The old one works for another 30 seconds; any later use of it ends the session.
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub async fn refresh(&self, session: &Session) -> Result<SignedIn, Abort> {
-        Retry::new(self)
-            .run(|attempt| {
+    pub fn refresh<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
                     let (id, mut account) = attempt.own_session(session).await?;
                     let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
@@ -68,15 +78,16 @@ impl Database {
                 })
             })
             .await
+        })
     }
 
     /// Ends a session. With a JWT, invalidates all tokens that its subject was issued so far.
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub async fn sign_out(&self, session: &Session) -> Result<(), Abort> {
-        Retry::new(self)
-            .run(|attempt| {
+    pub fn sign_out<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
                     if let Claim::Jwt(jwt) = &session.claim {
                         attempt.identify(session).await?;
@@ -96,20 +107,21 @@ impl Database {
                 })
             })
             .await
+        })
     }
 
     /// Sets the password, after the server has found the old one to match. Ends the user's other sessions.
     ///
     /// # Errors
     /// As [`Database::password_of_session`]; `UNAUTHENTICATED` if the password has changed meanwhile.
-    pub async fn change_password(
-        &self,
-        session: &Session,
-        old: &StoredPassword,
-        new_hash: &Secret,
-    ) -> Result<(), Abort> {
-        Retry::new(self)
-            .run(|attempt| {
+    pub fn change_password<'f>(
+        &'f self,
+        session: &'f Session,
+        old: &'f StoredPassword,
+        new_hash: &'f Secret,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
                     let (own, mut account) = attempt.own_session(session).await?;
                     if !account.has_password(old) {
@@ -122,42 +134,43 @@ impl Database {
                 })
             })
             .await
+        })
     }
 }
 
 impl Attempt<'_> {
-    pub(super) fn require_passwords(&mut self) -> Result<(), Failure> {
+    pub(super) fn require_passwords(&mut self) -> Result<(), ApiError> {
         if self.directory().0.has_passwords() {
             return Ok(());
         }
         let message = "This database has no password sign-in: its schema needs a collection with @account(login:).";
-        Err(Failure::new(Code::NotFound, message))
+        Err(ApiError::new(Code::NotFound, message))
     }
 
-    pub(super) async fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, Abort> {
+    pub(super) async fn account_by_login(&mut self, login: &str) -> Result<Option<Account>, TransactionError> {
         self.require_passwords()?;
         let (directory, transaction) = self.directory();
         Ok(directory.by_login(transaction, login).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
-    pub(super) async fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, Abort> {
+    pub(super) async fn account_by_id(&mut self, id: GlobalId) -> Result<Option<Account>, TransactionError> {
         self.require_passwords()?;
         let (directory, transaction) = self.directory();
         Ok(directory.by_id(transaction, id).await?.map(|user| Account::of(transaction, user)).transpose()?)
     }
 
     /// Adds a session to an account, and saves the account.
-    pub(super) fn start_session(&mut self, mut account: Account) -> Result<SignedIn, Abort> {
+    pub(super) fn start_session(&mut self, mut account: Account) -> Result<SignedIn, TransactionError> {
         let signed_in = account.start_session(&mut self.transaction, self.database.node().runtime())?;
         account.save(&mut self.transaction);
         Ok(signed_in)
     }
 
     /// The id of the caller's session, and its account.
-    async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), Abort> {
+    async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), TransactionError> {
         self.identify(session).await?;
         let Claim::Token(Token { kind: TokenKind::Session, digest }) = session.claim else {
-            return Err(Failure::new(Code::Unauthenticated, "This needs a session token: sign in first.").into());
+            return Err(ApiError::new(Code::Unauthenticated, "This needs a session token: sign in first.").into());
         };
         let found = SessionToken::resolve(&mut self.transaction, self.database.id(), digest).await?;
         Ok(found.map(|(token, account)| (token.session, account)).ok_or_else(invalid_token)?)

@@ -1,11 +1,12 @@
 //! What admins do with users: list, block, unblock and sign out.
 
-use super::{Attempt, Retry};
 use crate::auth::account::Account;
 use crate::auth::user::User;
 use crate::auth::{self, MailKind, Scope, UserInfo, credential};
-use crate::{Abort, Database, GlobalId, Session};
+use crate::database::transact::Attempt;
+use crate::{Database, GlobalId, Session, TransactionError};
 use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Document, Space, key};
 
 const PAGE_MAX: usize = 1_000;
@@ -22,84 +23,106 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin; those of the node.
-    pub async fn users(
-        &self,
-        session: &Session,
+    pub fn users<'f>(
+        &'f self,
+        session: &'f Session,
         after: Option<GlobalId>,
         limit: usize,
-    ) -> Result<Vec<UserInfo>, Abort> {
-        let mut attempt = Retry::new(self).begin_as_admin(session, Scope::Database).await?;
-        attempt.transaction.read_only();
-        let Some(collection) = attempt.catalog.account.map(|account| account.collection) else { return Ok(Vec::new()) };
-        let mut range = key::documents(self.id(), collection);
-        if let Some(after) = after {
-            range.start = key::successor(&key::document(self.id(), collection, after.document));
-        }
-        let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
-        let mut users = Vec::new();
-        for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
-            Document::open(&cell.value)?;
-            let id = GlobalId { collection, document: key::document_id(&row)? };
-            users.push(attempt.describe(User { database: self.id(), id, cell })?);
-        }
-        Ok(users)
+    ) -> BoxFuture<'f, Result<Vec<UserInfo>, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
+            attempt.transaction.read_only();
+            let Some(collection) = attempt.catalog.account.map(|account| account.collection) else {
+                return Ok(Vec::new());
+            };
+            let mut range = key::documents(self.id(), collection);
+            if let Some(after) = after {
+                range.start = key::successor(&key::document(self.id(), collection, after.document));
+            }
+            let scan = Scan { range, reverse: false, limit: limit.clamp(1, PAGE_MAX) };
+            let mut users = Vec::new();
+            for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
+                Document::open(&cell.value)?;
+                let id = GlobalId { collection, document: key::document_id(&row)? };
+                users.push(attempt.describe(User { database: self.id(), id, cell })?);
+            }
+            Ok(users)
+        })
     }
 
     /// Signs a user out, and refuses its sign-ins and JWTs. `user` is a global id, a login or a JWT subject.
     ///
     /// # Errors
     /// As [`Database::users`]; `NOT_FOUND`.
-    pub async fn block_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
-        self.manage_user(session, user, UserAction::Block).await
+    pub fn block_user<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::Block).await })
     }
 
     /// Lets a blocked user sign in again.
     ///
     /// # Errors
     /// As [`Database::block_user`].
-    pub async fn unblock_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
-        self.manage_user(session, user, UserAction::Unblock).await
+    pub fn unblock_user<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::Unblock).await })
     }
 
     /// Invalidates all of a user's sessions, JWTs and reset tokens.
     ///
     /// # Errors
     /// As [`Database::block_user`].
-    pub async fn sign_out_user(&self, session: &Session, user: &str) -> Result<(), Abort> {
-        self.manage_user(session, user, UserAction::SignOut).await
+    pub fn sign_out_user<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move { self.manage_user(session, user, UserAction::SignOut).await })
     }
 
     /// Invalidates the JWTs that a subject was issued so far. It needs no record.
     ///
     /// # Errors
     /// As [`Database::users`]; `PRECONDITION_FAILED` during an upgrade.
-    pub async fn sign_out_subject(&self, session: &Session, subject: &str) -> Result<(), Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
-            auth::require_level(self.node(), &mut attempt.transaction).await?;
-            credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
-            attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+    pub fn sign_out_subject<'f>(
+        &'f self,
+        session: &'f Session,
+        subject: &'f str,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    auth::require_level(self.node(), &mut attempt.transaction).await?;
+                    credential::sign_out_subject(&mut attempt.transaction, self.id(), subject, attempt.now)?;
+                    attempt.audit("user.sign-out", &format!("jwt:{subject}"))?;
+                    Ok(())
+                })
+            })
+            .await
+        })
     }
 
-    async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), Abort> {
-        let mut retry = Retry::new(self);
-        loop {
-            let mut attempt = retry.begin_as_admin(session, Scope::Database).await?;
-            attempt.manage_user(name, action).await?;
-            if retry.commit(attempt).await? {
-                return Ok(());
-            }
-        }
+    async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), TransactionError> {
+        self.transact(self.control_options(), |attempt| {
+            Box::pin(async move {
+                attempt.require_admin(session, Scope::Database).await?;
+                attempt.manage_user(name, action).await?;
+                Ok(())
+            })
+        })
+        .await
     }
 }
 
 impl Attempt<'_> {
-    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), Abort> {
+    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), TransactionError> {
         let now = self.now;
         let (directory, transaction) = self.directory();
         let user = directory.find(transaction, name).await?;
@@ -122,7 +145,7 @@ impl Attempt<'_> {
         self.audit(action, &account.user.id.to_string())
     }
 
-    fn describe(&mut self, user: User) -> Result<UserInfo, Abort> {
+    fn describe(&mut self, user: User) -> Result<UserInfo, TransactionError> {
         let account = Account::of(&mut self.transaction, user)?;
         let expiries = account.session_expiries(&self.transaction)?;
         let Account { user, state } = account;

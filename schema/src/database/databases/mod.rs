@@ -4,20 +4,20 @@ mod changes;
 mod cleanup;
 mod maintenance;
 
-use super::control::Retry;
 use super::registry::{self, DatabaseInfo, MAIN, MAIN_NAME};
 use super::{Database, Error};
 use crate::auth::api_key::KeyRing;
 use crate::auth::time::DAY;
 use crate::auth::{Installed, KeyInfo, Scope, Secret};
+use crate::database::transact::{self, OpenTransaction};
 use crate::meta::{CLUSTER, Marker};
 use crate::plan::Limits;
-use crate::{Abort, Session};
+use crate::{Session, TransactionError};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
-use vivarium_consensus::{Consistency, Node, Transaction};
-use vivarium_storage::runtime::Task;
+use vivarium_consensus::{Consistency, Node};
+use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{DatabaseId, Version};
 
 /// How long before its expiry a key counts as expiring.
@@ -63,13 +63,15 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn open_main(&self) -> Result<Database, Error> {
-        self.main().load().await?;
-        self.maintenance.get_or_init(|| {
-            self.main().spawn_tasks();
-            maintenance::spawn(&self.hosted)
-        });
-        Ok(self.main().clone())
+    pub fn open_main(&self) -> BoxFuture<'_, Result<Database, Error>> {
+        Box::pin(async move {
+            self.main().load().await?;
+            self.maintenance.get_or_init(|| {
+                self.main().spawn_tasks();
+                maintenance::spawn(&self.hosted)
+            });
+            Ok(self.main().clone())
+        })
     }
 
     /// The database of this name. A miss is confirmed at the newest version. A database that was just dropped may still
@@ -77,23 +79,25 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn get(&self, name: &str) -> Result<Option<Database>, Abort> {
-        if name == MAIN_NAME {
-            return Ok(Some(self.main().clone()));
-        }
-        for consistency in [Consistency::Stale, Consistency::Strong] {
-            if let Some(slot) = self.hosted.name_table(consistency).await?.slots.get(name) {
-                return Ok(Some(self.hosted.open(slot)));
+    pub fn get<'f>(&'f self, name: &'f str) -> BoxFuture<'f, Result<Option<Database>, TransactionError>> {
+        Box::pin(async move {
+            if name == MAIN_NAME {
+                return Ok(Some(self.main().clone()));
             }
-        }
-        Ok(None)
+            for consistency in [Consistency::Stale, Consistency::Strong] {
+                if let Some(slot) = self.hosted.name_table(consistency).await?.slots.get(name) {
+                    return Ok(Some(self.hosted.open(slot)));
+                }
+            }
+            Ok(None)
+        })
     }
 
     /// Whether the local store has seen the first key.
     ///
     /// # Errors
     /// Those of the node.
-    pub fn is_closed(&self) -> Result<bool, Abort> {
+    pub fn is_closed(&self) -> Result<bool, TransactionError> {
         Ok(self.main().node().store()?.snapshot().catalog_version(Marker::Closed.id()) != Version(0))
     }
 
@@ -101,16 +105,18 @@ impl Databases {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is a cluster admin; those of the node.
-    pub async fn list(&self, session: &Session) -> Result<Vec<DatabaseInfo>, Abort> {
-        let mut attempt = Retry::new(self.main()).begin_as_admin(session, Scope::Cluster).await?;
-        Ok(registry::all(&mut attempt.transaction).await?)
+    pub fn list<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, TransactionError>> {
+        Box::pin(async move {
+            let mut attempt = self.main().begin_admin_read(session, Scope::Cluster).await?;
+            Ok(registry::all(&mut attempt.transaction).await?)
+        })
     }
 
     /// As [`Databases::list`], from the local store and for the process itself.
     ///
     /// # Errors
     /// Those of the node.
-    pub fn list_local(&self) -> Result<Vec<DatabaseInfo>, Abort> {
+    pub fn list_local(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
         self.hosted.list()
     }
 
@@ -119,16 +125,20 @@ impl Databases {
     ///
     /// # Errors
     /// `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade; those of the node.
-    pub async fn install_key(&self, name: &str, token: &Secret) -> Result<Installed, Abort> {
-        self.main().install_key(name, token).await
+    pub fn install_key<'f>(
+        &'f self,
+        name: &'f str,
+        token: &'f Secret,
+    ) -> BoxFuture<'f, Result<Installed, TransactionError>> {
+        Box::pin(async move { self.main().install_key(name, token).await })
     }
 
     /// The keys of all scopes that expire within 14 days and have no successor.
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn expiring_keys(&self) -> Result<Vec<KeyInfo>, Abort> {
-        self.hosted.expiring_keys().await
+    pub fn expiring_keys(&self) -> BoxFuture<'_, Result<Vec<KeyInfo>, TransactionError>> {
+        Box::pin(async move { self.hosted.expiring_keys().await })
     }
 
     /// Does now what background work does periodically: records the use of tokens, removes obsolete credentials and
@@ -136,10 +146,12 @@ impl Databases {
     ///
     /// # Errors
     /// Those of the node.
-    pub async fn clean_up(&self) -> Result<(), Abort> {
-        self.hosted.flush_activity().await?;
-        self.hosted.expire(self.hosted.now()).await?;
-        self.hosted.purge().await
+    pub fn clean_up(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.hosted.flush_activity().await?;
+            self.hosted.expire(self.hosted.now()).await?;
+            self.hosted.purge().await
+        })
     }
 }
 
@@ -148,17 +160,17 @@ impl Hosted {
         self.main.node().runtime().now_micros()
     }
 
-    async fn read(&self, consistency: Consistency) -> Result<Transaction, Abort> {
-        let mut transaction = self.main.node().begin(consistency, self.main.default_deadline()).await?;
+    async fn read(&self, consistency: Consistency) -> Result<OpenTransaction, TransactionError> {
+        let mut transaction = transact::begin(self.main.node(), consistency, self.main.default_deadline()).await?;
         transaction.read_only();
         Ok(transaction)
     }
 
-    fn list(&self) -> Result<Vec<DatabaseInfo>, Abort> {
+    fn list(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
         Ok(registry::all_in(&self.main.node().store()?.snapshot())?)
     }
 
-    async fn name_table(&self, consistency: Consistency) -> Result<Arc<NameTable>, Abort> {
+    async fn name_table(&self, consistency: Consistency) -> Result<Arc<NameTable>, TransactionError> {
         let mut transaction = self.read(consistency).await?;
         let version = Marker::Registry.version(&transaction);
         if self.others.load().version < version {
@@ -173,7 +185,7 @@ impl Hosted {
     fn open(&self, slot: &Slot) -> Database {
         let open = || {
             let main = &self.main.inner;
-            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), main.hub.clone());
+            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), main.subscriptions.clone());
             database.spawn_tasks();
             database
         };
@@ -181,18 +193,18 @@ impl Hosted {
     }
 
     /// All live databases. Opening one resumes its interrupted schema change; its schema is compiled only on demand.
-    async fn open_all(&self) -> Result<Vec<Database>, Abort> {
+    async fn open_all(&self) -> Result<Vec<Database>, TransactionError> {
         let table = self.name_table(Consistency::Stale).await?;
         Ok([self.main.clone()].into_iter().chain(table.slots.values().map(|slot| self.open(slot))).collect())
     }
 
     /// The owners of keys and audit logs, with their names for the log.
-    fn owners(&self) -> Result<BTreeMap<DatabaseId, String>, Abort> {
+    fn owners(&self) -> Result<BTreeMap<DatabaseId, String>, TransactionError> {
         let live = self.list()?.into_iter().filter(DatabaseInfo::is_live).map(|info| (info.id, info.name));
         Ok(live.chain([(CLUSTER, "(cluster)".to_owned())]).collect())
     }
 
-    async fn expiring_keys(&self) -> Result<Vec<KeyInfo>, Abort> {
+    async fn expiring_keys(&self) -> Result<Vec<KeyInfo>, TransactionError> {
         let (mut transaction, now) = (self.read(Consistency::Stale).await?, self.now());
         let mut expiring = Vec::new();
         for owner in self.owners()?.into_keys() {

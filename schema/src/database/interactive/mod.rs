@@ -6,20 +6,21 @@
 mod scan;
 mod write;
 
+pub use super::transact::Attempts;
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 
 use super::Database;
 use super::authorize::Authorization;
 use super::begin::REVOCATION_LAG_MAX;
-use super::mutate::back_off;
+use super::transact::{OpenTransaction, WriteChecks};
 use crate::catalog::Collection;
 use crate::plan::Limits;
 use crate::view::View;
-use crate::{Abort, Catalog, Code, Failure, Session};
+use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
-use vivarium_consensus::{CommitOptions, Consistency, Error, ReadLimit, RetryTicket, Savepoint, Transaction};
-use vivarium_storage::runtime::{Instant, mutant};
+use vivarium_consensus::{Consistency, Error, ReadLimit, Savepoint};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 use vivarium_storage::{CollectionId, Version};
 
 /// What a transaction may do.
@@ -36,7 +37,7 @@ pub struct Interactive {
     database: Database,
     session: Session,
     caller: Authorization,
-    transaction: Transaction,
+    transaction: OpenTransaction,
     mode: Mode,
     now_micros: i64,
     deadline: Instant,
@@ -45,48 +46,40 @@ pub struct Interactive {
     checked: Savepoint,
 }
 
-/// The attempts of one piece of work that runs again when it conflicts. They keep their place in the leader's queue.
-#[derive(Default)]
-pub struct Attempts {
-    ticket: RetryTicket,
-    count: u32,
-}
-
 impl Database {
     /// Begins a transaction at the newest snapshot, and confirms the caller in it.
     ///
     /// # Errors
     /// As [`Database::authenticate`]; those of the node.
-    pub async fn begin(&self, session: &Session, mode: Mode, deadline: Instant) -> Result<Interactive, Abort> {
-        let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
-        if mode == Mode::ReadOnly {
-            transaction.read_only();
-        }
-        transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
-        Ok(Interactive {
-            database: self.clone(),
-            session: session.clone(),
-            caller,
-            transaction,
-            mode,
-            now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
-            deadline,
-            savepoints: Vec::new(),
-            checked: Savepoint::default(),
+    pub fn begin<'f>(
+        &'f self,
+        session: &'f Session,
+        mode: Mode,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<Interactive, TransactionError>> {
+        Box::pin(async move {
+            let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
+            if mode == Mode::ReadOnly {
+                transaction.read_only();
+            }
+            transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
+            Ok(Interactive {
+                database: self.clone(),
+                session: session.clone(),
+                caller,
+                transaction,
+                mode,
+                now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
+                deadline,
+                savepoints: Vec::new(),
+                checked: Savepoint::default(),
+            })
         })
     }
 
     /// The limits of its operations.
     pub fn limits(&self) -> &Limits {
         &self.inner.limits
-    }
-}
-
-impl Attempts {
-    /// Waits before the next attempt.
-    pub async fn back_off(&mut self, database: &Database) {
-        self.count += 1;
-        back_off(database, self.count).await;
     }
 }
 
@@ -125,22 +118,24 @@ impl Interactive {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` if the credential has been revoked or has expired; `Conflict` if the caller's rules have changed.
-    pub async fn resume(&mut self, deadline: Instant) -> Result<(), Abort> {
-        let recent = Consistency::Within(REVOCATION_LAG_MAX);
-        let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
-        if (now.policy().is_some() || self.caller.policy().is_some()) && !now.is_equivalent(&self.caller) {
-            return Err(Error::Conflict.into());
-        }
-        self.deadline = deadline;
-        self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
-        Ok(())
+    pub fn resume(&mut self, deadline: Instant) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move {
+            let recent = Consistency::Within(REVOCATION_LAG_MAX);
+            let (now, _) = self.database.authorize_at(&self.session, recent, deadline).await?;
+            if (now.policy().is_some() || self.caller.policy().is_some()) && !now.is_equivalent(&self.caller) {
+                return Err(Error::Conflict.into());
+            }
+            self.deadline = deadline;
+            self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
+            Ok(())
+        })
     }
 
     /// Sets a savepoint, and returns its depth: the number of those before it.
     ///
     /// # Errors
     /// `TooLarge`.
-    pub fn savepoint(&mut self) -> Result<usize, Abort> {
+    pub fn savepoint(&mut self) -> Result<usize, TransactionError> {
         self.checked = self.transaction.savepoint_after(self.checked)?;
         self.savepoints.push(self.checked);
         Ok(self.savepoints.len() - 1)
@@ -168,21 +163,26 @@ impl Interactive {
     ///
     /// # Errors
     /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
-    /// [`Transaction::commit`].
-    pub async fn commit(self, attempts: Option<&mut Attempts>, deadline: Instant) -> Result<Version, Abort> {
-        let Interactive { database, caller, mut transaction, .. } = self;
-        if transaction.is_read_only() {
-            return Ok(transaction.version());
-        }
-        transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
-        caller.dual_write(&database, &mut transaction).await?;
-        database.check_write(&mut transaction).await?;
-        let options = CommitOptions::default();
-        let outcome = match attempts {
-            Some(attempts) => transaction.commit_with_ticket(options, &mut attempts.ticket, deadline).await?,
-            None => transaction.commit(options, deadline).await?,
-        };
-        Ok(outcome.version)
+    /// [`vivarium_consensus::Transaction::commit`].
+    pub fn commit(
+        self,
+        attempts: Option<&mut Attempts>,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Version, TransactionError>> {
+        Box::pin(async move {
+            let Interactive { database, caller, mut transaction, .. } = self;
+            if transaction.is_read_only() {
+                return Ok(transaction.version());
+            }
+            transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+            let checks = WriteChecks {
+                catalog: &caller.schema.catalog,
+                has_diagnostics: caller.has_diagnostics(),
+                has_quota: true,
+                dual_write_refused: None,
+            };
+            database.commit(transaction, checks, attempts, deadline).await
+        })
     }
 
     fn view(&mut self) -> View<'_> {
@@ -191,12 +191,12 @@ impl Interactive {
     }
 
     /// A collection of the caller's API, if that has the operation.
-    fn offering(&self, id: CollectionId, verb: &str, has: fn(&Collection) -> bool) -> Result<&Collection, Failure> {
+    fn offering(&self, id: CollectionId, verb: &str, has: fn(&Collection) -> bool) -> Result<&Collection, ApiError> {
         match self.catalog().collection(id) {
             Some(collection) if has(collection) => Ok(collection),
             found => {
                 let name = found.map_or("these records", |collection| &collection.plural);
-                Err(Failure::new(Code::Forbidden, format!("You may not {verb} {name}.")))
+                Err(ApiError::new(Code::Forbidden, format!("You may not {verb} {name}.")))
             }
         }
     }

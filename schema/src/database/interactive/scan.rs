@@ -7,14 +7,14 @@ use crate::filter::{Criterion, Operator};
 use crate::plan::bind::Binder;
 use crate::plan::explain::SelectExplainer;
 use crate::plan::variables::Variables;
-use crate::query::order::{OrderKey, OrderLeaf, Step};
+use crate::query::order::{OrderKey, OrderLeaf, OrderStep};
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
 use crate::view::{EntryCount, IndexRef, Record, Statistics};
-use crate::{Abort, Code, Failure};
+use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// The largest limit that a top-k sort serves. Beyond it the caller sorts.
@@ -65,7 +65,7 @@ impl Interactive {
     /// # Errors
     /// `FORBIDDEN` for a collection that the caller may not list, or a field that it may not filter or sort by;
     /// `QUERY_TOO_COMPLEX` for a full scan that `limits.refuse_scans` forbids.
-    pub fn scan(&self, query: &Query) -> Result<Scan, Failure> {
+    pub fn scan(&self, query: &Query) -> Result<Scan, ApiError> {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
@@ -102,9 +102,9 @@ impl Interactive {
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller may see plans.
-    pub fn explain(&self, scan: &Scan) -> Result<Vec<String>, Failure> {
+    pub fn explain(&self, scan: &Scan) -> Result<Vec<String>, ApiError> {
         if !self.has_diagnostics() {
-            return Err(Failure::new(Code::Forbidden, "Only admins may see plans."));
+            return Err(ApiError::new(Code::Forbidden, "Only admins may see plans."));
         }
         let explainer = SelectExplainer { catalog: &self.caller.schema.catalog, analysis: None };
         Ok(scan.parts.iter().flat_map(|part| explainer.lines(&part.plan)).collect())
@@ -114,31 +114,37 @@ impl Interactive {
     ///
     /// # Errors
     /// Those of [`Reader::read`].
-    pub async fn next(&mut self, scan: &mut Scan) -> Result<Vec<Record>, Abort> {
-        while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
-            let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
-            if part.is_new() {
-                self.database.note_use(&part.plan.indexes());
-            }
-            match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
-                None => drop(scan.parts.pop_front()),
-                Some(records) if records.is_empty() => {}
-                Some(mut records) => {
-                    records.truncate(scan.left);
-                    scan.left -= records.len();
-                    return Ok(records);
+    pub fn next<'f>(&'f mut self, scan: &'f mut Scan) -> BoxFuture<'f, Result<Vec<Record>, TransactionError>> {
+        Box::pin(async move {
+            while let Some(part) = scan.parts.front_mut().filter(|_| scan.left > 0) {
+                let (deadline, memory_bytes_max) = (self.deadline, self.database.limits().memory_bytes_max);
+                if part.is_new() {
+                    self.database.note_use(&part.plan.indexes());
+                }
+                match part.next(&mut Reader::new(self.view(), deadline, memory_bytes_max)).await? {
+                    None => drop(scan.parts.pop_front()),
+                    Some(records) if records.is_empty() => {}
+                    Some(mut records) => {
+                        records.truncate(scan.left);
+                        scan.left -= records.len();
+                        return Ok(records);
+                    }
                 }
             }
-        }
-        Ok(Vec::new())
+            Ok(Vec::new())
+        })
     }
 
     /// The record of each id that a reference or a write has led to; `None` if it is absent or hidden.
     ///
     /// # Errors
     /// Those of the transaction.
-    pub async fn get(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Option<Record>>, Abort> {
-        self.view().records(collection, ids).await
+    pub fn get<'f>(
+        &'f mut self,
+        collection: CollectionId,
+        ids: &'f [DocumentId],
+    ) -> BoxFuture<'f, Result<Vec<Option<Record>>, TransactionError>> {
+        Box::pin(async move { self.view().records(collection, ids).await })
     }
 
     /// Whether a stored reference to the collection may lead to a record that the caller does not see.
@@ -150,19 +156,21 @@ impl Interactive {
     ///
     /// # Errors
     /// `FORBIDDEN` unless the caller may read the field on all records; those of the transaction.
-    pub async fn links(
-        &mut self,
+    pub fn links<'f>(
+        &'f mut self,
         (collection, field): (CollectionId, FieldId),
-        records: &[Record],
-    ) -> Result<Vec<Vec<DocumentId>>, Abort> {
-        let field = self.catalog().collection(collection).and_then(|collection| collection.field(field));
-        let Some(FieldKind::ManyToMany { target, links, .. }) =
-            field.filter(|field| field.is_queryable()).map(|field| field.kind)
-        else {
-            return Err(Failure::new(Code::Forbidden, "You may not list these links.").into());
-        };
-        let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
-        self.view().relatives(IndexRef::new(links, target), &parents, usize::MAX).await
+        records: &'f [Record],
+    ) -> BoxFuture<'f, Result<Vec<Vec<DocumentId>>, TransactionError>> {
+        Box::pin(async move {
+            let field = self.catalog().collection(collection).and_then(|collection| collection.field(field));
+            let Some(FieldKind::ManyToMany { target, links, .. }) =
+                field.filter(|field| field.is_queryable()).map(|field| field.kind)
+            else {
+                return Err(ApiError::new(Code::Forbidden, "You may not list these links.").into());
+            };
+            let parents: Vec<DocumentId> = records.iter().map(|record| record.id).collect();
+            self.view().relatives(IndexRef::new(links, target), &parents, usize::MAX).await
+        })
     }
 }
 
@@ -175,7 +183,7 @@ struct ScanPlanner<'a> {
 
 impl ScanPlanner<'_> {
     /// The parts that yield the records in this order; `None` if that would take a sort of all of them.
-    fn ordered(&self, criteria: &[Criterion], order: &[SortKey]) -> Result<Option<VecDeque<Batches>>, Failure> {
+    fn ordered(&self, criteria: &[Criterion], order: &[SortKey]) -> Result<Option<VecDeque<Batches>>, ApiError> {
         let mut keys = order.iter().map(|key| self.order_key(key, criteria)).collect::<Result<Vec<_>, _>>()?;
         let whole = self.part(criteria, keys.clone())?;
         if order.is_empty() || whole.plan.access_path.streams() {
@@ -203,7 +211,7 @@ impl ScanPlanner<'_> {
         self.collection.indexes.iter().flat_map(|index| &index.elements).any(|element| element.path == path)
     }
 
-    fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, Failure> {
+    fn part(&self, criteria: &[Criterion], keys: Vec<OrderKey>) -> Result<Batches, ApiError> {
         let mut select = Select::new(self.collection, Window::first(self.limit.unwrap_or(0)));
         select.order = Order::new(self.collection, keys);
         if !criteria.is_empty() {
@@ -215,11 +223,11 @@ impl ScanPlanner<'_> {
         })
     }
 
-    fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, Failure> {
+    fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, ApiError> {
         let (catalog, path) = (self.binder.catalog, key.path.as_slice());
         let field = self.collection.queryable_field(catalog, path);
         let Some(field) = field.filter(|field| matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))) else {
-            return Err(Failure::new(
+            return Err(ApiError::new(
                 Code::Forbidden,
                 format!("You may not sort {} by this field.", self.collection.name),
             ));
@@ -228,7 +236,7 @@ impl ScanPlanner<'_> {
             |length| self.collection.field_at(catalog, &path[..length]).is_some_and(|field| field.is_non_null());
         let is_never_null = (1..=path.len()).all(is_required) || criteria.iter().any(|each| each.rejects_null(path));
         Ok(OrderKey {
-            steps: path[..path.len() - 1].iter().copied().map(Step::Embedded).collect(),
+            steps: path[..path.len() - 1].iter().copied().map(OrderStep::Embedded).collect(),
             leaf: OrderLeaf::Field(field.id),
             direction: key.direction,
             natural_nulls: is_never_null || key.nulls_first == (key.direction == Direction::Ascending),

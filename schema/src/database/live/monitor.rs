@@ -1,8 +1,9 @@
 //! Detects that a node with subscribers is cut off, which they could not tell from an idle database.
 
-use super::hub::Counter;
 use super::message::Interruption;
-use crate::{Code, Failure};
+use super::subscription_registry::Counter;
+use crate::database::transact;
+use crate::{ApiError, Code};
 use std::time::Duration;
 use tokio::sync::watch;
 use vivarium_consensus::{Consistency, Error, Node};
@@ -48,7 +49,7 @@ async fn probe(node: &Node, cut_offs: &Counter) -> Interruption {
     loop {
         runtime::sleep(pause).await;
         let asked = runtime::now();
-        match node.begin(Consistency::Strong, asked + PROBE_TIMEOUT).await {
+        match transact::begin(node, Consistency::Strong, asked + PROBE_TIMEOUT).await {
             Ok(_) => (confirmed, pause) = (asked, PROBE_INTERVAL),
             Err(stopped @ Error::Stopped(_)) => return stopped.into(),
             Err(_) if runtime::now() - confirmed < CUT_OFF_AFTER => pause = RETRY_PAUSE,
@@ -58,7 +59,7 @@ async fn probe(node: &Node, cut_offs: &Counter) -> Interruption {
                 cut_offs.increment();
                 let message =
                     "This node has lost contact with the leader: subscribe again, at another node if possible.";
-                return Failure::new(Code::Unavailable, message).into();
+                return ApiError::new(Code::Unavailable, message).into();
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::{Error, diff};
 use crate::auth::{self, audit};
 use crate::database::registry::Registration;
-use crate::{Abort, Catalog, feature_level};
+use crate::{Catalog, TransactionError, feature_level};
 use vivarium_consensus::{FeatureLevel, Node, Transaction};
 use vivarium_storage::DatabaseId;
 
@@ -14,8 +14,8 @@ pub(super) async fn check_applicable(
     target: &Catalog,
 ) -> Result<(), Error> {
     let refused = |abort| match abort {
-        Abort::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
-        Abort::Consensus(error) => error.into(),
+        TransactionError::Failed(failure) => Error::Refused(format!("Nothing was applied. {}", failure.message)),
+        TransactionError::Consensus(error) => error.into(),
     };
     Registration::new(database).check_live(transaction).map_err(refused)?;
     if target.has_rules() || target.account.is_some() {
@@ -35,7 +35,7 @@ pub(super) fn audit_changes(
     transaction: &mut Transaction,
     (previous, target): (&Catalog, &Catalog),
     actor: &str,
-) -> Result<(), Error> {
+) -> vivarium_consensus::Result<()> {
     for (coordinate, sentence) in diff::access::changes(previous, target) {
         let detail = format!("Version {}, {coordinate}: {sentence}", target.version);
         let event = audit::Event { time: node.runtime().now_micros(), actor, action: "access.change", detail: &detail };

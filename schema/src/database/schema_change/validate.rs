@@ -1,11 +1,12 @@
 //! Validates existing documents against the target catalog, without writing.
 
 use super::backfill::{BackfillError, deadline, occupied_range, records};
-use super::progress::{ProgressReport, Step};
+use super::progress::{ProgressReport, SchemaChangeStep};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator, duplicate_key};
 use super::throttle::Throttle;
 use crate::catalog::{Catalog, Collection};
 use crate::database::size;
+use crate::database::transact;
 use crate::migrate::{LostValues, Migration};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -74,7 +75,7 @@ impl Validator<'_> {
         mut visit: impl FnMut(DocumentId, Document<'_>) -> Result<(), BackfillError>,
     ) -> Result<LostValues, BackfillError> {
         let of = size::records(self.node, self.database, collection.id).await?;
-        self.report.begin(&collection.name, Step::Check, 0, of);
+        self.report.begin(&collection.name, SchemaChangeStep::Check, 0, of);
         let migrator = self.migrator(collection);
         let all = key::documents(self.database, collection.id);
         let Some(mut range) = occupied_range(self.node, Space::Document, all).await? else {
@@ -82,7 +83,7 @@ impl Validator<'_> {
         };
         let mut throttle = Throttle::new(self.node);
         loop {
-            let mut transaction = self.node.begin(Consistency::Strong, deadline()).await?;
+            let mut transaction = transact::begin(self.node, Consistency::Strong, deadline()).await?;
             transaction.read_only();
             let scan = Scan { range: range.clone(), reverse: false, limit: BATCH_DOCUMENTS };
             let rows = transaction.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();

@@ -1,0 +1,30 @@
+//! The error of everything that runs in a transaction.
+
+use crate::ApiError;
+
+/// Why a transaction ends early: a failure for the client, or an error to retry or reroute.
+#[derive(Debug)]
+pub enum TransactionError {
+    /// Reported to the client; everything is rolled back.
+    Failed(Box<ApiError>),
+    /// A node error: conflict (retry), unavailability or storage.
+    Consensus(vivarium_consensus::Error),
+}
+
+impl From<ApiError> for TransactionError {
+    fn from(failure: ApiError) -> TransactionError {
+        TransactionError::Failed(Box::new(failure))
+    }
+}
+
+impl From<vivarium_consensus::Error> for TransactionError {
+    fn from(error: vivarium_consensus::Error) -> TransactionError {
+        TransactionError::Consensus(error)
+    }
+}
+
+impl From<vivarium_storage::Error> for TransactionError {
+    fn from(error: vivarium_storage::Error) -> TransactionError {
+        TransactionError::Consensus(error.into())
+    }
+}

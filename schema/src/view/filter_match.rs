@@ -1,0 +1,185 @@
+//! Evaluates a filter for a batch of records: each relation is one batch of reads, whatever the number of records.
+
+use super::{IndexRef, Record, View};
+use crate::TransactionError;
+use crate::catalog::AccessOperation;
+use crate::filter::{Condition, Filter, Quantifier, Relation, RelationKind, Resolution, Scope, Truth, Unresolved};
+use std::collections::BTreeMap;
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
+
+impl View<'_> {
+    /// Which of the records match. Relations are followed in batches.
+    ///
+    /// # Errors
+    /// Those of the transaction.
+    pub async fn matches(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
+        let mut matches = self.evaluate_filter(filter, records).await?;
+        if let Some(operation) = filter.requires.filter(|_| self.policy().is_some()) {
+            let ids =
+                records.iter().zip(&matches).filter(|(_, matches)| **matches).map(|(record, _)| record.id).collect();
+            let permitted = self.permitted(filter.collection, operation, ids).await?;
+            matches = records.iter().map(|record| permitted.binary_search(&record.id).is_ok()).collect();
+        }
+        Ok(matches)
+    }
+
+    async fn evaluate_filter(&mut self, filter: &Filter, records: &[Record]) -> Result<Vec<bool>, TransactionError> {
+        let first = |record: &Record| filter.root.truth(&scope(record), &Unresolved);
+        let mut truths: Vec<Truth> = records.iter().map(first).collect();
+        if filter.relations.is_empty() {
+            return Ok(truths.into_iter().map(|truth| truth == Truth::True).collect());
+        }
+        // What is decided without relations needs none of them read.
+        let open: Vec<usize> = (0..records.len()).filter(|at| truths[*at] == Truth::Open).collect();
+        if !open.is_empty() {
+            let asked: Vec<&Record> = open.iter().map(|at| &records[*at]).collect();
+            let resolved = resolve(filter, self, &asked).await?;
+            for (at, record) in open.into_iter().zip(asked) {
+                truths[at] = filter.root.truth(&scope(record), &resolved);
+            }
+        }
+        Ok(truths.into_iter().map(|truth| truth == Truth::True).collect())
+    }
+}
+
+/// The value of each relation of a filter for each record of a batch.
+struct Resolved {
+    relations: Vec<RelationTruth>,
+}
+
+enum RelationTruth {
+    /// Of a reference: the records referred to that satisfy the condition, ascending.
+    Targets { field: FieldId, matching: Vec<DocumentId>, wanted: bool },
+    /// Of the others: by the record's own id.
+    Records(BTreeMap<DocumentId, Truth>),
+}
+
+impl Resolution for Resolved {
+    fn truth(&self, number: usize, scope: &Scope<'_>) -> Truth {
+        match &self.relations[number] {
+            RelationTruth::Targets { field, matching, wanted } => match scope.field(*field) {
+                ValueRef::Uuid(id) => Truth::of(matching.binary_search(&id).is_ok() == *wanted),
+                _ => Truth::of(!*wanted),
+            },
+            RelationTruth::Records(truths) => {
+                scope.id().and_then(|id| truths.get(&id)).copied().unwrap_or(Truth::Unknown)
+            }
+        }
+    }
+}
+
+/// Follows every relation of the filter for all records.
+async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, TransactionError> {
+    let mut relations = Vec::with_capacity(filter.relations.len());
+    for (number, relation) in filter.relations.iter().enumerate() {
+        let leaks = if matches!(relation.condition, Condition::Count(_)) { mutant("acc-07") } else { mutant("acc-06") };
+        let mut reader = RelationReader { view: view.unless_mutant(leaks) };
+        relations.push(match relation.kind {
+            RelationKind::Reference { field, .. } => {
+                let mut ids = Vec::new();
+                for record in records {
+                    filter.root.visit_related(number, &scope(record), &mut |scope| {
+                        if let ValueRef::Uuid(id) = scope.field(field) {
+                            ids.push(id);
+                        }
+                    });
+                }
+                reader.targets(relation, field, ids).await?
+            }
+            _ => reader.by_record(relation, records).await?,
+        });
+    }
+    Ok(Resolved { relations })
+}
+
+fn scope(record: &Record) -> Scope<'_> {
+    Scope::document(record.document(), record.id)
+}
+
+struct RelationReader<'a> {
+    view: View<'a>,
+}
+
+impl RelationReader<'_> {
+    async fn targets(
+        &mut self,
+        relation: &Relation,
+        field: FieldId,
+        ids: Vec<DocumentId>,
+    ) -> Result<RelationTruth, TransactionError> {
+        Ok(match &relation.condition {
+            // Referential integrity guarantees that the target exists.
+            Condition::Exists(wanted) => {
+                let matching = self.view.permitted(relation.target, AccessOperation::Read, ids).await?;
+                RelationTruth::Targets { field, matching, wanted: *wanted }
+            }
+            Condition::Matches(filter) => {
+                let matching = self.matching(relation.target, filter, ids).await?;
+                RelationTruth::Targets { field, matching, wanted: true }
+            }
+            Condition::Quantified(..) | Condition::Count(_) => unreachable!("a reference leads to one record"),
+        })
+    }
+
+    async fn by_record(&mut self, relation: &Relation, records: &[&Record]) -> Result<RelationTruth, TransactionError> {
+        let parents = ascending(records.iter().map(|record| record.id).collect());
+        let relatives = match relation.kind {
+            RelationKind::Unique { index, .. } => {
+                let found = self.view.referrers(IndexRef::new(index, relation.target), &parents).await?;
+                found.into_iter().map(Vec::from_iter).collect()
+            }
+            RelationKind::Many { index, .. } | RelationKind::Links { index, .. } => {
+                self.view.relatives(IndexRef::new(index, relation.target), &parents, usize::MAX).await?
+            }
+            RelationKind::Reference { .. } => unreachable!("references are read from the record"),
+        };
+        let truths = match &relation.condition {
+            Condition::Count(test) => relatives
+                .iter()
+                .map(|ids| test.truth(ValueRef::Int(i64::try_from(ids.len()).unwrap_or(i64::MAX))))
+                .collect(),
+            Condition::Exists(wanted) => relatives.iter().map(|ids| Truth::of(ids.is_empty() != *wanted)).collect(),
+            Condition::Matches(filter) => {
+                self.quantified(relation.target, Quantifier::Some, filter, &relatives).await?
+            }
+            Condition::Quantified(quantifier, filter) => {
+                self.quantified(relation.target, *quantifier, filter, &relatives).await?
+            }
+        };
+        Ok(RelationTruth::Records(parents.into_iter().zip(truths).collect()))
+    }
+
+    async fn quantified(
+        &mut self,
+        target: CollectionId,
+        quantifier: Quantifier,
+        filter: &Filter,
+        relatives: &[Vec<DocumentId>],
+    ) -> Result<Vec<Truth>, TransactionError> {
+        let matching = self.matching(target, filter, relatives.concat()).await?;
+        let truth = |id: &DocumentId| Truth::of(matching.binary_search(id).is_ok());
+        Ok(relatives.iter().map(|ids| quantifier.over(ids.iter().map(truth))).collect())
+    }
+
+    /// Those of the records that match the filter, ascending.
+    async fn matching(
+        &mut self,
+        target: CollectionId,
+        filter: &Filter,
+        ids: Vec<DocumentId>,
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        let ids = ascending(ids);
+        let found = self.view.records(target, &ids).await?;
+        let records: Vec<Record> = found.into_iter().flatten().collect();
+        // Boxed, because filters nest.
+        let matches = Box::pin(self.view.matches(filter, &records)).await?;
+        Ok(records.iter().zip(matches).filter(|(_, matches)| *matches).map(|(record, _)| record.id).collect())
+    }
+}
+
+fn ascending(mut ids: Vec<DocumentId>) -> Vec<DocumentId> {
+    ids.sort_unstable();
+    ids.dedup();
+    ids
+}
