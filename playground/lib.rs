@@ -1,22 +1,10 @@
 //! The page that the server shows to browsers, embedded: the binary needs no files beside it.
 //!
-//! It is built with `make playground` into `dist/`, which is committed. `fallback/` is one plain page for builds without it.
+//! It is built with `make playground` into `dist/`, which is committed.
 
 mod files {
     include!(concat!(env!("OUT_DIR"), "/files.rs"));
 }
-
-/// Which page is embedded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// The playground.
-    Full,
-    /// One plain page, of a build without the playground.
-    Fallback,
-}
-
-/// Which page is embedded.
-pub const KIND: Kind = files::KIND;
 
 /// What stands in `index.html` for the nonce of one response.
 pub const NONCE: &str = "__CSP_NONCE__";
@@ -91,7 +79,6 @@ mod tests {
 
     #[test]
     fn the_playground_is_what_is_embedded() {
-        assert_eq!(KIND, Kind::Full, "dist/ is committed: run `make playground`");
         assert!(std::str::from_utf8(get("index.html").unwrap().bytes).unwrap().contains(NONCE));
     }
 }
