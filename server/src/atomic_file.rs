@@ -3,7 +3,7 @@
 //! Invariant: the temporary file is removed when the command fails or receives SIGTERM or SIGINT.
 
 use crate::shutdown::ShutdownSignal;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -35,12 +35,12 @@ impl AtomicFile {
     ///
     /// # Errors
     /// When `to` is a folder, another command is writing it, or I/O fails.
-    pub fn begin(to: &Path, mode: u32) -> Result<AtomicFile, Failure> {
-        let failed = |error: io::Error| Failure::file("write", to, &error);
+    pub fn begin(to: &Path, mode: u32) -> Result<AtomicFile, CliError> {
+        let failed = |error: io::Error| CliError::file("write", to, &error);
         // Replace a symbolic link's target, not the link.
         let target = if to.exists() { to.canonicalize().map_err(failed)? } else { to.to_path_buf() };
         let name = target.file_name().filter(|_| !target.is_dir()).ok_or_else(|| {
-            Failure::new(Exit::Usage, format!("{} is a folder. Name the file that is to be written.", to.display()))
+            CliError::new(Exit::Usage, format!("{} is a folder. Name the file that is to be written.", to.display()))
         })?;
         let mut unfinished = name.to_os_string();
         unfinished.push(".unfinished");
@@ -55,7 +55,7 @@ impl AtomicFile {
             OpenOptions::new().write(true).create(true).truncate(false).mode(mode).open(&path).map_err(failed)?;
         if file.try_lock().is_err() {
             let message = format!("Another command is writing {}. Wait for it, or name another file.", to.display());
-            return Err(Failure::new(Exit::File, message));
+            return Err(CliError::new(Exit::File, message));
         }
         files.paths.insert(path.clone());
         drop(files);
@@ -99,7 +99,7 @@ impl Drop for AtomicFile {
 ///
 /// # Errors
 /// When signals cannot be handled.
-pub fn defer_signal(grace: Duration) -> Result<Receiver<()>, Failure> {
+pub fn defer_signal(grace: Duration) -> Result<Receiver<()>, CliError> {
     let (sender, receiver) = channel();
     delete_at_signal(Some((sender, grace)))?;
     files().are_watched = true;
@@ -110,9 +110,9 @@ fn files() -> MutexGuard<'static, Files> {
     FILES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), Failure> {
+fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), CliError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::new(Exit::File, format!("Cannot take signals: {error}.")))?;
+    let runtime = runtime.map_err(|error| CliError::new(Exit::File, format!("Cannot take signals: {error}.")))?;
     let mut ends = {
         let _entered = runtime.enter();
         ShutdownSignal::install(false)?

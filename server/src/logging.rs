@@ -2,7 +2,7 @@
 
 use crate::config::{LogFormat, LogSettings};
 use crate::redact;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::io::{self, IsTerminal, Write};
 use tracing_subscriber::EnvFilter;
 
@@ -29,8 +29,8 @@ impl Write for RedactedStderr {
 ///
 /// # Errors
 /// A failure when the filter cannot be read.
-pub fn install(settings: &LogSettings) -> Result<(), Failure> {
-    let filter = filter(&settings.filter).map_err(|message| Failure::new(Exit::Usage, message))?;
+pub fn install(settings: &LogSettings) -> Result<(), CliError> {
+    let filter = filter(&settings.filter).map_err(|message| CliError::new(Exit::Usage, message))?;
     // These libraries trace the bytes that they transfer, tokens included.
     let silenced = ["ureq=off", "tungstenite=off"].map(|directive| directive.parse().expect("the directive is valid"));
     let filter = silenced.into_iter().fold(filter, EnvFilter::add_directive);

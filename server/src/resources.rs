@@ -153,7 +153,7 @@ mod tests {
 
     #[test]
     fn files_are_divided_with_the_store_first() {
-        let settings = crate::config::Settings::resolve(crate::config::Flags::default(), "data").unwrap();
+        let settings = crate::config::Settings::resolve(crate::config::ServeFlags::default(), "data").unwrap();
         let shares = |files| {
             let shares = Resources { files, memory_bytes: 1 << 30 }.divide(&settings);
             assert!(files < 100 || (shares.store_files + shares.connections) as u64 + FILES_RESERVED <= files);
@@ -171,7 +171,7 @@ mod tests {
 
     #[test]
     fn the_requested_file_limit_allows_all_connections() {
-        let settings = crate::config::Settings::resolve(crate::config::Flags::default(), "data").unwrap();
+        let settings = crate::config::Settings::resolve(crate::config::ServeFlags::default(), "data").unwrap();
         let wanted = (settings.http.connections_max as u64 + STORE_FILES_MAX + FILES_RESERVED) * 8 / 7 + 1;
         let shares = Resources { files: wanted, memory_bytes: 0 }.divide(&settings);
         assert_eq!(shares.connections, settings.http.connections_max);

@@ -1,6 +1,6 @@
 //! A schema that is applied when the server starts, and again when its file changes.
 
-use crate::terminal::{Exit, Failure, changes, diagnostic, output};
+use crate::terminal::{CliError, Exit, changes, diagnostic, output};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_consensus::Error as NodeError;
@@ -27,12 +27,12 @@ pub enum StartError {
     /// A transient cluster error: retry.
     Transient(NodeError),
     /// A permanent failure.
-    Fatal(Failure),
+    Fatal(CliError),
 }
 
 impl StartError {
     /// Classifies an error as transient or permanent.
-    pub fn of(error: database::Error, fail: impl FnOnce(&database::Error) -> Failure) -> StartError {
+    pub fn of(error: database::Error, fail: impl FnOnce(&database::Error) -> CliError) -> StartError {
         match error {
             database::Error::Consensus(
                 below @ (NodeError::Unavailable { .. }
@@ -52,8 +52,8 @@ impl SchemaFile {
     ///
     /// # Errors
     /// When the file is unreadable.
-    pub fn read(path: &Path, accept: &[String]) -> Result<SchemaFile, Failure> {
-        let sdl = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
+    pub fn read(path: &Path, accept: &[String]) -> Result<SchemaFile, CliError> {
+        let sdl = std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))?;
         Ok(SchemaFile { name: path.display().to_string(), sdl, only_first: false, accept: accept.to_vec() })
     }
 
@@ -111,7 +111,7 @@ impl SchemaFile {
         Ok(())
     }
 
-    fn refused(&self, error: &database::Error) -> Failure {
+    fn refused(&self, error: &database::Error) -> CliError {
         let message = match error {
             database::Error::Schema(errors) => {
                 let diagnostics: Vec<_> = errors.iter().map(diagnostic::Diagnostic::from).collect();
@@ -127,7 +127,7 @@ impl SchemaFile {
             }
             error => format!("{}: {error}.", self.name),
         };
-        Failure::new(Exit::Refused, message)
+        CliError::new(Exit::Refused, message)
     }
 }
 

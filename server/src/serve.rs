@@ -14,7 +14,7 @@ use crate::shutdown::ShutdownSignal;
 use crate::sql_port::SqlListener;
 use crate::startup_keys;
 use crate::state::AppState;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -46,17 +46,21 @@ const PRIORITY_THREADS: usize = 2;
 pub const EXIT_AT_ONCE: i32 = 130;
 
 /// A hook that runs once the server answers, before its address is printed. `demo` loads its data here.
-pub type AfterStart = Box<dyn FnOnce(SocketAddr) -> Result<(), Failure> + Send>;
+pub type AfterStart = Box<dyn FnOnce(SocketAddr) -> Result<(), CliError> + Send>;
 
 /// Serves until a signal comes or the node stops.
 ///
 /// # Errors
 /// The address, the folder or the schema file; or why the node stopped.
-pub fn run(mut settings: Settings, schema: Option<SchemaFile>, after_start: Option<AfterStart>) -> Result<(), Failure> {
+pub fn run(
+    mut settings: Settings,
+    schema: Option<SchemaFile>,
+    after_start: Option<AfterStart>,
+) -> Result<(), CliError> {
     // `demo` changes the settings after they are resolved.
     settings.check_exposure()?;
     if after_start.is_some() && (settings.http.tls.certificate.is_some() || settings.is_exposed()) {
-        return Err(Failure::new(
+        return Err(CliError::new(
             Exit::Usage,
             "The demo serves plain HTTP on this machine only. Use `vivarium serve`.",
         ));
@@ -67,7 +71,7 @@ pub fn run(mut settings: Settings, schema: Option<SchemaFile>, after_start: Opti
         builder
             .enable_all()
             .build()
-            .map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))
     };
     let runtime = build(&mut tokio::runtime::Builder::new_multi_thread())?;
     let priority =
@@ -93,7 +97,7 @@ async fn serve(
     options: NodeOptions,
     schema: Option<SchemaFile>,
     after_start: Option<AfterStart>,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     let tls = Tls::load(&settings.http.tls, settings.http.arrival_max())?;
     let mut providers = Providers::load(&settings.auth.providers)?;
     if settings.auth.dev {
@@ -110,7 +114,7 @@ async fn serve(
     };
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
     let mut listener = Listener::open(socket, &settings.http, tls, &options.runtime.priority_threads())
-        .map_err(|error| Failure::new(Exit::Address, error.to_string()))?;
+        .map_err(|error| CliError::new(Exit::Address, error.to_string()))?;
     let signals = ShutdownSignal::install(settings.until_input_ends)?;
     // A new folder may wait for its peers indefinitely, and scripts wait for this line.
     if settings.join_token.is_some() {
@@ -135,7 +139,7 @@ async fn serve(
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;
     ended?;
-    closed.map_err(|error| Failure::new(Exit::Stopped, format!("The node did not close in order: {error}.")))
+    closed.map_err(|error| CliError::new(Exit::Stopped, format!("The node did not close in order: {error}.")))
 }
 
 async fn serve_node(
@@ -145,7 +149,7 @@ async fn serve_node(
     listener: Listener,
     service: HttpService,
     signals: ShutdownSignal,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     let address = listener.address();
     let state = service.state().clone();
     let (stop, stopping) = watch::channel(None);
@@ -195,11 +199,11 @@ async fn serve_node(
         }
     }
     let served = server.await.expect("the server does not panic");
-    served.map_err(|error| Failure::new(Exit::Address, format!("Cannot serve on {address}: {error}.")))?;
+    served.map_err(|error| CliError::new(Exit::Address, format!("Cannot serve on {address}: {error}.")))?;
     started?;
     let ended = stopping.borrow().clone();
     match ended {
-        Some(StopReason::Node(reason)) => Err(Failure::new(
+        Some(StopReason::Node(reason)) => Err(CliError::new(
             Exit::Stopped,
             format!("The node stopped by itself, and nothing acknowledged is lost: {reason}"),
         )),
@@ -214,7 +218,7 @@ async fn start(
     after_start: Option<AfterStart>,
     address: SocketAddr,
     state: &AppState,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     if settings.join_token.is_some() {
         wait_until_replicated(state.node()).await;
     }
@@ -298,7 +302,7 @@ async fn apply(
     applying.await
 }
 
-async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, Failure> {
+async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, CliError> {
     http::bind(address).await.map_err(|BindError { in_use, source }| {
         let message = if in_use {
             format!(
@@ -311,11 +315,11 @@ async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, Failur
         } else {
             format!("Cannot listen on {address}: {source}.")
         };
-        Failure::new(Exit::Address, message)
+        CliError::new(Exit::Address, message)
     })
 }
 
-async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure> {
+async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliError> {
     if let Some((cluster, token)) = options.cluster.as_ref().zip(settings.join_token.as_ref()) {
         let joined = found_or_join(&options.dir, cluster, token, &options.runtime).await;
         joined.map_err(|error| folder_failure(&settings.data, &error))?;
@@ -332,7 +336,7 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure
             settings.data.display(),
             status.node
         );
-        return Err(Failure::new(Exit::Usage, message));
+        return Err(CliError::new(Exit::Usage, message));
     }
     tracing::info!(data = %settings.data.display(), node = status.node, version = status.version.0, "data folder open");
     if settings.cluster.is_none() && node.token().is_ok_and(|token| token.is_some()) {
@@ -342,15 +346,15 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, Failure
 }
 
 /// Converts an error of opening the database to a failure with advice.
-pub fn database_failure(dir: &Path, error: &database::Error) -> Failure {
+pub fn database_failure(dir: &Path, error: &database::Error) -> CliError {
     match error {
         database::Error::Consensus(below) => folder_failure(dir, below),
-        other => Failure::new(Exit::Folder, format!("The database in {} cannot be opened: {other}.", dir.display())),
+        other => CliError::new(Exit::Folder, format!("The database in {} cannot be opened: {other}.", dir.display())),
     }
 }
 
 /// Converts an error of opening the data folder to a failure with advice.
-pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> Failure {
+pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError {
     use vivarium_storage::Error as Storage;
     let dir = dir.display();
     let message = match error {
@@ -380,11 +384,11 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> Failure 
                 "Cannot listen on {address} for other nodes: {reason}. Stop the program that listens there, or choose \
                  another address with --cluster-listen."
             );
-            return Failure::new(Exit::Address, message);
+            return CliError::new(Exit::Address, message);
         }
         other => format!("The data folder {dir} cannot be opened: {other}."),
     };
-    Failure::new(Exit::Folder, message)
+    CliError::new(Exit::Folder, message)
 }
 
 fn url(address: SocketAddr, settings: &Settings) -> String {
@@ -392,7 +396,7 @@ fn url(address: SocketAddr, settings: &Settings) -> String {
 }
 
 /// Prints the server's URL on standard output, for scripts.
-fn announce(address: SocketAddr, settings: &Settings) -> Result<(), Failure> {
+fn announce(address: SocketAddr, settings: &Settings) -> Result<(), CliError> {
     output::data(&format!("Vivarium {} listening on {}", env!("CARGO_PKG_VERSION"), url(address, settings)))?;
     tracing::info!(%address, data = %settings.data.display(), dev = settings.dev, "serving");
     Ok(())

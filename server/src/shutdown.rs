@@ -1,6 +1,6 @@
 //! External shutdown requests: a signal or, with `--until-input-ends`, the end of standard input.
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::io::Read;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
@@ -18,8 +18,8 @@ impl ShutdownSignal {
     ///
     /// # Errors
     /// When a handler or the thread cannot be created.
-    pub fn install(until_input_ends: bool) -> Result<ShutdownSignal, Failure> {
-        let failed = |error: std::io::Error| Failure::new(Exit::File, format!("Cannot take signals: {error}."));
+    pub fn install(until_input_ends: bool) -> Result<ShutdownSignal, CliError> {
+        let failed = |error: std::io::Error| CliError::new(Exit::File, format!("Cannot take signals: {error}."));
         let take = |kind| signal(kind).map_err(failed);
         let input = until_input_ends.then(read_to_end).transpose().map_err(failed)?;
         Ok(ShutdownSignal {

@@ -5,7 +5,7 @@
 use crate::admin_key;
 use crate::config::Settings;
 use crate::schema_file::StartError;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::fs;
 use std::path::Path;
 use vivarium_schema::Abort;
@@ -56,7 +56,7 @@ async fn install(databases: &Databases, name: &str, path: &Path) -> Result<(), S
         let message = format!(
             "{file} holds no API key (vivk_...). To generate one, pass --admin-key-file a file that does not exist."
         );
-        StartError::Fatal(Failure::new(Exit::Usage, message))
+        StartError::Fatal(CliError::new(Exit::Usage, message))
     })?;
     match databases.install_key(name, &secret).await.map_err(start_error)? {
         Installed::Created => tracing::info!(name, %file, "admin key installed"),
@@ -73,15 +73,15 @@ fn read(path: &Path) -> Result<String, StartError> {
 }
 
 fn file_error(action: &str, path: &Path, error: &std::io::Error) -> StartError {
-    StartError::Fatal(Failure::file(action, path, error))
+    StartError::Fatal(CliError::file(action, path, error))
 }
 
 fn start_error(abort: Abort) -> StartError {
     match abort {
         Abort::Consensus(error) => StartError::of(error.into(), |error| {
-            Failure::new(Exit::Folder, format!("The keys cannot be read or written: {error}."))
+            CliError::new(Exit::Folder, format!("The keys cannot be read or written: {error}."))
         }),
-        Abort::Failed(failure) => StartError::Fatal(Failure::new(
+        Abort::Failed(failure) => StartError::Fatal(CliError::new(
             Exit::Refused,
             format!("The admin key was not installed. {}", failure.message),
         )),

@@ -2,7 +2,7 @@
 
 use super::jwt::{IssuerSettings, Verifier};
 use super::mail::{MailHook, Mailer};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -32,11 +32,11 @@ impl Providers {
     ///
     /// # Errors
     /// A usage error that names the database.
-    pub fn load(settings: &BTreeMap<String, ProviderSettings>) -> Result<Providers, Failure> {
+    pub fn load(settings: &BTreeMap<String, ProviderSettings>) -> Result<Providers, CliError> {
         let (mut issuers, mut hooks) = (BTreeMap::new(), BTreeMap::new());
         for (name, settings) in settings {
             let invalid = |reason: String| {
-                Failure::new(Exit::Usage, format!("The [auth] settings of the database {name} are wrong: {reason}."))
+                CliError::new(Exit::Usage, format!("The [auth] settings of the database {name} are wrong: {reason}."))
             };
             if let Some(issuer) = &settings.issuer {
                 issuers.insert(name.clone(), Verifier::new(issuer.clone()).map_err(invalid)?);

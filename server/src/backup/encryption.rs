@@ -1,7 +1,7 @@
 //! Encrypts and decrypts backups in the age format. Only the command line does so: a server never sees an identity.
 
 use super::DecodeError;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use crate::text_file;
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, EncryptError, Encryptor, Identity, IdentityFile, Recipient};
@@ -30,11 +30,11 @@ impl Recipients {
     ///
     /// # Errors
     /// An invalid key, or a file that is unreadable or has no key.
-    pub fn load(keys: &[String], files: &[PathBuf]) -> Result<Recipients, Failure> {
+    pub fn load(keys: &[String], files: &[PathBuf]) -> Result<Recipients, CliError> {
         let mut recipients =
             keys.iter().map(|key| parse_recipient(key, "--recipient")).collect::<Result<Vec<_>, _>>()?;
         for path in files {
-            let text = text_file::read(path).map_err(|error| Failure::file("read", path, &error))?;
+            let text = text_file::read(path).map_err(|error| CliError::file("read", path, &error))?;
             let before = recipients.len();
             for (line, number) in text.lines().map(str::trim).zip(1..) {
                 if !line.is_empty() && !line.starts_with('#') {
@@ -43,13 +43,13 @@ impl Recipients {
             }
             // An empty file must not result in an unencrypted backup.
             if recipients.len() == before {
-                return Err(Failure::new(Exit::Usage, format!("{} contains no recipient.", path.display())));
+                return Err(CliError::new(Exit::Usage, format!("{} contains no recipient.", path.display())));
             }
         }
         let recipients = Recipients(recipients.into_iter().collect());
         recipients
             .encryptor()
-            .map_err(|error| Failure::new(Exit::Usage, format!("Cannot encrypt to these recipients: {error}")))?;
+            .map_err(|error| CliError::new(Exit::Usage, format!("Cannot encrypt to these recipients: {error}")))?;
         Ok(recipients)
     }
 
@@ -93,14 +93,14 @@ impl Identities {
     ///
     /// # Errors
     /// When a file is unreadable or holds anything else.
-    pub fn load(files: &[PathBuf]) -> Result<Identities, Failure> {
+    pub fn load(files: &[PathBuf]) -> Result<Identities, CliError> {
         let mut identities = Vec::new();
         for path in files {
             let read = text_file::read(path)
                 .map(|text| Vec::from_iter(text.lines().map(str::trim)).join("\n"))
                 .and_then(|text| IdentityFile::from_buffer(text.as_bytes()))
                 .and_then(|file| file.into_identities().map_err(io::Error::other));
-            identities.extend(read.map_err(|error| Failure::file("read", path, &error))?);
+            identities.extend(read.map_err(|error| CliError::file("read", path, &error))?);
         }
         Ok(Identities(identities))
     }
@@ -137,7 +137,7 @@ impl Identities {
 
 /// The error omits the text, which may be a private key that was passed by mistake.
 #[expect(deprecated, reason = "`age-keygen` generates X25519 keys by default")]
-fn parse_recipient(text: &str, source: &str) -> Result<(String, Box<dyn Recipient>), Failure> {
+fn parse_recipient(text: &str, source: &str) -> Result<(String, Box<dyn Recipient>), CliError> {
     if let Ok(recipient) = text.parse::<age::x25519::Recipient>() {
         return Ok((text.to_lowercase(), Box::new(recipient)));
     }
@@ -145,5 +145,5 @@ fn parse_recipient(text: &str, source: &str) -> Result<(String, Box<dyn Recipien
         return Ok((text.to_lowercase(), Box::new(recipient)));
     }
     let message = format!("{source} is not an age public key (age1...). `age-keygen -y IDENTITY` prints one.");
-    Err(Failure::new(Exit::Usage, message))
+    Err(CliError::new(Exit::Usage, message))
 }

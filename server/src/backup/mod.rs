@@ -18,5 +18,5 @@ pub use file::{DecodeError, Decoder, Header};
 pub use frame::Frame;
 pub use log_request::LogRequest;
 pub use send::{BackupRefusal, send};
-pub use stream::{BackupStream, Source, snapshot};
+pub use stream::{BackupSource, BackupStream, snapshot};
 pub use writer::BackupWriter;

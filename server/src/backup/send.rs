@@ -2,7 +2,7 @@
 //!
 //! Invariant: a slow or vanished client blocks no commit, and pins the store's old files for a bounded time.
 
-use super::{BackupStream, Source, snapshot};
+use super::{BackupSource, BackupStream, snapshot};
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::stream::poll_fn;
@@ -93,7 +93,7 @@ pub async fn send(
     let turn = turns.try_acquire().map_err(|_| BackupRefusal::Busy)?;
     let snapshot = snapshot(node).await?;
     let version = snapshot.version();
-    let source = Source::open(node, snapshot, only).await?;
+    let source = BackupSource::open(node, snapshot, only).await?;
     let (sender, mut pieces) = mpsc::channel(PIECES_MAX);
     let whole = Arc::new(AtomicBool::new(false));
     let ended = whole.clone();
@@ -217,7 +217,7 @@ mod tests {
         let before = node.store().unwrap().snapshots_held();
         let (sender, _pieces) = mpsc::channel(PIECES_MAX);
         let (ended, end) = tokio::sync::oneshot::channel();
-        let source = Source::open(&node, snapshot(&node).await.unwrap(), None).await.unwrap();
+        let source = BackupSource::open(&node, snapshot(&node).await.unwrap(), None).await.unwrap();
         let backup_sender = BackupSender {
             sender,
             node: node.clone(),

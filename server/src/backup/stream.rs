@@ -19,13 +19,13 @@ const BEGIN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// An iterator over the encoded bytes of one snapshot's backup. It blocks, so no async task may advance it.
 pub struct BackupStream {
-    source: Source,
+    source: BackupSource,
     encoder: Encoder,
     head: Option<Vec<u8>>,
 }
 
 /// The rows of a backup.
-pub struct Source {
+pub struct BackupSource {
     chunks: Chunks,
     only: Option<DatabaseId>,
 }
@@ -45,7 +45,7 @@ pub async fn snapshot(node: &Node) -> vivarium_consensus::Result<Arc<Snapshot>> 
     Ok(node.store()?.snapshot())
 }
 
-impl Source {
+impl BackupSource {
     /// The database `only`, or else all, as of a snapshot that was just taken. Sessions are left out.
     ///
     /// # Errors
@@ -54,14 +54,14 @@ impl Source {
         node: &Node,
         snapshot: Arc<Snapshot>,
         only: Option<DatabaseId>,
-    ) -> vivarium_consensus::Result<Source> {
+    ) -> vivarium_consensus::Result<BackupSource> {
         let is_complete = snapshot.holdings().is_complete();
         let export = snapshot.export_newest().retain(backup_filter(only));
         let chunks = match is_complete {
             true => Chunks::Local(Box::new(export)),
             false => Chunks::Gathered(Box::new(node.export_all_shards(export).await?), Handle::current()),
         };
-        Ok(Source { chunks, only })
+        Ok(BackupSource { chunks, only })
     }
 
     /// The next chunk, and whether it is the last.
@@ -82,7 +82,7 @@ impl BackupStream {
     ///
     /// # Errors
     /// When the compressor cannot allocate.
-    pub fn begin(node: &Node, source: Source) -> io::Result<BackupStream> {
+    pub fn begin(node: &Node, source: BackupSource) -> io::Result<BackupStream> {
         let made = i64::try_from(node.runtime().now_micros()).unwrap_or(i64::MAX);
         let made = jiff::Timestamp::from_microsecond(made).unwrap_or(jiff::Timestamp::MAX);
         let said = [

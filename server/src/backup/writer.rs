@@ -2,7 +2,7 @@
 
 use super::encryption::{Recipients, Sink};
 use crate::atomic_file::AtomicFile;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::fs::OpenOptions;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
@@ -19,16 +19,16 @@ impl BackupWriter {
     ///
     /// # Errors
     /// When the file cannot be created, or standard output is a terminal.
-    pub fn open(out: Option<&Path>, recipients: &Recipients) -> Result<BackupWriter, Failure> {
+    pub fn open(out: Option<&Path>, recipients: &Recipients) -> Result<BackupWriter, CliError> {
         let (name, (to, file)) = match out {
             Some(path) if path != Path::new("-") => (path, open_file(path)?),
             None if io::stdout().is_terminal() => {
                 let message = "Say where the backup goes: --out FILE, or --out - for standard output.";
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
             _ => (Path::new("standard output"), (Box::new(io::stdout()) as Box<dyn Write>, None)),
         };
-        let to = recipients.sink(BufWriter::new(to)).map_err(|error| Failure::file("write", name, &error))?;
+        let to = recipients.sink(BufWriter::new(to)).map_err(|error| CliError::file("write", name, &error))?;
         Ok(BackupWriter { to, name: name.display().to_string(), file })
     }
 
@@ -41,7 +41,7 @@ impl BackupWriter {
     ///
     /// # Errors
     /// An I/O error, with the destination's name.
-    pub fn take(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+    pub fn take(&mut self, bytes: &[u8]) -> Result<(), CliError> {
         self.to.write_all(bytes).map_err(|error| failure(&self.name, self.failure_note(), &error))
     }
 
@@ -49,7 +49,7 @@ impl BackupWriter {
     ///
     /// # Errors
     /// As [`BackupWriter::take`].
-    pub fn end(mut self) -> Result<(), Failure> {
+    pub fn end(mut self) -> Result<(), CliError> {
         let failure_note = self.failure_note();
         let ended = self.to.finish().and_then(|()| self.file.take().map_or(Ok(()), AtomicFile::finish));
         ended.map_err(|error| failure(&self.name, failure_note, &error))
@@ -72,8 +72,8 @@ impl BackupWriter {
     }
 }
 
-fn open_file(path: &Path) -> Result<(Box<dyn Write>, Option<AtomicFile>), Failure> {
-    let failed = |error: io::Error| Failure::file("write", path, &error);
+fn open_file(path: &Path) -> Result<(Box<dyn Write>, Option<AtomicFile>), CliError> {
+    let failed = |error: io::Error| CliError::file("write", path, &error);
     // Devices and pipes are written directly under the given path: a pipe's path cannot be canonicalized.
     if path.exists() && !path.is_file() && !path.is_dir() {
         return Ok((Box::new(OpenOptions::new().write(true).open(path).map_err(failed)?), None));
@@ -83,6 +83,6 @@ fn open_file(path: &Path) -> Result<(Box<dyn Write>, Option<AtomicFile>), Failur
     Ok((Box::new(unfinished.file().try_clone().map_err(failed)?), Some(unfinished)))
 }
 
-fn failure(name: &str, failure_note: &str, error: &io::Error) -> Failure {
-    Failure::new(Exit::File, format!("Cannot write the backup to {name}: {error}. {failure_note}"))
+fn failure(name: &str, failure_note: &str, error: &io::Error) -> CliError {
+    CliError::new(Exit::File, format!("Cannot write the backup to {name}: {error}. {failure_note}"))
 }

@@ -1,7 +1,7 @@
 //! `vivarium access`: what the schema's rules allow each role.
 
 use super::server_args::ServerArgs;
-use crate::terminal::{Failure, output, table};
+use crate::terminal::{CliError, output, table};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -37,7 +37,7 @@ impl Access {
     ///
     /// # Errors
     /// When the server is unreachable or refuses.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let query = "{ grants { role collection field operation where check } }";
         let mut grants: Vec<Grant> = self.server.client()?.admin_field(query, &json!({}))?;
         grants.retain(|grant| self.roles.is_empty() || grant.role == PUBLIC || self.roles.contains(&grant.role));

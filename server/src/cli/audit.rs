@@ -3,7 +3,7 @@
 use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, or_dash, output, table};
+use crate::terminal::{CliError, Exit, or_dash, output, table};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -58,12 +58,12 @@ impl Audit {
     ///
     /// # Errors
     /// When the server is unreachable or refuses; `Exit::Found` for a broken chain.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         if self.verify { self.verify_chain(&client) } else { self.list(&client) }
     }
 
-    fn list(&self, client: &Client) -> Result<(), Failure> {
+    fn list(&self, client: &Client) -> Result<(), CliError> {
         let (mut rows, limit) = (Vec::new(), self.limit as usize);
         let mut before = self.before.map(|sequence| sequence.to_string());
         while rows.len() < limit {
@@ -86,14 +86,14 @@ impl Audit {
         Ok(())
     }
 
-    fn verify_chain(&self, client: &Client) -> Result<(), Failure> {
+    fn verify_chain(&self, client: &Client) -> Result<(), CliError> {
         let report: Verification = client.admin_field(VERIFY, &json!({ "cluster": self.cluster }))?;
         if self.json {
             output::json(&report)?;
         }
         if let Some(row) = report.broken_at {
             let message = format!("The audit log's hash chain is broken at row {row}. Compare the log with a backup.");
-            return Err(Failure::new(Exit::Found, message));
+            return Err(CliError::new(Exit::Found, message));
         }
         let (rows, hash) = (report.rows, or_dash(report.newest_hash));
         output::print_info(&format!("The hash chain is intact (rows: {rows}; newest hash: {hash})."));

@@ -3,9 +3,9 @@
 //! Opening a folder repairs it, so `check` opens a shadow copy that links immutable files. The original is not
 //! modified.
 
-use crate::config::{Flags, Settings};
+use crate::config::{ServeFlags, Settings};
 use crate::serve::{database_failure, folder_failure};
-use crate::terminal::{Exit, Failure, output, sentence};
+use crate::terminal::{CliError, Exit, output, sentence};
 use clap::Args;
 use serde::Serialize;
 use std::path::PathBuf;
@@ -55,21 +55,21 @@ impl Check {
     ///
     /// # Errors
     /// `Exit::Found` when something is wrong, `Exit::Folder` when the folder is locked or no data folder.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         if !self.data.is_dir() {
             let message = format!("There is no data folder {}.", self.data.display());
-            return Err(Failure::new(Exit::Folder, message));
+            return Err(CliError::new(Exit::Folder, message));
         }
         let failed = |error: Storage| folder_failure(&self.data, &error.into());
         if DataFolder::is_vacant(&self.data).map_err(failed)? {
             return Err(self.empty());
         }
-        let flags = Flags { data: Some(self.data.clone()), ..Flags::default() };
+        let flags = ServeFlags { data: Some(self.data.clone()), ..ServeFlags::default() };
         let settings = Settings::resolve(flags, "")?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
             .build()
-            .map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))?;
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))?;
         let report = runtime.block_on(self.read(&settings))?;
         if self.json {
             output::json(&report)?;
@@ -96,26 +96,26 @@ impl Check {
             report.problems.len(),
             report.advice
         );
-        Err(Failure::new(Exit::Found, message))
+        Err(CliError::new(Exit::Found, message))
     }
 
-    fn empty(&self) -> Failure {
+    fn empty(&self) -> CliError {
         let message = format!("There is no data in {}. Is its disk not mounted?", self.data.display());
-        Failure::new(Exit::Folder, message)
+        CliError::new(Exit::Folder, message)
     }
 
-    async fn read(&self, settings: &Settings) -> Result<Report, Failure> {
+    async fn read(&self, settings: &Settings) -> Result<Report, CliError> {
         let failed = |error: Storage| folder_failure(&self.data, &error.into());
         // Held until the end, so that no server changes what is read.
         let folder = DataFolder::open(&self.data).map_err(failed)?;
         if folder.leftovers().is_none() && matches!(folder.identity(), Ok(None)) {
             return Err(self.empty());
         }
-        let copy =
-            tempfile::tempdir().map_err(|error| Failure::new(Exit::File, format!("Cannot make a folder: {error}.")))?;
+        let copy = tempfile::tempdir()
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot make a folder: {error}.")))?;
         folder.shadow(copy.path()).map_err(|error| {
             let message = format!("Cannot copy to {}: {error}. TMPDIR names another place.", copy.path().display());
-            Failure::new(Exit::File, message)
+            CliError::new(Exit::File, message)
         })?;
         let options = NodeOptions { dir: copy.path().into(), ..settings.node() };
         let mut report = self.read_copy(&options).await?;
@@ -134,7 +134,7 @@ impl Check {
         Ok(report)
     }
 
-    async fn read_copy(&self, options: &NodeOptions) -> Result<Report, Failure> {
+    async fn read_copy(&self, options: &NodeOptions) -> Result<Report, CliError> {
         let failed = |error: &Error| folder_failure(&self.data, error);
         let mut damage = inspect(options).map_err(|error| failed(&error))?;
         // Opening reads every record of the log.

@@ -4,7 +4,7 @@ use super::quantity::{self, Limit};
 use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{Failure, or_dash, output, table};
+use crate::terminal::{CliError, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -88,7 +88,7 @@ impl Database {
     ///
     /// # Errors
     /// When the server is unreachable or refuses.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             Database::List(list) => list.run(),
             Database::Create(create) => {
@@ -110,14 +110,14 @@ impl Database {
 }
 
 impl List {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let query = format!("{{ databases {{ {FIELDS} }} }}");
         let databases: Vec<DatabaseInfo> = self.client()?.admin_field(&query, &json!({}))?;
         if self.json { output::json(&databases) } else { output::data(&render(databases)) }
     }
 
     /// Ignores `VIVARIUM_DATABASE`, which may name the database that is yet to be created.
-    fn client(&self) -> Result<Client, Failure> {
+    fn client(&self) -> Result<Client, CliError> {
         Ok(self.server.client()?.with_database(None))
     }
 }
@@ -136,7 +136,7 @@ impl WithQuotas {
 }
 
 impl Selection {
-    fn change(&self, field: &str, quotas: Option<Map<String, Value>>, hint: Option<&str>) -> Result<(), Failure> {
+    fn change(&self, field: &str, quotas: Option<Map<String, Value>>, hint: Option<&str>) -> Result<(), CliError> {
         let (variable, argument) =
             if quotas.is_some() { ("$quotas: QuotasInput!", "quotas: $quotas") } else { ("", "") };
         let mutation =

@@ -2,7 +2,7 @@
 
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::terminal::{Failure, output};
+use crate::terminal::{CliError, output};
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -44,7 +44,7 @@ impl Expiry {
     ///
     /// # Errors
     /// When the server is unreachable or refuses.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             Expiry::Status { server, json } => {
                 let status: Status = server.client()?.admin_field(STATUS, &json!({}))?;

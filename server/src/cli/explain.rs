@@ -1,7 +1,7 @@
 //! `vivarium explain`: the plan of an operation, without running it.
 
 use super::server_args::ServerArgs;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -57,18 +57,18 @@ impl Explain {
     ///
     /// # Errors
     /// A file, the server, or an operation that would be refused.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let query = if self.file == Path::new("-") {
             let mut text = String::new();
             std::io::stdin().read_to_string(&mut text).map(|_| text)
         } else {
             std::fs::read_to_string(&self.file)
         };
-        let query = query.map_err(|error| Failure::file("read", &self.file, &error))?;
+        let query = query.map_err(|error| CliError::file("read", &self.file, &error))?;
         let variables: Value = match &self.variables {
             None => Value::Null,
             Some(text) => serde_json::from_str(text)
-                .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
+                .map_err(|error| CliError::new(Exit::Usage, format!("--variables is not JSON: {error}.")))?,
         };
         let asked = json!({ "query": query, "variables": variables, "operationName": self.operation_name });
         let explained: ExplainResponse = self.server.client()?.admin(EXPLAIN, &asked)?;
@@ -80,7 +80,7 @@ impl Explain {
                     None => format!("{}\n", error.message),
                 };
                 let message: String = errors.iter().map(line).collect();
-                Err(Failure::new(Exit::Refused, message.trim_end()))
+                Err(CliError::new(Exit::Refused, message.trim_end()))
             }
         }
     }

@@ -5,7 +5,7 @@ use super::import::{fetch_catalog, unknown_collection};
 use super::server_args::ServerArgs;
 use crate::atomic_file::AtomicFile;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use std::fs::File;
@@ -56,7 +56,7 @@ impl Export {
     ///
     /// # Errors
     /// The server, or a file.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         let catalog = fetch_catalog(&client)?;
         match (&self.collection, &self.out) {
@@ -64,7 +64,7 @@ impl Export {
             (Some(name), out) => {
                 let collection = catalog
                     .collection_named(name)
-                    .ok_or_else(|| Failure::new(Exit::Usage, unknown_collection(name, &catalog)))?;
+                    .ok_or_else(|| CliError::new(Exit::Usage, unknown_collection(name, &catalog)))?;
                 match out {
                     Some(file) => self.to_file(&client, (&catalog, collection), None, file),
                     None => {
@@ -101,8 +101,8 @@ impl Export {
         )
     }
 
-    fn all(&self, client: &Client, catalog: &Catalog, folder: &Path) -> Result<(), Failure> {
-        std::fs::create_dir_all(folder).map_err(|error| Failure::file("create", folder, &error))?;
+    fn all(&self, client: &Client, catalog: &Catalog, folder: &Path) -> Result<(), CliError> {
+        std::fs::create_dir_all(folder).map_err(|error| CliError::file("create", folder, &error))?;
         // All files share one snapshot: the version of a read that begins now.
         let answer = client.graphql(br#"{"query":"{ __typename }","extensions":{"version":true}}"#, None)?;
         let version = serde_json::from_slice(&answer.body).ok();
@@ -124,8 +124,8 @@ impl Export {
         (catalog, collection): (&Catalog, &Collection),
         version: Option<u64>,
         path: &Path,
-    ) -> Result<(), Failure> {
-        let failed = |error: io::Error| Failure::file("write", path, &error);
+    ) -> Result<(), CliError> {
+        let failed = |error: io::Error| CliError::file("write", path, &error);
         let lines = client.download(&self.path(collection, version))?;
         let is_special = path.metadata().is_ok_and(|metadata| !metadata.is_file());
         let count = if is_special {
@@ -152,15 +152,15 @@ enum CopyError {
 }
 
 impl CopyError {
-    fn into_failure(self, target: &str) -> Failure {
+    fn into_failure(self, target: &str) -> CliError {
         match self {
-            CopyError::Server(error) => Failure::new(
+            CopyError::Server(error) => CliError::new(
                 Exit::Unreachable,
                 format!(
                     "The server broke off the export: {error}. Nothing of it is kept. Its log has the reason, unless the connection failed."
                 ),
             ),
-            CopyError::Target(error) => Failure::new(Exit::File, format!("Cannot write {target}: {error}.")),
+            CopyError::Target(error) => CliError::new(Exit::File, format!("Cannot write {target}: {error}.")),
         }
     }
 }

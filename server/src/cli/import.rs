@@ -3,8 +3,10 @@
 use super::server_args::ServerArgs;
 use crate::client::Client;
 use crate::import::read::{self, is_dump};
-use crate::import::{Destination, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, Tell, import};
-use crate::terminal::{Exit, Failure, output};
+use crate::import::{
+    Destination, ImportOptions, ImportSource, Job, OnSummary, ReadOptions, Rejects, SourceIdentity, Summary, import,
+};
+use crate::terminal::{CliError, Exit, output};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 use serde_json::json;
@@ -68,10 +70,10 @@ impl Import {
     ///
     /// # Errors
     /// A file, a server, or a line that does not fit.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let is_url = |file: &PathBuf| file.starts_with("postgres:") || file.starts_with("postgresql:");
         if self.files.iter().any(is_url) {
-            return Err(Failure::new(Exit::Usage, "A database is no file. Name it with --from URL."));
+            return Err(CliError::new(Exit::Usage, "A database is no file. Name it with --from URL."));
         }
         let client = self.server.client()?;
         let mut rejected = 0;
@@ -83,11 +85,11 @@ impl Import {
         match (self.from.is_some() || dumps > 0, self.dry_run || self.strict) {
             (true, _) if dumps < self.files.len() || self.collection.is_some() => {
                 let message = "A dump names its own tables. Import it without other files, and without --collection.";
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
             (true, _) => self.import_postgres(&client, &mut tell)?,
             (false, true) => {
-                return Err(Failure::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from."));
+                return Err(CliError::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from."));
             }
             (false, false) => self.import_files(client, &mut tell)?,
         }
@@ -96,21 +98,21 @@ impl Import {
             1 => "1 line did not fit. It is in the rejects file, with its reason.".to_owned(),
             _ => format!("{rejected} lines did not fit. They are in the rejects files, each with its reason."),
         };
-        Err(Failure::new(Exit::Refused, message))
+        Err(CliError::new(Exit::Refused, message))
     }
 
-    fn import_postgres(&self, client: &Client, tell: Tell<'_>) -> Result<(), Failure> {
-        use crate::import::postgres::{Settings, import_database, import_files};
+    fn import_postgres(&self, client: &Client, tell: OnSummary<'_>) -> Result<(), CliError> {
+        use crate::import::postgres::{PostgresOptions, import_database, import_files};
         let Import { keep_going, dry_run, strict, follow, restart, .. } = *self;
         let (read, on_conflict) = (self.read.clone(), self.on_conflict());
-        let settings = Settings { read, on_conflict, keep_going, dry_run, strict, follow, restart };
+        let settings = PostgresOptions { read, on_conflict, keep_going, dry_run, strict, follow, restart };
         match &self.from {
             Some(url) => import_database(client, url, &settings, tell),
             None => import_files(client, &self.files, &settings, tell),
         }
     }
 
-    fn import_files(&self, client: Client, tell: Tell<'_>) -> Result<(), Failure> {
+    fn import_files(&self, client: Client, tell: OnSummary<'_>) -> Result<(), CliError> {
         let catalog = fetch_catalog(&client)?;
         let mut files: Vec<(&Path, &Collection)> = Vec::with_capacity(self.files.len());
         for file in &self.files {
@@ -121,14 +123,14 @@ impl Import {
         let mut jobs = Vec::with_capacity(files.len());
         let mut known: Vec<(String, SourceIdentity)> = Vec::with_capacity(files.len());
         for (file, collection) in files {
-            let source = Source::open(file, &self.label)?;
+            let source = ImportSource::open(file, &self.label)?;
             if let Some((other, _)) = known.iter().find(|(_, identity)| *identity == source.identity) {
                 let message = format!(
                     "{other} and {} would be known as one file, and their equal lines as one record. Import them one by one, each \
                      with a --label of its own.",
                     source.name
                 );
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
             known.push((source.name.clone(), source.identity.clone()));
             let rejects = self.keep_going.then(|| {
@@ -138,7 +140,8 @@ impl Import {
             let rejects = rejects.transpose()?;
             jobs.push(Job { collection: collection.id, source, rejects, parser: None });
         }
-        let options = Options { read: self.read.clone(), on_conflict: self.on_conflict(), ..Options::default() };
+        let options =
+            ImportOptions { read: self.read.clone(), on_conflict: self.on_conflict(), ..ImportOptions::default() };
         import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| tell(summary))
             .map_err(|(ended, records)| ended.failure(records))
     }
@@ -151,18 +154,18 @@ impl Import {
         }
     }
 
-    fn collection<'c>(&self, catalog: &'c Catalog, file: &Path) -> Result<&'c Collection, Failure> {
+    fn collection<'c>(&self, catalog: &'c Catalog, file: &Path) -> Result<&'c Collection, CliError> {
         let name = match &self.collection {
             Some(name) => name.clone(),
             None if file == Path::new("-") => {
-                return Err(Failure::new(Exit::Usage, "Say with --collection what standard input holds."));
+                return Err(CliError::new(Exit::Usage, "Say with --collection what standard input holds."));
             }
             None => read::stem(file),
         };
-        read::collection(catalog, &name).ok_or_else(|| Failure::new(Exit::Usage, unknown_collection(&name, catalog)))
+        read::collection(catalog, &name).ok_or_else(|| CliError::new(Exit::Usage, unknown_collection(&name, catalog)))
     }
 
-    fn print_summary(&self, summary: &Summary) -> Result<(), Failure> {
+    fn print_summary(&self, summary: &Summary) -> Result<(), CliError> {
         if self.json {
             return output::json(summary);
         }
@@ -210,15 +213,15 @@ struct DeclaredSchema {
 ///
 /// # Errors
 /// No server, no schema, or one that this release does not understand.
-pub fn fetch_catalog(client: &Client) -> Result<Catalog, Failure> {
+pub fn fetch_catalog(client: &Client) -> Result<Catalog, CliError> {
     let declared: SchemaResponse = client.admin("{ schema { sdl } }", &json!({}))?;
     if declared.schema.sdl.is_empty() {
         let message = "The server has no schema yet. Apply one first: vivarium schema apply schema.graphql";
-        return Err(Failure::new(Exit::Refused, message));
+        return Err(CliError::new(Exit::Refused, message));
     }
     sdl::declare(&declared.schema.sdl, None).map_err(|_| {
         let message = "The server's schema has words that this release does not know. Use the server's own release.";
-        Failure::new(Exit::Refused, message)
+        CliError::new(Exit::Refused, message)
     })
 }
 

@@ -2,7 +2,7 @@
 
 use crate::import::ReadOptions;
 use crate::import::infer::infer;
-use crate::terminal::{Failure, output};
+use crate::terminal::{CliError, output};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -24,7 +24,7 @@ impl Infer {
     ///
     /// # Errors
     /// A file that cannot be read, or that no schema takes without loss.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         output::data(&infer(&self.files, self.collection.as_deref(), &self.read)?)
     }
 }

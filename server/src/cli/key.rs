@@ -6,7 +6,7 @@ use super::server_args::ServerArgs;
 use crate::admin_key;
 use crate::client::Client;
 use crate::serve::folder_failure;
-use crate::terminal::{Exit, Failure, or_dash, output, table};
+use crate::terminal::{CliError, Exit, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -112,7 +112,7 @@ impl Key {
     ///
     /// # Errors
     /// When the server is unreachable or refuses, or the data folder is unusable.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             Key::Create(create) => create.run(),
             Key::List(list) => list.run(),
@@ -123,7 +123,7 @@ impl Key {
 }
 
 impl Create {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         if let Some(dir) = &self.data {
             return self.run_offline(dir);
         }
@@ -157,15 +157,15 @@ impl Create {
     }
 
     /// Leaves the key for the next start to commit, because a cluster member cannot commit alone.
-    fn run_offline(&self, dir: &Path) -> Result<(), Failure> {
+    fn run_offline(&self, dir: &Path) -> Result<(), CliError> {
         if self.roles != [ADMIN] {
             let message = "--data only creates a key with --role admin. Create other keys on the running server.";
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
-        check_key_name(&self.name).map_err(|failure| Failure::new(Exit::Usage, failure.message))?;
+        check_key_name(&self.name).map_err(|failure| CliError::new(Exit::Usage, failure.message))?;
         let is_new = DataFolder::is_vacant(dir).unwrap_or(false);
         let _lock = DataFolder::open(dir).map_err(|error| match error {
-            Storage::Locked { .. } => Failure::new(
+            Storage::Locked { .. } => CliError::new(
                 Exit::Folder,
                 format!(
                     "The data folder {} is in use. Stop its server, or use --url instead of --data.",
@@ -179,7 +179,7 @@ impl Create {
         for (path, line) in [(&file, token.expose()), (&dir.join(admin_key::PENDING_FILE_NAME), &self.name)] {
             admin_key::write(path, line)
                 .and_then(|()| give_to_owner(path, dir))
-                .map_err(|error| Failure::file("write", path, &error))?;
+                .map_err(|error| CliError::file("write", path, &error))?;
         }
         if is_new {
             output::print_info(&format!("Created the new data folder {}.", dir.display()));
@@ -199,7 +199,7 @@ impl Create {
 }
 
 impl List {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let keys = fetch_keys(&self.server.client()?)?;
         if self.json {
             return output::json(&keys);
@@ -227,7 +227,7 @@ impl List {
 }
 
 impl Selection {
-    fn rotate(self, grace: bool) -> Result<(), Failure> {
+    fn rotate(self, grace: bool) -> Result<(), CliError> {
         let client = self.server.client()?;
         let mutation = format!(
             "mutation ($name: String!, $cluster: Boolean!, $grace: Boolean!) {{
@@ -248,7 +248,7 @@ impl Selection {
         Ok(())
     }
 
-    fn revoke(self) -> Result<(), Failure> {
+    fn revoke(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         let mutation = "mutation ($name: String!, $cluster: Boolean!) { revokeKey(name: $name, cluster: $cluster) }";
         let key = json!({ "name": self.name, "cluster": self.is_cluster_key(&client)? });
@@ -269,7 +269,7 @@ impl Selection {
     }
 
     /// Without `--cluster` or `--database`, the name must be unique among the keys of the cluster and of `main`.
-    fn is_cluster_key(&self, client: &Client) -> Result<bool, Failure> {
+    fn is_cluster_key(&self, client: &Client) -> Result<bool, CliError> {
         if self.cluster || client.database().is_some() {
             return Ok(self.cluster);
         }
@@ -277,7 +277,7 @@ impl Selection {
         let (of_cluster, of_main): (Vec<_>, Vec<_>) = named.partition(|key| key.database.is_none());
         if !of_cluster.is_empty() && !of_main.is_empty() {
             let message = format!("Two keys are named {}. Select one with --cluster or --database main.", self.name);
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         Ok(!of_cluster.is_empty())
     }
@@ -285,7 +285,7 @@ impl Selection {
 
 impl IssuedKey {
     /// Only the token goes to standard output, so that it can be redirected to a key file.
-    fn print(&self, verb: &str) -> Result<(), Failure> {
+    fn print(&self, verb: &str) -> Result<(), CliError> {
         let KeyInfo { name, roles, database, expires_micros, .. } = &self.key;
         output::print_info(&format!(
             "{verb} the key {name} for {} (roles: {}; expires: {}). Its token is shown only once.",
@@ -310,6 +310,6 @@ fn give_to_owner(path: &Path, dir: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-fn fetch_keys(client: &Client) -> Result<Vec<KeyInfo>, Failure> {
+fn fetch_keys(client: &Client) -> Result<Vec<KeyInfo>, CliError> {
     client.admin_field(&format!("{{ keys {{ {FIELDS} }} }}"), &json!({}))
 }

@@ -1,6 +1,6 @@
 //! `vivarium completion` and `vivarium man`: generates shell completions and manual pages.
 
-use crate::terminal::{Failure, output};
+use crate::terminal::{CliError, output};
 use clap::{Args, Command};
 use clap_complete::Shell;
 use std::path::PathBuf;
@@ -25,7 +25,7 @@ impl Completion {
     ///
     /// # Errors
     /// Standard output.
-    pub fn run(self, mut command: Command) -> Result<(), Failure> {
+    pub fn run(self, mut command: Command) -> Result<(), CliError> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut command, "vivarium", &mut script);
         output::data(&String::from_utf8_lossy(&script))
@@ -37,13 +37,13 @@ impl Manual {
     ///
     /// # Errors
     /// Standard output, or the folder.
-    pub fn run(self, command: Command) -> Result<(), Failure> {
+    pub fn run(self, command: Command) -> Result<(), CliError> {
         let Some(folder) = self.out else {
             let mut page = Vec::new();
             clap_mangen::Man::new(command).render(&mut page).expect("memory takes everything");
             return output::data(&String::from_utf8_lossy(&page));
         };
         let written = std::fs::create_dir_all(&folder).and_then(|()| clap_mangen::generate_to(command, &folder));
-        written.map_err(|error| Failure::file("write", &folder, &error))
+        written.map_err(|error| CliError::file("write", &folder, &error))
     }
 }

@@ -1,7 +1,7 @@
 //! Waits for long work of a server and shows its progress: a live line on a terminal, periodic lines otherwise.
 
 use crate::client::Client;
-use crate::terminal::{Failure, output};
+use crate::terminal::{CliError, output};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
@@ -20,10 +20,10 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Those of `ask`, and that of `gone` when `describe` has failed for a minute.
 pub fn follow<T: Send + 'static>(
     client: &Client,
-    ask: impl FnOnce(&Client) -> Result<T, Failure> + Send + 'static,
-    mut describe: impl FnMut() -> Result<String, Failure>,
-    gone: impl FnOnce() -> Failure,
-) -> Result<T, Failure> {
+    ask: impl FnOnce(&Client) -> Result<T, CliError> + Send + 'static,
+    mut describe: impl FnMut() -> Result<String, CliError>,
+    gone: impl FnOnce() -> CliError,
+) -> Result<T, CliError> {
     let (sender, answer) = channel();
     let asking = client.clone();
     // The thread ends with the response or with the process.

@@ -1,7 +1,7 @@
 //! `vivarium query`: runs an operation and prints its answer.
 
 use super::server_args::ServerArgs;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -57,7 +57,7 @@ impl Query {
     ///
     /// # Errors
     /// A file, the server, or an operation that is refused. Data that came beside errors is printed.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let query = text(&self.operation)?;
         let variables = parse_variables(self.variables.as_deref())?;
         let body = json!({ "query": query, "variables": variables, "operationName": self.operation_name }).to_string();
@@ -66,7 +66,7 @@ impl Query {
         let read: Response = serde_json::from_slice(&answer.body).map_err(|_| {
             let message =
                 format!("{} did not answer as a GraphQL server does (status {}).", client.url(), answer.status);
-            Failure::new(Exit::Unreachable, message)
+            CliError::new(Exit::Unreachable, message)
         })?;
         if self.json {
             output::data(&String::from_utf8_lossy(&answer.body))?;
@@ -88,15 +88,15 @@ impl Query {
                 "No key was sent, so the request had the role public. Set VIVARIUM_KEY or pass --key-file FILE.".into(),
             );
         }
-        Err(Failure::new(Exit::Refused, lines.join("\n")))
+        Err(CliError::new(Exit::Refused, lines.join("\n")))
     }
 }
 
 /// Reads the value of `--variables`.
-pub(super) fn parse_variables(given: Option<&str>) -> Result<Value, Failure> {
+pub(super) fn parse_variables(given: Option<&str>) -> Result<Value, CliError> {
     let Some(given) = given else { return Ok(Value::Null) };
     serde_json::from_str(&text(given)?)
-        .map_err(|error| Failure::new(Exit::Usage, format!("--variables is not JSON: {error}.")))
+        .map_err(|error| CliError::new(Exit::Usage, format!("--variables is not JSON: {error}.")))
 }
 
 /// Converts the value of `--as` to that of the `Vivarium-As` header.
@@ -110,14 +110,14 @@ pub(super) fn view_as_header(text: &str) -> Result<String, &'static str> {
 }
 
 /// The contents of the file `given`, or `given` itself if it is not a file name.
-pub(super) fn text(given: &str) -> Result<String, Failure> {
+pub(super) fn text(given: &str) -> Result<String, CliError> {
     if given == "-" {
         let mut text = String::new();
         let read = std::io::stdin().read_to_string(&mut text);
-        return read.map(|_| text).map_err(|error| Failure::file("read", Path::new("-"), &error));
+        return read.map(|_| text).map_err(|error| CliError::file("read", Path::new("-"), &error));
     }
     if given.contains('{') {
         return Ok(given.to_owned());
     }
-    std::fs::read_to_string(given).map_err(|error| Failure::file("read", Path::new(given), &error))
+    std::fs::read_to_string(given).map_err(|error| CliError::file("read", Path::new(given), &error))
 }

@@ -4,7 +4,7 @@ use super::backup::recovery_point::{self, LATEST};
 use super::backup::{BackupInput, offline_settings, open, runtime, unusable};
 use crate::backup::archive::Commits;
 use crate::backup::{Contents, DecodeError, Decoder, Header, Identities};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::iter;
 use std::path::{Path, PathBuf};
@@ -32,12 +32,12 @@ impl Restore {
     ///
     /// # Errors
     /// A backup that is not whole; a folder that holds anything; a full disk. Then there is no data folder.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let (path, identities) = (&self.input.file, Identities::load(&self.input.identity)?);
         if self.at.is_some() && !path.is_dir() {
             let message =
                 format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         let contents = if path.is_dir() {
             self.restore_continuous(&identities)?
@@ -60,7 +60,7 @@ impl Restore {
         Ok(())
     }
 
-    fn restore_continuous(&self, identities: &Identities) -> Result<Contents, Failure> {
+    fn restore_continuous(&self, identities: &Identities) -> Result<Contents, CliError> {
         let generation = recovery_point::locate(&self.input.file, self.at)?;
         let (head, mut log) = (recovery_point::open_log(&generation)?, recovery_point::open_log(&generation)?);
         let check = |snapshot: &Contents| recovery_point::check_pair(&generation, snapshot, &head);
@@ -80,10 +80,10 @@ impl Restore {
         &self,
         path: &Path,
         identities: &Identities,
-        check: impl Fn(&Contents) -> Result<(), Failure> + Sync,
-        commits: impl Iterator<Item = Result<LoggedCommit, Failure>> + Send,
-    ) -> Result<Contents, Failure> {
-        let aborted = |Failure { exit, message }| Failure::new(exit, format!("{message} Nothing was restored."));
+        check: impl Fn(&Contents) -> Result<(), CliError> + Sync,
+        commits: impl Iterator<Item = Result<LoggedCommit, CliError>> + Send,
+    ) -> Result<Contents, CliError> {
+        let aborted = |CliError { exit, message }| CliError::new(exit, format!("{message} Nothing was restored."));
         let failed = |fault: DecodeError| unusable(path, &fault);
         let (head, mut decoder) = Decoder::begin(open(path, identities)?).map_err(failed).map_err(aborted)?;
         let mut reading = Contents::begin(head, decoder.raw().len());
@@ -130,8 +130,8 @@ fn describe_access(contents: &Contents, dir: &Path) {
 
 /// Keeps a failure of the input in `slot`, and aborts the restore with a storage error in its place.
 fn divert<T>(
-    items: impl Iterator<Item = Result<T, Failure>>,
-    slot: &mut Option<Failure>,
+    items: impl Iterator<Item = Result<T, CliError>>,
+    slot: &mut Option<CliError>,
 ) -> impl Iterator<Item = StorageResult<T>> {
     items.map(move |item| {
         item.map_err(|failure| Storage::Corrupt {
@@ -143,7 +143,7 @@ fn divert<T>(
 }
 
 /// The contents of a data folder.
-fn summarize(dir: &Path) -> Result<Contents, Failure> {
+fn summarize(dir: &Path) -> Result<Contents, CliError> {
     let failed = |error: Error| crate::serve::folder_failure(dir, &error);
     let runtime = runtime()?;
     let node = runtime.block_on(Node::open(offline_settings(dir)?.node())).map_err(failed)?;
@@ -156,7 +156,7 @@ fn summarize(dir: &Path) -> Result<Contents, Failure> {
 }
 
 /// Converts an error of the target folder to a failure with advice.
-fn folder_failure(dir: &Path, error: &Error) -> Failure {
+fn folder_failure(dir: &Path, error: &Error) -> CliError {
     let name = dir.display();
     match error {
         Error::Storage(Storage::Foreign { detail, .. }) => {
@@ -164,14 +164,14 @@ fn folder_failure(dir: &Path, error: &Error) -> Failure {
                 "A backup is restored to a new or an empty folder, and {name} is none: {detail}. Nothing was changed. Choose \
                  another folder with --data."
             );
-            Failure::new(Exit::Folder, message)
+            CliError::new(Exit::Folder, message)
         }
         Error::Storage(Storage::Locked { .. }) => {
-            Failure::new(Exit::Folder, format!("The folder {name} is in use by another process. Nothing was changed."))
+            CliError::new(Exit::Folder, format!("The folder {name} is in use by another process. Nothing was changed."))
         }
         error => {
             let message = format!("Cannot restore to {name}: {error}. What came of it is deleted.");
-            Failure::new(Exit::File, message)
+            CliError::new(Exit::File, message)
         }
     }
 }

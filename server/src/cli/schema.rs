@@ -5,7 +5,7 @@ use super::server_args::ServerArgs;
 use crate::client::Client;
 use crate::terminal::changes::{self, Change, table};
 use crate::terminal::diagnostic::{self, Diagnostic};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -104,7 +104,7 @@ impl Schema {
     ///
     /// # Errors
     /// A file, the server, or what the server refuses.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             Schema::Print(print) => print.run(),
             Schema::Diff(diff) => diff.run(),
@@ -127,7 +127,7 @@ struct DeclaredSchema {
 }
 
 impl Print {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         if self.sql {
             return self.print_sql();
         }
@@ -137,7 +137,7 @@ impl Print {
         output::data(&declared.schema.sdl)
     }
 
-    fn print_sql(&self) -> Result<(), Failure> {
+    fn print_sql(&self) -> Result<(), CliError> {
         output::data(&vivarium_sql::ddl::print(&super::import::fetch_catalog(&self.server.client()?)?))
     }
 }
@@ -182,7 +182,7 @@ const LOST_RESPONSE_ADVICE: &str = "The change may go on without this command. A
                        for the change, and says what became of it.";
 
 impl Diff {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let sdl = read(&self.file)?;
         let diffed: DiffResponse = self.server.client()?.admin(DIFF, &json!({ "sdl": sdl }))?;
         let changes = match diffed.result {
@@ -197,14 +197,14 @@ impl Diff {
             output::data(&table(&changes))?;
         }
         if self.exit_code && !changes.is_empty() {
-            return Err(Failure::new(Exit::Found, ""));
+            return Err(CliError::new(Exit::Found, ""));
         }
         Ok(())
     }
 }
 
 impl Apply {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let sdl = read(&self.file)?;
         let variables = json!({
             "sdl": sdl,
@@ -242,7 +242,7 @@ impl Apply {
     }
 }
 
-fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> Failure {
+fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> CliError {
     let name = file.display().to_string();
     let message = match result {
         ChangeResult::InvalidSchema { errors } => diagnostic::render(&name, sdl, &errors),
@@ -257,18 +257,18 @@ fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> Failure {
             "The server answered another question than the one that was asked.".to_owned()
         }
     };
-    Failure::new(Exit::Refused, message)
+    CliError::new(Exit::Refused, message)
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+fn read(path: &Path) -> Result<String, CliError> {
     if path == Path::new("-") {
         let mut text = String::new();
         std::io::stdin()
             .read_to_string(&mut text)
-            .map_err(|error| Failure::new(Exit::File, format!("Cannot read standard input: {error}.")))?;
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot read standard input: {error}.")))?;
         return Ok(text);
     }
-    std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))
+    std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))
 }
 
 #[derive(Deserialize)]
@@ -286,7 +286,7 @@ struct PastSchema {
 }
 
 impl History {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let query = "query ($limit: Int!) { schemaHistory(limit: $limit) { version appliedMicros sdl } }";
         let past: HistoryResponse = self.server.client()?.admin(query, &json!({ "limit": self.limit }))?;
         if self.json {
@@ -335,7 +335,7 @@ struct Index {
 }
 
 impl Indexes {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let query = "{ indexes { collection name fields unique ready relation } }";
         let listed: IndexesResponse = self.server.client()?.admin(query, &json!({}))?;
         if self.json {

@@ -2,7 +2,7 @@
 
 use super::progress;
 use crate::client::Client;
-use crate::terminal::Failure;
+use crate::terminal::CliError;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -14,9 +14,9 @@ const PROGRESS: &str = "{ progress: schemaProgress { collection step records of 
 /// Those of `ask`, and that of `gone` when the server is silent for a minute.
 pub fn follow<T: Send + 'static>(
     client: &Client,
-    ask: impl FnOnce(&Client) -> Result<T, Failure> + Send + 'static,
-    gone: impl FnOnce() -> Failure,
-) -> Result<T, Failure> {
+    ask: impl FnOnce(&Client) -> Result<T, CliError> + Send + 'static,
+    gone: impl FnOnce() -> CliError,
+) -> Result<T, CliError> {
     let describe = || {
         let ProgressResponse { progress } = client.admin(PROGRESS, &json!({}))?;
         Ok(progress.as_ref().map_or_else(|| "The schema is being changed".to_owned(), Progress::sentence))

@@ -1,9 +1,9 @@
 //! `vivarium serve`.
 
-use crate::config::{Flags, Settings};
+use crate::config::{ServeFlags, Settings};
 use crate::schema_file::SchemaFile;
 use crate::serve;
-use crate::terminal::Failure;
+use crate::terminal::CliError;
 use clap::Args;
 
 /// The default data folder.
@@ -13,7 +13,7 @@ pub(super) const DATA_DEFAULT: &str = "./vivarium-data";
 #[derive(Args)]
 pub struct Serve {
     #[command(flatten)]
-    flags: Flags,
+    flags: ServeFlags,
 }
 
 impl Serve {
@@ -21,7 +21,7 @@ impl Serve {
     ///
     /// # Errors
     /// Wrong settings, and those of [`serve::run`].
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
         let schema = settings.schema.as_deref().map(|path| SchemaFile::read(path, &settings.accept)).transpose()?;
         serve::run(settings, schema, None)

@@ -1,7 +1,7 @@
 //! The options of every command that talks to a server.
 
 use crate::client::{Client, ClientOptions, Credential};
-use crate::terminal::Failure;
+use crate::terminal::CliError;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -27,12 +27,12 @@ impl ServerArgs {
     ///
     /// # Errors
     /// An invalid URL, database name or key; an unreadable file.
-    pub fn client(&self) -> Result<Client, Failure> {
+    pub fn client(&self) -> Result<Client, CliError> {
         self.client_at(&self.url, self.database.as_deref())
     }
 
     /// As [`ServerArgs::client`], for another node.
-    pub fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, Failure> {
+    pub fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, CliError> {
         let options = ClientOptions {
             database,
             credential: Credential::given(self.key_file.as_deref())?,

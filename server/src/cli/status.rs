@@ -1,7 +1,7 @@
 //! `vivarium status`: the status of a node.
 
 use super::server_args::ServerArgs;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -37,12 +37,12 @@ impl Status {
     ///
     /// # Errors
     /// When the server is unreachable.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         if self.ready {
             return match client.not_ready_reason()? {
                 None => output::data("ready"),
-                Some(reason) => Err(Failure::new(Exit::Found, format!("{} is not ready: {reason}", client.url()))),
+                Some(reason) => Err(CliError::new(Exit::Found, format!("{} is not ready: {reason}", client.url()))),
             };
         }
         let mut response: StatusResponse = client.admin(STATUS, &json!({}))?;

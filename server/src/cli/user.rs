@@ -2,7 +2,7 @@
 
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::terminal::{Failure, or_dash, output, table};
+use crate::terminal::{CliError, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -82,7 +82,7 @@ impl User {
     ///
     /// # Errors
     /// When the server is unreachable or refuses.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             User::List(list) => list.run(),
             User::Block(user) => user.change("blockUser(user: $user)", "blocked"),
@@ -96,7 +96,7 @@ impl User {
 }
 
 impl List {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         let (mut users, mut after, limit) = (Vec::new(), self.after, self.limit as usize);
         loop {
@@ -135,7 +135,7 @@ impl UserInfo {
 }
 
 impl Selection {
-    fn change(self, field: &str, result: &str) -> Result<(), Failure> {
+    fn change(self, field: &str, result: &str) -> Result<(), CliError> {
         let mutation = format!("mutation ($user: String!) {{ {field} }}");
         self.server.client()?.admin_field::<bool>(&mutation, &json!({ "user": self.user }))?;
         if self.json {

@@ -1,7 +1,7 @@
 //! The requests of a continuous backup, which must tell a gap from an outage and from a refusal.
 
 use super::{AdminResponse, Client};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::io::Read;
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ pub enum FetchError {
     /// The node is busy or has no leader.
     Postponed(String),
     /// The exit code is [`Exit::Unreachable`] if trying again may help.
-    Failed(Failure),
+    Failed(CliError),
 }
 
-impl From<Failure> for FetchError {
-    fn from(failure: Failure) -> FetchError {
+impl From<CliError> for FetchError {
+    fn from(failure: CliError) -> FetchError {
         FetchError::Failed(failure)
     }
 }
@@ -45,7 +45,7 @@ impl Client {
             (_, Some(error)) => self.refused(&error).into(),
             (404, None) => {
                 let message = format!("{} does not offer continuous backups. Upgrade the server.", self.url());
-                Failure::new(Exit::Refused, message).into()
+                CliError::new(Exit::Refused, message).into()
             }
             (_, None) => self.not_vivarium(status).into(),
         })

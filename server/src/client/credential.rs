@@ -1,6 +1,6 @@
 //! The key that a command sends, and the advice for a request that was refused because of it.
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use crate::{admin_key, local_servers};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -21,7 +21,7 @@ impl Credential {
     ///
     /// # Errors
     /// When the file is unreadable, or the text cannot be a token.
-    pub fn given(key_file: Option<&Path>) -> Result<Option<Credential>, Failure> {
+    pub fn given(key_file: Option<&Path>) -> Result<Option<Credential>, CliError> {
         if let Some(path) = key_file {
             return Credential::read(path).map(Some);
         }
@@ -38,15 +38,15 @@ impl Credential {
         format!("Bearer {}", self.token.expose())
     }
 
-    fn read(path: &Path) -> Result<Credential, Failure> {
-        let token = admin_key::read(path).map_err(|error| Failure::file("read", path, &error))?;
+    fn read(path: &Path) -> Result<Credential, CliError> {
+        let token = admin_key::read(path).map_err(|error| CliError::file("read", path, &error))?;
         Credential::new(&token, &path.display().to_string())
     }
 
-    fn new(token: &str, source: &str) -> Result<Credential, Failure> {
+    fn new(token: &str, source: &str) -> Result<Credential, CliError> {
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             let message = format!("{source} must hold one key, as `vivarium key create` prints it, and nothing else.");
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         Ok(Credential { token: Secret::new(token.to_owned()), source: source.to_owned() })
     }

@@ -8,7 +8,7 @@ mod target;
 pub use backup::FetchError;
 pub use credential::Credential;
 
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use crate::{admin_key, https, local_servers};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -100,7 +100,7 @@ impl Client {
     ///
     /// # Errors
     /// When the URL is invalid.
-    pub fn new(url: &str) -> Result<Client, Failure> {
+    pub fn new(url: &str) -> Result<Client, CliError> {
         Client::with_options(url, ClientOptions::default())
     }
 
@@ -108,7 +108,7 @@ impl Client {
     ///
     /// # Errors
     /// When the URL or the database name is invalid, or the CA file is unusable.
-    pub fn with_options(url: &str, options: ClientOptions<'_>) -> Result<Client, Failure> {
+    pub fn with_options(url: &str, options: ClientOptions<'_>) -> Result<Client, CliError> {
         let ClientOptions { database, credential, ca_file, finds_local_key } = options;
         let target = Target::parse(url, database)?;
         let loopback = target.loopback_addresses();
@@ -126,7 +126,7 @@ impl Client {
         }
         if target.is_https() {
             let tls = https::client_config(ca_file)
-                .map_err(|reason| Failure::new(Exit::File, format!("--ca-file: {reason}.")))?;
+                .map_err(|reason| CliError::new(Exit::File, format!("--ca-file: {reason}.")))?;
             config = config.tls_config(tls);
         } else if credential.is_some() && loopback.is_empty() {
             output::print_info(&format!("Warning: the key is sent to {} unencrypted. Use https.", target.base));
@@ -165,7 +165,7 @@ impl Client {
     ///
     /// # Errors
     /// When the server is unreachable or returns an error.
-    pub fn admin<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, Failure> {
+    pub fn admin<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, CliError> {
         self.ask((query, variables), Some(ANSWER_MAX), "What was asked for may have been done.")
     }
 
@@ -173,7 +173,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::admin`].
-    pub fn admin_field<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, Failure> {
+    pub fn admin_field<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, CliError> {
         let fields: BTreeMap<String, T> = self.admin(query, variables)?;
         fields.into_values().next().ok_or_else(|| self.not_vivarium(200))
     }
@@ -187,7 +187,7 @@ impl Client {
         query: &str,
         variables: &impl Serialize,
         advice: &str,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, CliError> {
         self.ask((query, variables), None, advice)
     }
 
@@ -196,7 +196,7 @@ impl Client {
         (query, variables): (&str, &impl Serialize),
         answer_max: Option<Duration>,
         advice: &str,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, CliError> {
         let body = serde_json::to_vec(&Envelope { query, variables }).expect("variables of ours have a JSON form");
         let answer = self.send("/admin/graphql", &body, None, answer_max).map_err(|error| self.lost(&error, advice))?;
         let decoded: AdminResponse<'_> =
@@ -212,7 +212,7 @@ impl Client {
     ///
     /// # Errors
     /// When the server is unreachable. Its own errors are in the response.
-    pub fn graphql(&self, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, Failure> {
+    pub fn graphql(&self, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, CliError> {
         self.post("/graphql", body, idempotency_key)
     }
 
@@ -220,7 +220,7 @@ impl Client {
     ///
     /// # Errors
     /// When the server is unreachable. Its own errors are in the response.
-    pub fn import(&self, body: &[u8]) -> Result<Response, Failure> {
+    pub fn import(&self, body: &[u8]) -> Result<Response, CliError> {
         self.post("/admin/import", body, None)
     }
 
@@ -228,7 +228,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::import`].
-    pub fn import_changes(&self, body: &[u8]) -> Result<Response, Failure> {
+    pub fn import_changes(&self, body: &[u8]) -> Result<Response, CliError> {
         self.post("/admin/import/changes", body, None)
     }
 
@@ -241,7 +241,7 @@ impl Client {
     ///
     /// # Errors
     /// When the server is unreachable.
-    pub fn not_ready_reason(&self) -> Result<Option<String>, Failure> {
+    pub fn not_ready_reason(&self) -> Result<Option<String>, CliError> {
         let request = self.agent.get(format!("{}/health/ready", self.target.base));
         let answer = request.config().timeout_global(Some(PROBE_MAX)).build().call();
         let mut response = answer.map_err(|error| self.unreachable(&error))?;
@@ -264,7 +264,7 @@ impl Client {
     ///
     /// # Errors
     /// When the server is unreachable or returns an error.
-    pub fn download(&self, path: &str) -> Result<impl Read + use<>, Failure> {
+    pub fn download(&self, path: &str) -> Result<impl Read + use<>, CliError> {
         let request = self.authorize(self.agent.get(self.target.url(path))).config();
         let request = request.timeout_global(None).timeout_per_read(Some(IDLE_TIMEOUT)).build();
         let mut response = request.call().map_err(|error| self.unreachable(&error))?;
@@ -306,16 +306,16 @@ impl Client {
         request
     }
 
-    fn refused(&self, AdminError { message, extensions }: &AdminError) -> Failure {
+    fn refused(&self, AdminError { message, extensions }: &AdminError) -> CliError {
         match extensions["code"].as_str().and_then(|code| self.advice(code)) {
             // The server's message tells users of apps to sign in, which does not apply to a key.
-            Some(advice) if *message == invalid_token().message => Failure::new(Exit::Refused, advice),
-            Some(advice) => Failure::new(Exit::Refused, format!("{message}\n{advice}")),
-            None => Failure::new(Exit::Refused, message),
+            Some(advice) if *message == invalid_token().message => CliError::new(Exit::Refused, advice),
+            Some(advice) => CliError::new(Exit::Refused, format!("{message}\n{advice}")),
+            None => CliError::new(Exit::Refused, message),
         }
     }
 
-    fn post(&self, path: &str, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, Failure> {
+    fn post(&self, path: &str, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, CliError> {
         self.send(path, body, idempotency_key, Some(ANSWER_MAX))
             .map_err(|error| self.lost(&error, "What was asked for may have been done."))
     }
@@ -343,12 +343,12 @@ impl Client {
     }
 
     /// The failure for a server that stopped responding.
-    pub fn silent(&self, advice: &str) -> Failure {
-        Failure::new(Exit::Unreachable, format!("{} does not answer any more. {advice}", self.target.base))
+    pub fn silent(&self, advice: &str) -> CliError {
+        CliError::new(Exit::Unreachable, format!("{} does not answer any more. {advice}", self.target.base))
     }
 
     /// The failure for a request without a response: either it never arrived, or its outcome is unknown.
-    fn lost(&self, error: &ureq::Error, advice: &str) -> Failure {
+    fn lost(&self, error: &ureq::Error, advice: &str) -> CliError {
         use std::io::ErrorKind;
         let broke = match error {
             ureq::Error::Io(error) => matches!(
@@ -365,10 +365,10 @@ impl Client {
             return self.unreachable(error);
         }
         let message = format!("The connection to {} ended before the answer came: {error}. {advice}", self.target.base);
-        Failure::new(Exit::Unreachable, message)
+        CliError::new(Exit::Unreachable, message)
     }
 
-    fn unreachable(&self, error: &ureq::Error) -> Failure {
+    fn unreachable(&self, error: &ureq::Error) -> CliError {
         let exit = if matches!(error, ureq::Error::BadUri(_) | ureq::Error::Http(_)) {
             Exit::Usage
         } else {
@@ -387,12 +387,12 @@ impl Client {
             (None, ureq::Error::Protocol(_)) => "If the server uses TLS, write the URL with https://.",
             (None, _) => "Is the server running? Name it with --url.",
         };
-        Failure::new(exit, format!("Cannot reach {}: {error}. {advice}", self.target.base))
+        CliError::new(exit, format!("Cannot reach {}: {error}. {advice}", self.target.base))
     }
 
-    fn not_vivarium(&self, status: u16) -> Failure {
+    fn not_vivarium(&self, status: u16) -> CliError {
         let message = format!("{} answered with status {status} and not as a Vivarium server does.", self.target.base);
-        Failure::new(Exit::Unreachable, message)
+        CliError::new(Exit::Unreachable, message)
     }
 }
 

@@ -3,7 +3,7 @@
 //! Invariant: a failure has [`Exit::Unreachable`] exactly when trying again may help.
 
 use super::{ANSWER_BYTES_MAX, AdminResponse, Client};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read};
 use std::time::Duration;
@@ -23,7 +23,7 @@ impl Client {
     ///
     /// # Errors
     /// When the server is unreachable.
-    pub fn subscribe(&self, body: &Value, after: Option<u64>) -> Result<ResultStream<'_>, Failure> {
+    pub fn subscribe(&self, body: &Value, after: Option<u64>) -> Result<ResultStream<'_>, CliError> {
         let request = self.authorize(self.agent.post(self.target.url("/graphql"))).config().timeout_global(None);
         let request = request.timeout_per_read(Some(SILENCE_MAX)).build();
         let mut request = request.content_type("application/json").header("accept", "application/x-ndjson");
@@ -41,12 +41,15 @@ impl ResultStream<'_> {
     ///
     /// # Errors
     /// Why the stream ended.
-    pub fn next_result(&mut self) -> Result<String, Failure> {
+    pub fn next_result(&mut self) -> Result<String, CliError> {
         let mut line = String::new();
         while line.trim().is_empty() {
             line.clear();
             if !matches!(self.lines.by_ref().take(ANSWER_BYTES_MAX).read_line(&mut line), Ok(1..)) {
-                return Err(Failure::new(Exit::Unreachable, format!("The connection to {} ended.", self.client.url())));
+                return Err(CliError::new(
+                    Exit::Unreachable,
+                    format!("The connection to {} ended.", self.client.url()),
+                ));
             }
         }
         let result: AdminResponse<'_> =
@@ -54,7 +57,7 @@ impl ResultStream<'_> {
         match (result.data, result.errors.first()) {
             (Some(_), _) => Ok(line),
             (None, Some(error)) if error.extensions["retryable"] == true => {
-                Err(Failure::new(Exit::Unreachable, &error.message))
+                Err(CliError::new(Exit::Unreachable, &error.message))
             }
             (None, Some(error)) => Err(self.client.refused(error)),
             (None, None) => Err(self.client.not_vivarium(self.status)),

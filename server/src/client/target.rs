@@ -1,6 +1,6 @@
 //! The server and database that a URL and `--database` select.
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::net::{SocketAddr, ToSocketAddrs};
 use ureq::http::Uri;
 
@@ -15,8 +15,8 @@ pub struct Target {
 
 impl Target {
     /// Accepts a server's URL, or that of one of its GraphQL endpoints.
-    pub fn parse(url: &str, database: Option<&str>) -> Result<Target, Failure> {
-        let usage = |message: String| Err(Failure::new(Exit::Usage, message));
+    pub fn parse(url: &str, database: Option<&str>) -> Result<Target, CliError> {
+        let usage = |message: String| Err(CliError::new(Exit::Usage, message));
         let (scheme, rest) = url.split_once("://").unwrap_or(("http", url));
         if !matches!(scheme, "http" | "https") {
             return usage(format!("\"{url}\" is not the URL of a server. Write it as http://127.0.0.1:4000."));

@@ -1,6 +1,6 @@
 //! Cluster settings: peer addresses, the zone, the join token, TLS files and the rate limit of state transfers.
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use crate::text_file;
 use serde::Deserialize;
 use std::net::SocketAddr;
@@ -35,16 +35,16 @@ impl PeerTlsFiles {
 
     /// # Errors
     /// When only some of the three are given, or one is unreadable.
-    pub fn read(&self) -> Result<Option<PeerTls>, Failure> {
+    pub fn read(&self) -> Result<Option<PeerTls>, CliError> {
         let read = |path: &PathBuf| {
-            text_file::read(path).map(String::into_bytes).map_err(|error| Failure::file("read", path, &error))
+            text_file::read(path).map(String::into_bytes).map_err(|error| CliError::file("read", path, &error))
         };
         match (&self.certificate, &self.key, &self.authority) {
             (None, None, None) => Ok(None),
             (Some(certificate), Some(key), Some(authority)) => {
                 Ok(Some(PeerTls { certificate: read(certificate)?, key: read(key)?, authority: read(authority)? }))
             }
-            _ => Err(Failure::new(
+            _ => Err(CliError::new(
                 Exit::Usage,
                 "TLS between nodes needs three files: --cluster-certificate, --cluster-key and --cluster-authority.",
             )),
@@ -66,26 +66,26 @@ pub struct TokenFlags {
 impl TokenFlags {
     /// # Errors
     /// When the file is unreadable, or the text is no token.
-    pub fn read(&self) -> Result<Option<Token>, Failure> {
+    pub fn read(&self) -> Result<Option<Token>, CliError> {
         let text = match (&self.token, &self.token_file) {
             (Some(token), _) => token.clone(),
             (None, Some(file)) if file.to_str().is_some_and(|text| text.parse::<Token>().is_ok()) => {
-                return Err(Failure::new(
+                return Err(CliError::new(
                     Exit::Usage,
                     "--token-file takes a path, not a token. Save the token in a file.",
                 ));
             }
-            (None, Some(file)) => text_file::read(file).map_err(|error| Failure::file("read", file, &error))?,
+            (None, Some(file)) => text_file::read(file).map_err(|error| CliError::file("read", file, &error))?,
             (None, None) => return Ok(None),
         };
-        let invalid = |reason: String| Failure::new(Exit::Usage, format!("That is not a join token: {reason}."));
+        let invalid = |reason: String| CliError::new(Exit::Usage, format!("That is not a join token: {reason}."));
         text.parse().map(Some).map_err(invalid)
     }
 }
 
 /// The token with which `serve` makes a new folder a node of the cluster at the seed addresses.
-pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -> Result<Option<Token>, Failure> {
-    let usage = |message: &str| Err(Failure::new(Exit::Usage, message));
+pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -> Result<Option<Token>, CliError> {
+    let usage = |message: &str| Err(CliError::new(Exit::Usage, message));
     let Some(cluster) = cluster.filter(|cluster| !cluster.others.is_empty()) else {
         // VIVARIUM_TOKEN alone is no mistake: it may be set for `cluster join`.
         return match flags.token_file {
@@ -105,10 +105,10 @@ pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -
 ///
 /// # Errors
 /// When that address has port 0.
-pub fn check_fixed_port(cluster: &ClusterOptions) -> Result<(), Failure> {
+pub fn check_fixed_port(cluster: &ClusterOptions) -> Result<(), CliError> {
     if cluster.advertise.is_none() && cluster.listen.ends_with(":0") {
         let message = "Port 0 is another one at every start: say with --cluster-listen which one this node will have.";
-        return Err(Failure::new(Exit::Usage, message));
+        return Err(CliError::new(Exit::Usage, message));
     }
     Ok(())
 }
@@ -121,11 +121,11 @@ pub fn cluster(
     listen: Option<String>,
     advertise: Option<String>,
     tls: &PeerTlsFiles,
-) -> Result<Option<ClusterOptions>, Failure> {
+) -> Result<Option<ClusterOptions>, CliError> {
     let Some(listen) = listen else {
         return match advertise {
             None => Ok(None),
-            Some(_) => Err(Failure::new(
+            Some(_) => Err(CliError::new(
                 Exit::Usage,
                 "--advertise says where other nodes reach this one: say with --cluster-listen where it listens for them.",
             )),
@@ -141,7 +141,7 @@ pub fn cluster(
                     "Listening on {listen} does not say where other nodes reach this one. Say it with --advertise \
                      HOST:PORT, or in the file as cluster.advertise."
                 );
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
         }
     }
@@ -152,10 +152,10 @@ pub fn cluster(
 pub(super) fn with_seeds(
     cluster: Option<ClusterOptions>,
     others: Vec<String>,
-) -> Result<Option<ClusterOptions>, Failure> {
+) -> Result<Option<ClusterOptions>, CliError> {
     others.iter().try_for_each(|address| check_peer_address(address))?;
     match cluster {
-        None if !others.is_empty() => Err(Failure::new(
+        None if !others.is_empty() => Err(CliError::new(
             Exit::Usage,
             "--join says where other nodes listen: say with --cluster-listen where this one listens for them.",
         )),
@@ -167,11 +167,11 @@ pub(super) fn with_seeds(
 pub(super) fn with_zone(
     cluster: Option<ClusterOptions>,
     zone: Option<String>,
-) -> Result<Option<ClusterOptions>, Failure> {
+) -> Result<Option<ClusterOptions>, CliError> {
     let zone = zone.unwrap_or_default();
     check_zone(&zone)?;
     match cluster {
-        None if !zone.is_empty() => Err(Failure::new(
+        None if !zone.is_empty() => Err(CliError::new(
             Exit::Usage,
             "--zone places a node of a cluster: say with --cluster-listen where this one listens for the others.",
         )),
@@ -181,7 +181,7 @@ pub(super) fn with_zone(
 
 /// # Errors
 /// When the name is too long, or two names that look alike could differ.
-pub fn check_zone(zone: &str) -> Result<(), Failure> {
+pub fn check_zone(zone: &str) -> Result<(), CliError> {
     if zone.len() <= ZONE_BYTES_MAX && zone.chars().all(|letter| letter.is_ascii_graphic()) {
         return Ok(());
     }
@@ -189,32 +189,32 @@ pub fn check_zone(zone: &str) -> Result<(), Failure> {
         "{zone:?} is not the name of a zone. Use at most {ZONE_BYTES_MAX} ASCII letters, digits and punctuation marks, \
          as in eu-west-1a."
     );
-    Err(Failure::new(Exit::Usage, message))
+    Err(CliError::new(Exit::Usage, message))
 }
 
 /// Adds the rate limit of state transfers.
 pub(super) fn with_rate_limit(
     cluster: ClusterOptions,
     bytes_per_second_max: Option<u64>,
-) -> Result<ClusterOptions, Failure> {
+) -> Result<ClusterOptions, CliError> {
     let bytes = bytes_per_second_max.unwrap_or(cluster.checkpoint_bytes_per_second_max);
     if bytes < CHECKPOINT_BYTES_PER_SECOND_MIN {
         let message = format!(
             "The setting cluster.checkpoint_bytes_per_second_max is {bytes}. It must be at least \
              {CHECKPOINT_BYTES_PER_SECOND_MIN}: a node that fetches a store does not wait for ever for a part of it."
         );
-        return Err(Failure::new(Exit::Usage, message));
+        return Err(CliError::new(Exit::Usage, message));
     }
     Ok(ClusterOptions { checkpoint_bytes_per_second_max: bytes, ..cluster })
 }
 
 /// Checks the HOST:PORT syntax only; the transport resolves the name.
-fn check_peer_address(text: &str) -> Result<(), Failure> {
+fn check_peer_address(text: &str) -> Result<(), CliError> {
     let parts =
         text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && text.chars().all(|c| c.is_ascii_graphic()));
     if parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
         return Ok(());
     }
     let message = format!("\"{text}\" is not an address of a node. Write it as HOST:PORT, as in 127.0.0.1:4100.");
-    Err(Failure::new(Exit::Usage, message))
+    Err(CliError::new(Exit::Usage, message))
 }

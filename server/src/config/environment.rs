@@ -3,7 +3,7 @@
 //! The configuration file's structure decides which names exist and of which type their values are.
 
 use super::file::ConfigFile;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::ffi::OsString;
 use toml::{Table, Value};
 
@@ -18,12 +18,13 @@ const SECTIONS: [&str; 6] = ["auth", "http", "limits", "rate_limits", "sql", "st
 pub(super) fn overlay(
     file: &mut Table,
     variables: impl Iterator<Item = (OsString, OsString)>,
-) -> Result<Vec<String>, Failure> {
+) -> Result<Vec<String>, CliError> {
     let mut unknown = Vec::new();
     for (name, text) in variables.filter(|(_, text)| !text.is_empty()) {
         let name = name.to_string_lossy();
         let Some((section, key)) = setting(&name) else { continue };
-        let invalid = |reason: &str| Failure::new(Exit::Usage, format!("{name} ({section}.{key}) is wrong: {reason}."));
+        let invalid =
+            |reason: &str| CliError::new(Exit::Usage, format!("{name} ({section}.{key}) is wrong: {reason}."));
         match parse(section, &key, text.to_str().ok_or_else(|| invalid("it is not UTF-8"))?) {
             Ok(value) => {
                 let table = file.entry(section).or_insert_with(|| Table::new().into());
@@ -61,7 +62,7 @@ fn parse(section: &str, key: &str, text: &str) -> Result<Value, toml::de::Error>
 mod tests {
     use super::*;
 
-    fn with(file: &str, variables: &[(&str, &str)]) -> Result<(ConfigFile, Vec<String>), Failure> {
+    fn with(file: &str, variables: &[(&str, &str)]) -> Result<(ConfigFile, Vec<String>), CliError> {
         let mut table = toml::from_str(file).unwrap();
         let unknown = overlay(&mut table, variables.iter().map(|(name, text)| (name.into(), text.into())))?;
         Ok((table.try_into().unwrap(), unknown))

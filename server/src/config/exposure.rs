@@ -1,7 +1,7 @@
 //! Settings that open the server to other machines and origins, and the conditions for doing so.
 
 use super::{HttpSettings, Settings};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -37,7 +37,7 @@ pub struct TlsFiles {
 
 impl ExposureFlags {
     /// Overrides the file's settings and validates the result.
-    pub(super) fn apply_to(self, file: HttpSettings) -> Result<HttpSettings, Failure> {
+    pub(super) fn apply_to(self, file: HttpSettings) -> Result<HttpSettings, CliError> {
         let http = HttpSettings {
             tls: TlsFiles {
                 certificate: self.tls_certificate.or(file.tls.certificate),
@@ -49,14 +49,17 @@ impl ExposureFlags {
             ..file
         };
         if http.tls.certificate.is_some() != http.tls.key.is_some() {
-            return Err(Failure::new(Exit::Usage, "TLS for clients needs two files: --tls-certificate and --tls-key."));
+            return Err(CliError::new(
+                Exit::Usage,
+                "TLS for clients needs two files: --tls-certificate and --tls-key.",
+            ));
         }
         if let Some(origin) = http.origins.iter().find(|origin| *origin != "*" && !is_origin(origin)) {
             let message = format!(
                 "\"{origin}\" in http.origins is not an origin as browsers send it. Write it without a path, a wildcard or \
                  a default port, as in https://app.example or http://localhost:5173."
             );
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         Ok(http)
     }
@@ -83,7 +86,7 @@ impl Settings {
     ///
     /// # Errors
     /// A list of all that is missing.
-    pub fn check_exposure(&self) -> Result<(), Failure> {
+    pub fn check_exposure(&self) -> Result<(), CliError> {
         self.check_sql()?;
         let conditions = [
             (
@@ -105,7 +108,7 @@ impl Settings {
     }
 
     /// The failure of an exposed server whose database turns out to have no key.
-    pub fn missing_admin_key(&self) -> Failure {
+    pub fn missing_admin_key(&self) -> CliError {
         self.refuse_exposure(&[format!("an admin key:{}", self.key_commands())])
     }
 
@@ -116,12 +119,12 @@ impl Settings {
         )
     }
 
-    fn refuse_exposure(&self, missing: &[String]) -> Failure {
+    fn refuse_exposure(&self, missing: &[String]) -> CliError {
         let message = format!(
             "Refusing to serve other machines on {}. The server needs (one line of each item):\n  - {}",
             self.sql.listen.clone().filter(|_| !self.is_exposed()).unwrap_or_else(|| self.listen.to_string()),
             missing.join("\n  - ")
         );
-        Failure::new(Exit::Usage, message)
+        CliError::new(Exit::Usage, message)
     }
 }

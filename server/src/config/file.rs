@@ -3,7 +3,7 @@
 use super::auth::AuthFile;
 use super::environment;
 use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SqlSettings, StorageSettings};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use vivarium_schema::plan::Limits;
@@ -47,19 +47,19 @@ pub(super) struct LogFile {
 
 impl ConfigFile {
     /// Reads the file, if there is one, and puts the environment's settings over it.
-    pub(super) fn load(path: Option<&Path>) -> Result<ConfigFile, Failure> {
+    pub(super) fn load(path: Option<&Path>) -> Result<ConfigFile, CliError> {
         let mut table = path.map(ConfigFile::read).transpose()?.unwrap_or_default();
         for name in environment::overlay(&mut table, std::env::vars_os())? {
             output::print_info(&format!("Warning: {name} is no setting, and is ignored."));
         }
-        table.try_into().map_err(|error| Failure::new(Exit::Usage, format!("The configuration is wrong: {error}")))
+        table.try_into().map_err(|error| CliError::new(Exit::Usage, format!("The configuration is wrong: {error}")))
     }
 
-    fn read(path: &Path) -> Result<toml::Table, Failure> {
-        let text = std::fs::read_to_string(path).map_err(|error| Failure::file("read", path, &error))?;
+    fn read(path: &Path) -> Result<toml::Table, CliError> {
+        let text = std::fs::read_to_string(path).map_err(|error| CliError::file("read", path, &error))?;
         // Only an error in the text has a line and a column.
         toml::from_str::<ConfigFile>(&text).and_then(|_| toml::from_str(&text)).map_err(|error| {
-            Failure::new(Exit::Usage, format!("The configuration file {} is wrong:\n{error}", path.display()))
+            CliError::new(Exit::Usage, format!("The configuration file {} is wrong:\n{error}", path.display()))
         })
     }
 }

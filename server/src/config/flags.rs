@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 /// Settings from the command line and the environment, already merged by clap.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct Flags {
+pub struct ServeFlags {
     /// The data folder; created when it is not there [default: ./vivarium-data]
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     pub data: Option<PathBuf>,

@@ -15,11 +15,11 @@ mod tests;
 pub use auth::{AuthSettings, RateLimitSettings};
 pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_zone, cluster};
 pub use exposure::{ExposureFlags, TlsFiles};
-pub use flags::Flags;
+pub use flags::ServeFlags;
 pub use sql::SqlSettings;
 
 use crate::redact;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use cluster::{join_token, with_rate_limit, with_seeds, with_zone};
 use file::ConfigFile;
 use serde::Deserialize;
@@ -217,7 +217,7 @@ impl Settings {
     ///
     /// # Errors
     /// When the file is unreadable or invalid, or an exposed server lacks a safeguard.
-    pub fn resolve(flags: Flags, data_default: &str) -> Result<Settings, Failure> {
+    pub fn resolve(flags: ServeFlags, data_default: &str) -> Result<Settings, CliError> {
         let file = ConfigFile::load(flags.config.as_deref())?;
         let listen = match flags.listen.or(file.listen) {
             None => LISTEN_DEFAULT,
@@ -227,7 +227,7 @@ impl Settings {
         let auth = AuthSettings {
             dev: dev || flags.dev_access,
             admin_key_file: flags.admin_key_file.or(file.auth.admin_key_file.clone()).map(key_path).transpose()?,
-            providers: file.auth.providers().map_err(|message| Failure::new(Exit::Usage, message))?,
+            providers: file.auth.providers().map_err(|message| CliError::new(Exit::Usage, message))?,
         };
         let cluster = cluster(
             flags.cluster_listen.or(file.cluster.listen),
@@ -275,7 +275,7 @@ impl Settings {
         }
     }
 
-    fn check(&self) -> Result<(), Failure> {
+    fn check(&self) -> Result<(), CliError> {
         let positive = [
             ("http.body_bytes_max", self.http.body_bytes_max),
             ("http.connections_max", self.http.connections_max),
@@ -297,22 +297,22 @@ impl Settings {
             ("storage.workers", self.storage.workers),
         ];
         if let Some((name, _)) = positive.iter().find(|(_, value)| *value == 0) {
-            return Err(Failure::new(Exit::Usage, format!("The setting {name} is 0. It must be at least 1.")));
+            return Err(CliError::new(Exit::Usage, format!("The setting {name} is 0. It must be at least 1.")));
         }
         if self.limits.page_default > self.limits.page_max {
             let message = format!(
                 "The setting limits.page_default ({}) is larger than limits.page_max ({}).",
                 self.limits.page_default, self.limits.page_max
             );
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         if !self.accept.is_empty() && self.schema.is_none() {
             let message = "--accept speaks of a schema file: name it with --schema FILE.";
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         if self.dev && self.schema.is_none() {
             let message = "--dev watches a schema file: name it with --schema FILE.";
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         Ok(())
     }
@@ -342,31 +342,31 @@ impl HttpSettings {
 }
 
 /// Refuses a token in place of the admin key's path: the server would create a file of that name.
-fn key_path(path: PathBuf) -> Result<PathBuf, Failure> {
+fn key_path(path: PathBuf) -> Result<PathBuf, CliError> {
     if redact::has_secret(&path.to_string_lossy()) {
         let message = "--admin-key-file (auth.admin_key_file) takes a path, not a token. Save the token in a file.";
-        return Err(Failure::new(Exit::Usage, message));
+        return Err(CliError::new(Exit::Usage, message));
     }
     expand_home(path)
 }
 
 /// Expands a leading `~/`: shells do so, configuration files and service managers do not.
-fn expand_home(path: PathBuf) -> Result<PathBuf, Failure> {
+fn expand_home(path: PathBuf) -> Result<PathBuf, CliError> {
     let Ok(below) = path.strip_prefix("~") else { return Ok(path) };
     match std::env::home_dir() {
         Some(home) => Ok(home.join(below)),
         None => {
             let message =
                 format!("Nothing says where {} is, for HOME is not set. Write the whole path.", path.display());
-            Err(Failure::new(Exit::Usage, message))
+            Err(CliError::new(Exit::Usage, message))
         }
     }
 }
 
-fn parse_address(text: &str) -> Result<SocketAddr, Failure> {
+fn parse_address(text: &str) -> Result<SocketAddr, CliError> {
     let numeric = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
     numeric.as_deref().unwrap_or(text).parse().map_err(|_| {
         let message = format!("\"{text}\" is not an address to listen on. Write it as 127.0.0.1:4000 or [::1]:4000.");
-        Failure::new(Exit::Usage, message)
+        CliError::new(Exit::Usage, message)
     })
 }

@@ -1,7 +1,7 @@
 //! The settings of the SQL port.
 
 use super::{Settings, parse_address};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
 use std::net::SocketAddr;
 
@@ -44,7 +44,7 @@ impl SqlSettings {
     ///
     /// # Errors
     /// If it is malformed.
-    pub fn address(&self) -> Result<Option<SocketAddr>, Failure> {
+    pub fn address(&self) -> Result<Option<SocketAddr>, CliError> {
         self.listen.as_deref().map(parse_address).transpose()
     }
 
@@ -64,7 +64,7 @@ const SOCKETS_MIN: usize = 16;
 
 impl Settings {
     /// Checks the conditions of the SQL port.
-    pub(super) fn check_sql(&self) -> Result<(), Failure> {
+    pub(super) fn check_sql(&self) -> Result<(), CliError> {
         let Some(address) = self.sql.address()? else { return Ok(()) };
         let is_encrypted = self.http.tls.certificate.is_some() || self.sql.behind_proxy;
         let message = if self.sql.is_exposed() && self.auth.dev {
@@ -77,6 +77,6 @@ impl Settings {
         } else {
             return Ok(());
         };
-        Err(Failure::new(Exit::Usage, message))
+        Err(CliError::new(Exit::Usage, message))
     }
 }

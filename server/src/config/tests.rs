@@ -3,17 +3,17 @@
 use super::*;
 use std::io::Write;
 
-fn with_file(text: &str, flags: Flags) -> Result<Settings, Failure> {
+fn with_file(text: &str, flags: ServeFlags) -> Result<Settings, CliError> {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     file.write_all(text.as_bytes()).unwrap();
-    Settings::resolve(Flags { config: Some(file.path().to_owned()), ..flags }, "./data")
+    Settings::resolve(ServeFlags { config: Some(file.path().to_owned()), ..flags }, "./data")
 }
 
 #[test]
 fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
     let settings = with_file(
         "data = \"/from/file\"\nlisten = \"127.0.0.1:1\"\n[limits]\ndepth_max = 3\n[http]\nhosts = [\"db.test\"]",
-        Flags { listen: Some("[::1]:2".into()), ..Flags::default() },
+        ServeFlags { listen: Some("[::1]:2".into()), ..ServeFlags::default() },
     )
     .unwrap();
     assert_eq!(settings.data, PathBuf::from("/from/file"));
@@ -25,7 +25,7 @@ fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
 
 #[test]
 fn a_wrong_entry_is_named_with_its_place() {
-    let failure = with_file("[http]\nbody_bytes = 1", Flags::default()).unwrap_err();
+    let failure = with_file("[http]\nbody_bytes = 1", ServeFlags::default()).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage);
     assert!(failure.message.contains("line 2"), "{failure}");
     assert!(failure.message.contains("body_bytes_max"), "{failure}");
@@ -35,19 +35,19 @@ fn a_wrong_entry_is_named_with_its_place() {
 fn the_documented_file_holds_every_setting_and_its_default() {
     let page = include_str!("../../../docs/reference/configuration.md");
     let text = page.split("```toml").nth(1).unwrap().split("```").next().unwrap();
-    let documented = with_file(text, Flags::default()).unwrap();
-    let plain = Settings::resolve(Flags::default(), "./vivarium-data").unwrap();
+    let documented = with_file(text, ServeFlags::default()).unwrap();
+    let plain = Settings::resolve(ServeFlags::default(), "./vivarium-data").unwrap();
     assert_eq!(format!("{documented:?}"), format!("{plain:?}"));
 }
 
 #[test]
 fn cluster_addresses_and_tls_files_are_validated() {
-    let flags = |listen: &str, advertise: Option<&str>| Flags {
+    let flags = |listen: &str, advertise: Option<&str>| ServeFlags {
         cluster_listen: Some(listen.into()),
         advertise: advertise.map(str::to_owned),
-        ..Flags::default()
+        ..ServeFlags::default()
     };
-    let settings = with_file("[cluster]\nlisten = \"db-1:4100\"", Flags::default()).unwrap();
+    let settings = with_file("[cluster]\nlisten = \"db-1:4100\"", ServeFlags::default()).unwrap();
     assert_eq!(settings.cluster.unwrap(), ClusterOptions::new("db-1:4100"));
     let settings = Settings::resolve(flags("0.0.0.0:4100", Some("db-1:4100")), "./data").unwrap();
     assert_eq!(settings.node().cluster.unwrap().advertise.as_deref(), Some("db-1:4100"));
@@ -57,17 +57,17 @@ fn cluster_addresses_and_tls_files_are_validated() {
         assert_eq!(failure.exit, Exit::Usage, "{failure}");
     }
     let half = PeerTlsFiles { key: Some("key.pem".into()), ..PeerTlsFiles::default() };
-    let failure = Settings::resolve(Flags { peer_tls: half, ..flags("db-1:4100", None) }, "./data").unwrap_err();
+    let failure = Settings::resolve(ServeFlags { peer_tls: half, ..flags("db-1:4100", None) }, "./data").unwrap_err();
     assert!(failure.message.contains("needs three files"), "{failure}");
     let text = "[cluster]\nlisten = \"db-1:4100\"\n[cluster.tls]\ncertificate = \"/none\"\nkey = \"/none\"\nauthority = \"/none\"";
-    let failure = with_file(text, Flags::default()).unwrap_err();
+    let failure = with_file(text, ServeFlags::default()).unwrap_err();
     assert!(failure.exit == Exit::File && failure.message.contains("/none"), "{failure}");
-    let alone = Flags { advertise: Some("db-1:4100".into()), ..Flags::default() };
+    let alone = ServeFlags { advertise: Some("db-1:4100".into()), ..ServeFlags::default() };
     assert!(Settings::resolve(alone, "./data").unwrap_err().message.contains("--cluster-listen"));
-    let join = |join: &str, flags| Flags { join: vec!["db-2:4100".into(), join.into()], ..flags };
+    let join = |join: &str, flags| ServeFlags { join: vec!["db-2:4100".into(), join.into()], ..flags };
     let settings = Settings::resolve(join("db-3:4100", flags("db-1:4100", None)), "./data").unwrap();
     assert_eq!(settings.node().cluster.unwrap().others, ["db-2:4100", "db-3:4100"]);
-    for wrong in [join("db-3", flags("db-1:4100", None)), join("db-3:4100", Flags::default())] {
+    for wrong in [join("db-3", flags("db-1:4100", None)), join("db-3:4100", ServeFlags::default())] {
         assert_eq!(Settings::resolve(wrong, "./data").unwrap_err().exit, Exit::Usage);
     }
 }
@@ -76,19 +76,19 @@ fn cluster_addresses_and_tls_files_are_validated() {
 fn the_state_transfer_rate_has_a_minimum() {
     let file = |bytes: u64| format!("[cluster]\nlisten = \"db-1:4100\"\ncheckpoint_bytes_per_second_max = {bytes}");
     let rate = |settings: Settings| settings.node().cluster.unwrap().checkpoint_bytes_per_second_max;
-    assert_eq!(rate(with_file(&file(5 << 20), Flags::default()).unwrap()), 5 << 20);
-    let flags = Flags { checkpoint_bytes_per_second_max: Some(7 << 20), ..Flags::default() };
+    assert_eq!(rate(with_file(&file(5 << 20), ServeFlags::default()).unwrap()), 5 << 20);
+    let flags = ServeFlags { checkpoint_bytes_per_second_max: Some(7 << 20), ..ServeFlags::default() };
     assert_eq!(rate(with_file(&file(5 << 20), flags).unwrap()), 7 << 20);
-    let failure = with_file(&file(1000), Flags::default()).unwrap_err();
+    let failure = with_file(&file(1000), ServeFlags::default()).unwrap_err();
     assert!(failure.exit == Exit::Usage && failure.message.contains("at least 1048576"), "{failure}");
 }
 
 #[test]
 fn a_zone_is_a_short_word_and_needs_a_cluster() {
     let file = "[cluster]\nlisten = \"db-1:4100\"\nzone = \"rack-1\"";
-    let flag = |zone: &str| Flags { zone: Some(zone.into()), ..Flags::default() };
+    let flag = |zone: &str| ServeFlags { zone: Some(zone.into()), ..ServeFlags::default() };
     let zone = |flags| with_file(file, flags).map(|settings| settings.node().cluster.unwrap().zone);
-    assert_eq!(zone(Flags::default()).unwrap(), "rack-1");
+    assert_eq!(zone(ServeFlags::default()).unwrap(), "rack-1");
     assert_eq!(zone(flag(&"z".repeat(64))).unwrap(), "z".repeat(64));
     for wrong in ["z".repeat(65).as_str(), "rack-1 ", "a\nb", "z\u{fc}rich"] {
         assert_eq!(zone(flag(wrong)).unwrap_err().exit, Exit::Usage, "{wrong}");
@@ -99,19 +99,19 @@ fn a_zone_is_a_short_word_and_needs_a_cluster() {
 #[test]
 fn a_leading_tilde_is_expanded() {
     let home = std::env::home_dir().unwrap();
-    let settings = with_file("data = \"~/db\"\nschema = \"~/a~b.graphql\"", Flags::default()).unwrap();
+    let settings = with_file("data = \"~/db\"\nschema = \"~/a~b.graphql\"", ServeFlags::default()).unwrap();
     assert_eq!((settings.data, settings.schema), (home.join("db"), Some(home.join("a~b.graphql"))));
 }
 
 #[test]
 fn beyond_loopback_is_refused() {
     for listen in ["0.0.0.0:4000", "[::]:4000", "192.0.2.1:4000"] {
-        let failure =
-            Settings::resolve(Flags { listen: Some(listen.into()), ..Flags::default() }, "./data").unwrap_err();
+        let failure = Settings::resolve(ServeFlags { listen: Some(listen.into()), ..ServeFlags::default() }, "./data")
+            .unwrap_err();
         assert_eq!(failure.exit, Exit::Usage);
         assert!(failure.message.contains("access keys"), "{failure}");
     }
-    Settings::resolve(Flags { listen: Some("localhost:0".into()), ..Flags::default() }, "./data").unwrap();
+    Settings::resolve(ServeFlags { listen: Some("localhost:0".into()), ..ServeFlags::default() }, "./data").unwrap();
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn numbers_that_make_no_sense_are_refused() {
     for text in
         ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]
     {
-        assert_eq!(with_file(text, Flags::default()).unwrap_err().exit, Exit::Usage, "{text}");
+        assert_eq!(with_file(text, ServeFlags::default()).unwrap_err().exit, Exit::Usage, "{text}");
     }
 }
 
@@ -150,7 +150,7 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
     let mut file = tempfile::NamedTempFile::new().unwrap();
     writeln!(file, "{token}").unwrap();
     let resolve =
-        |rest: &str| with_file(&format!("[cluster]\ntoken_file = {:?}\n{rest}", file.path()), Flags::default());
+        |rest: &str| with_file(&format!("[cluster]\ntoken_file = {:?}\n{rest}", file.path()), ServeFlags::default());
     let settings = resolve("listen = \"a:1\"\njoin = [\"a:1\", \"b:1\"]").unwrap();
     assert_eq!(settings.join_token.unwrap().to_string(), token.to_string());
     assert_eq!(settings.cluster.unwrap().others, ["a:1", "b:1"]);
@@ -162,7 +162,8 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
         assert!(failure.exit == Exit::Usage && failure.message.contains(advice), "{failure}");
     }
     let for_cluster_join = TokenFlags { token: Some(token.to_string()), token_file: None };
-    let settings = Settings::resolve(Flags { token: for_cluster_join, ..Flags::default() }, "./data").unwrap();
+    let settings =
+        Settings::resolve(ServeFlags { token: for_cluster_join, ..ServeFlags::default() }, "./data").unwrap();
     assert!(settings.join_token.is_none());
     let misplaced = TokenFlags { token: None, token_file: Some(token.to_string().into()) };
     assert!(!misplaced.read().unwrap_err().message.contains(&token.to_string()));
@@ -170,7 +171,7 @@ fn a_join_token_needs_a_list_and_a_fixed_port() {
 
 #[test]
 fn the_option_for_the_sql_port_overrides_the_file() {
-    let flags = Flags { sql_listen: Some("localhost:5432".into()), ..Flags::default() };
+    let flags = ServeFlags { sql_listen: Some("localhost:5432".into()), ..ServeFlags::default() };
     let resolved = with_file("sql.listen = \"127.0.0.1:1\"", flags);
     assert_eq!(resolved.unwrap().sql.address().unwrap(), Some("127.0.0.1:5432".parse().unwrap()));
 }

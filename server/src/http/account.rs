@@ -5,8 +5,8 @@
 use super::body;
 use super::context::{Limit, RequestContext};
 use super::graphql::{body_refusal, require_json};
-use super::response::{self, Refusal};
-use super::route::Action;
+use super::response::{self, HttpError};
+use super::route::AccountAction;
 use crate::auth::Caller;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
@@ -89,7 +89,7 @@ impl Form for Verification {
 ///
 /// # Errors
 /// When the caller is not valid at the newest version.
-pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Response, Refusal> {
+pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Response, HttpError> {
     let database = context.service.database(caller)?;
     let identity = database.identify(&caller.session, Consistency::Strong).await.map_err(Abort::from)?;
     let mut roles = database.roles_of(&caller.session).await?;
@@ -112,24 +112,24 @@ pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Re
 pub async fn handle(
     context: &RequestContext<'_>,
     caller: &Caller,
-    action: Action,
+    action: AccountAction,
     request: Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     if request.method() != Method::POST {
         let message = format!("{} takes POST only.", context.route.path);
-        let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
+        let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }
     let database = context.service.database(caller)?;
     let accounts = Accounts { context, caller, database };
     match action {
-        Action::SignUp => accounts.sign_up(accounts.read(request).await?).await,
-        Action::SignIn => accounts.sign_in(accounts.read(request).await?).await,
-        Action::Password => accounts.set_password(accounts.read(request).await?).await,
-        Action::Mail => accounts.request_mail(accounts.read(request).await?),
-        Action::Verify => accounts.verify(accounts.read(request).await?).await,
-        Action::Refresh => Ok(accounts.signed_in("refresh", &database.refresh(&caller.session).await?)),
-        Action::SignOut => {
+        AccountAction::SignUp => accounts.sign_up(accounts.read(request).await?).await,
+        AccountAction::SignIn => accounts.sign_in(accounts.read(request).await?).await,
+        AccountAction::Password => accounts.set_password(accounts.read(request).await?).await,
+        AccountAction::Mail => accounts.request_mail(accounts.read(request).await?),
+        AccountAction::Verify => accounts.verify(accounts.read(request).await?).await,
+        AccountAction::Refresh => Ok(accounts.signed_in("refresh", &database.refresh(&caller.session).await?)),
+        AccountAction::SignOut => {
             database.sign_out(&caller.session).await?;
             context.audit("sign-out", &caller.principal.name);
             Ok(accounts.empty(StatusCode::OK))
@@ -145,7 +145,7 @@ struct Accounts<'a> {
 }
 
 impl Accounts<'_> {
-    async fn sign_up(&self, SignUp { email, password, data }: SignUp) -> Result<Response, Refusal> {
+    async fn sign_up(&self, SignUp { email, password, data }: SignUp) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
         let hash = self.context.service.passwords().hash(password).await?;
         let signed_up = self.database.sign_up(&email, &hash, data.as_deref().map(RawValue::get)).await;
@@ -158,16 +158,16 @@ impl Accounts<'_> {
         }
     }
 
-    async fn sign_in(&self, SignIn { email, password }: SignIn) -> Result<Response, Refusal> {
+    async fn sign_in(&self, SignIn { email, password }: SignIn) -> Result<Response, HttpError> {
         self.charge_account(&normalize_login(&email))?;
         let stored = self.check_password(password, self.database.password_of_login(&email).await?).await?;
-        let session = self.database.sign_in(&stored).await.map_err(Refusal::from).inspect_err(|refusal| {
+        let session = self.database.sign_in(&stored).await.map_err(HttpError::from).inspect_err(|refusal| {
             self.context.audit("sign-in.failed", &format!("user:{}: {}", stored.user, refusal.message));
         })?;
         Ok(self.signed_in("sign-in", &session))
     }
 
-    async fn set_password(&self, form: NewPassword) -> Result<Response, Refusal> {
+    async fn set_password(&self, form: NewPassword) -> Result<Response, HttpError> {
         let (passwords, session) = (self.context.service.passwords(), &self.caller.session);
         match form {
             NewPassword::Change { new, old } => {
@@ -185,7 +185,7 @@ impl Accounts<'_> {
         }
     }
 
-    fn request_mail(&self, form: MailRequest) -> Result<Response, Refusal> {
+    fn request_mail(&self, form: MailRequest) -> Result<Response, HttpError> {
         self.charge(Limit::SignIns)?;
         let (email, kind) = match form {
             MailRequest::Verify { email } => (email, MailKind::Verify),
@@ -196,33 +196,33 @@ impl Accounts<'_> {
         Ok(self.send(async move { database.request_mail(&email, kind).await }))
     }
 
-    async fn verify(&self, Verification { token }: Verification) -> Result<Response, Refusal> {
+    async fn verify(&self, Verification { token }: Verification) -> Result<Response, HttpError> {
         let id =
             self.database.verify_login(self.mailed_token(&token)?).await.map_err(|abort| self.token_refused(abort))?;
         self.context.audit("verified", &format!("user:{id}"));
         Ok(response::json(StatusCode::OK, &json!({ "user": user(id) }), self.context.request_id))
     }
 
-    async fn read<T: Form>(&self, mut request: Request) -> Result<T, Refusal> {
+    async fn read<T: Form>(&self, mut request: Request) -> Result<T, HttpError> {
         require_json(request.headers())?;
         let body = body::read(&mut request, BODY_BYTES_MAX, self.context.service.options().http.arrival_max()).await;
         let body = body.map_err(|error| match body_refusal(error, BODY_BYTES_MAX) {
             // No setting raises this bound.
             refusal if refusal.status == StatusCode::PAYLOAD_TOO_LARGE => {
-                Refusal { message: format!("The body is larger than {BODY_BYTES_MAX} bytes.").into(), ..refusal }
+                HttpError { message: format!("The body is larger than {BODY_BYTES_MAX} bytes.").into(), ..refusal }
             }
             refusal => refusal,
         })?;
         // The parser would also fill a struct from an array.
         let form = serde_json::from_slice(&body).ok().filter(|_| body.trim_ascii_start().starts_with(b"{"));
-        form.ok_or_else(|| Refusal::bad_request(format!("The body must be a JSON object with exactly {}.", T::SHAPE)))
+        form.ok_or_else(|| HttpError::bad_request(format!("The body must be a JSON object with exactly {}.", T::SHAPE)))
     }
 
     async fn check_password(
         &self,
         password: Secret,
         stored: Option<StoredPassword>,
-    ) -> Result<StoredPassword, Refusal> {
+    ) -> Result<StoredPassword, HttpError> {
         let hash = stored.as_ref().map(|stored| stored.hash.clone());
         let reason = match (self.context.service.passwords().verify(password, hash).await?, stored) {
             (true, Some(stored)) => return Ok(stored),
@@ -233,24 +233,24 @@ impl Accounts<'_> {
         Err(wrong_password().into())
     }
 
-    fn mailed_token(&self, text: &Secret) -> Result<Token, Refusal> {
+    fn mailed_token(&self, text: &Secret) -> Result<Token, HttpError> {
         self.charge(Limit::SignIns)?;
         Token::parse(text.expose()).ok_or_else(|| self.context.reject_token("the mailed token is malformed"))
     }
 
-    fn token_refused(&self, abort: Abort) -> Refusal {
-        let refusal = Refusal::from(abort);
+    fn token_refused(&self, abort: Abort) -> HttpError {
+        let refusal = HttpError::from(abort);
         self.context.audit("token.refused", &refusal.message);
         refusal
     }
 
     /// The address's limit comes first, which bounds the keys that one address adds to the limiter.
-    fn charge_account(&self, account: &str) -> Result<(), Refusal> {
+    fn charge_account(&self, account: &str) -> Result<(), HttpError> {
         self.charge(Limit::SignIns)?;
         self.charge(Limit::AccountSignIns(self.database.id(), account))
     }
 
-    fn charge(&self, limit: Limit<'_>) -> Result<(), Refusal> {
+    fn charge(&self, limit: Limit<'_>) -> Result<(), HttpError> {
         let has_admin_key = self.caller.principal.is_admin() && self.caller.session.is_revocable();
         if has_admin_key { Ok(()) } else { self.context.charge(limit) }
     }

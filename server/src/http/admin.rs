@@ -3,7 +3,7 @@
 use super::admission::may_mutate;
 use super::context::RequestContext;
 use super::graphql::{body_refusal, require_json};
-use super::response::{self, Refusal};
+use super::response::{self, HttpError};
 use super::service::HttpService;
 use super::{body, guard};
 use crate::auth::Caller;
@@ -16,7 +16,7 @@ use vivarium_schema::Code;
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Answers a request to the control plane.
-pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, Refusal> {
+pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, HttpError> {
     let (service, request_id) = (context.service, context.request_id);
     let client = request.remote_addr().as_socket_addr().copied();
     let decoded = decode(service, request).await?;
@@ -54,10 +54,10 @@ fn has_error(answer: &async_graphql::Response, code: &str) -> bool {
     codes.any(|found| *found == async_graphql::Value::from(code))
 }
 
-async fn decode(service: &HttpService, mut request: Request) -> Result<async_graphql::Request, Refusal> {
+async fn decode(service: &HttpService, mut request: Request) -> Result<async_graphql::Request, HttpError> {
     if request.method() != Method::POST {
         let message = "The control plane takes POST with JSON only.";
-        let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
+        let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }
     require_json(request.headers())?;
@@ -67,13 +67,13 @@ async fn decode(service: &HttpService, mut request: Request) -> Result<async_gra
     // An array would be parsed as a batch or, worse, as positional members of one request.
     if body.iter().find(|byte| !byte.is_ascii_whitespace()) != Some(&b'{') {
         let message = "The body must be a JSON object with a \"query\".";
-        return Err(Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
+        return Err(HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
     }
     request.set_body(Body::from_bytes(body));
     let (request, mut body) = request.split();
     let decoded = GraphQLRequest::from_request(&request, &mut body).await.map_err(|error| {
         let message = format!("The body is not the JSON of one GraphQL request: {error}.");
-        Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
+        HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
     })?;
     Ok(decoded.0)
 }

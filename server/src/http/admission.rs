@@ -3,7 +3,7 @@
 //! Every request starts in the first lane. A query that exceeds its lane's work budget moves to the next lane; if that is full,
 //! the query is cancelled and restarts when a slot frees up. Invariant: a waiting query holds no slot, snapshot or records.
 
-use super::response::{Refusal, retry_after};
+use super::response::{HttpError, retry_after};
 use crate::config::{HttpSettings, RateLimitSettings};
 use poem::http::{StatusCode, header};
 use std::collections::BTreeMap;
@@ -78,7 +78,7 @@ impl Admission {
     ///
     /// # Errors
     /// 503 when the queue is full.
-    pub async fn admit(&self) -> Result<Slot<'_>, Refusal> {
+    pub async fn admit(&self) -> Result<Slot<'_>, HttpError> {
         Slot::enter(&self.lanes[0], None).await
     }
 
@@ -86,7 +86,7 @@ impl Admission {
     ///
     /// # Errors
     /// 503 when the queue is full.
-    pub async fn admit_public(&self) -> Result<Slot<'_>, Refusal> {
+    pub async fn admit_public(&self) -> Result<Slot<'_>, HttpError> {
         Slot::enter(&self.lanes[0], Some(&self.public[0])).await
     }
 
@@ -99,7 +99,7 @@ impl Admission {
         mut slot: Slot<'a>,
         deadline: Instant,
         mut start: impl FnMut() -> F,
-    ) -> Result<F::Output, Refusal> {
+    ) -> Result<F::Output, HttpError> {
         let is_public = slot.public.is_some();
         let share = |level: usize| is_public.then(|| &self.public[level]);
         let mut level = 0;
@@ -125,7 +125,7 @@ impl Admission {
 }
 
 impl<'a> Slot<'a> {
-    async fn enter(lane: &'a Lane, share: Option<&'a Lane>) -> Result<Slot<'a>, Refusal> {
+    async fn enter(lane: &'a Lane, share: Option<&'a Lane>) -> Result<Slot<'a>, HttpError> {
         let public = match share {
             Some(share) => Some(share.enter().await?),
             None => None,
@@ -149,11 +149,11 @@ impl Lane {
     ///
     /// # Errors
     /// 503 when the queue is full, or `wait_max` passes in it.
-    pub async fn enter_within(&self, wait_max: Duration) -> Result<SemaphorePermit<'_>, Refusal> {
+    pub async fn enter_within(&self, wait_max: Duration) -> Result<SemaphorePermit<'_>, HttpError> {
         timeout(wait_max, self.enter()).await.map_err(|_| busy())?
     }
 
-    async fn enter(&self) -> Result<SemaphorePermit<'_>, Refusal> {
+    async fn enter(&self) -> Result<SemaphorePermit<'_>, HttpError> {
         if let Ok(slot) = self.slots.try_acquire() {
             return Ok(slot);
         }
@@ -173,7 +173,7 @@ impl Drop for QueueEntry<'_> {
 
 /// The slots of SQL statements, which run on threads of their own and cannot be restarted in another lane.
 mod held {
-    use super::{Admission, Arc, Duration, Lane, Refusal, Semaphore};
+    use super::{Admission, Arc, Duration, HttpError, Lane, Semaphore};
 
     /// A slot that borrows nothing.
     pub struct HeldSlot(Arc<Semaphore>);
@@ -190,7 +190,7 @@ mod held {
 
     impl Lane {
         /// As [`Lane::enter_within`].
-        pub async fn hold(&self, wait_max: Duration) -> Result<HeldSlot, Refusal> {
+        pub async fn hold(&self, wait_max: Duration) -> Result<HeldSlot, HttpError> {
             self.enter_within(wait_max).await?.forget();
             Ok(HeldSlot(Arc::clone(&self.slots)))
         }
@@ -213,9 +213,9 @@ pub fn may_mutate(document: &str) -> bool {
             .any(|(at, word)| !document[..at].ends_with(in_name) && !document[at + word.len()..].starts_with(in_name))
 }
 
-fn busy() -> Refusal {
+fn busy() -> HttpError {
     let message = "The server has more requests than it can take. Try again later.";
-    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
+    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
         .with_header(header::RETRY_AFTER, retry_after(BUSY_RETRY))
 }
 
@@ -239,7 +239,7 @@ mod tests {
         admission: &Arc<Admission>,
         finish: &watch::Sender<bool>,
         timeout: Duration,
-    ) -> JoinHandle<Result<(), Refusal>> {
+    ) -> JoinHandle<Result<(), HttpError>> {
         let (admission, finish) = (Arc::clone(admission), finish.clone());
         let start = move || {
             let mut finish = finish.subscribe();

@@ -1,7 +1,7 @@
 //! `/admin/backup` and `/admin/backup/log`: a snapshot of one database or all, and the commits after it. See docs/operating/backups.md.
 
 use super::accept::ResponseMediaType;
-use super::response::{Refusal, respond, retry_after};
+use super::response::{HttpError, respond, retry_after};
 use super::service::HttpService;
 use crate::auth::{Caller, Privilege};
 use crate::backup::{self, BackupRefusal, LogRequest};
@@ -35,7 +35,7 @@ pub async fn snapshot(
     caller: &Caller,
     request: &Request,
     request_id: &str,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let only = scope(service, caller, request)?;
     let SnapshotRequest { holder } = request.params().map_err(bad_parameters)?;
     if request.method() == Method::HEAD {
@@ -63,7 +63,7 @@ pub async fn log(
     caller: &Caller,
     request: &Request,
     request_id: &str,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let only = scope(service, caller, request)?;
     let asked: LogRequest = request.params().map_err(bad_parameters)?;
     let _slot = service.admission().admit().await?;
@@ -72,23 +72,27 @@ pub async fn log(
 }
 
 /// The only database that the backup may contain; `None` for all.
-fn scope(service: &HttpService, caller: &Caller, request: &Request) -> Result<Option<DatabaseId>, Refusal> {
+fn scope(service: &HttpService, caller: &Caller, request: &Request) -> Result<Option<DatabaseId>, HttpError> {
     let database = service.database(caller)?.id();
     let site = request.headers().get(SITE).map(HeaderValue::as_bytes);
     if !matches!(site, None | Some(b"same-origin" | b"none")) {
         // A cross-site page cannot read the response, but could trigger backups repeatedly.
-        return Err(Refusal::new(StatusCode::FORBIDDEN, Code::Forbidden, "A page of another site asks for a backup."));
+        return Err(HttpError::new(
+            StatusCode::FORBIDDEN,
+            Code::Forbidden,
+            "A page of another site asks for a backup.",
+        ));
     }
     let is_full = caller.has(Privilege::ClusterAdmin) && !request.uri().path().starts_with("/db/");
     Ok((!is_full).then_some(database))
 }
 
-fn bad_parameters(error: impl std::fmt::Display) -> Refusal {
-    Refusal::bad_request(format!("The query string is invalid: {error}."))
+fn bad_parameters(error: impl std::fmt::Display) -> HttpError {
+    HttpError::bad_request(format!("The query string is invalid: {error}."))
 }
 
-fn refusal(error: &BackupRefusal) -> Refusal {
-    let refuse = |status, code| Refusal::new(status, code, error.to_string());
+fn refusal(error: &BackupRefusal) -> HttpError {
+    let refuse = |status, code| HttpError::new(status, code, error.to_string());
     let postpone = |status, code| refuse(status, code).with_header(header::RETRY_AFTER, retry_after(RETRY));
     match error {
         BackupRefusal::Busy => postpone(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited),

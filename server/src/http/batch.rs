@@ -8,7 +8,7 @@ use super::execution::{self, Allowance};
 use super::graphql::{idempotency_key, prepare};
 use super::guard;
 use super::operation::Operation;
-use super::response::{self, Refusal, VERSION};
+use super::response::{self, HttpError, VERSION};
 use crate::auth::Caller;
 use poem::http::{StatusCode, header};
 use poem::{Request, Response};
@@ -35,7 +35,7 @@ pub async fn handle(
     caller: &Caller,
     request: &Request,
     (body, media): (&[u8], ResponseMediaType),
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let operations = decode(request, body)?;
     let (service, database) = (context.service, context.service.database(caller)?);
     let deadline = Instant::now() + Allowance::of(service, caller, database).timeout;
@@ -50,7 +50,7 @@ pub async fn handle(
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
             let operation = vivarium_schema::Request { timeout, ..prepare(context, caller, request, operation?)? };
             let answer = execution::execute(context, caller, operation).await?;
-            Ok::<_, Refusal>((service.response_memory().reserve(answer.body.len(), answer.mutation)?, answer))
+            Ok::<_, HttpError>((service.response_memory().reserve(answer.body.len(), answer.mutation)?, answer))
         };
         match run.await {
             Ok((reservation, answer)) => {
@@ -80,26 +80,26 @@ pub async fn handle(
     Ok(response)
 }
 
-fn decode(request: &Request, body: &[u8]) -> Result<Vec<Result<Operation, Refusal>>, Refusal> {
+fn decode(request: &Request, body: &[u8]) -> Result<Vec<Result<Operation, HttpError>>, HttpError> {
     let members: Vec<&RawValue> = serde_json::from_slice(body)
-        .map_err(|error| Refusal::bad_request(format!("The body is not the JSON of a batch: {error}.")))?;
+        .map_err(|error| HttpError::bad_request(format!("The body is not the JSON of a batch: {error}.")))?;
     if !(1..=OPERATIONS_MAX).contains(&members.len()) {
-        return Err(Refusal::bad_request(format!("A batch has 1 to {OPERATIONS_MAX} operations.")));
+        return Err(HttpError::bad_request(format!("A batch has 1 to {OPERATIONS_MAX} operations.")));
     }
     if members.len() > 1 && idempotency_key(request.headers())?.is_some() {
         let message = "One Idempotency-Key cannot stand for several operations. Give each mutation @idempotent(key:).";
-        return Err(Refusal::bad_request(message));
+        return Err(HttpError::bad_request(message));
     }
     Ok(members.into_iter().map(|member| Operation::from_body(member.get().as_bytes())).collect())
 }
 
-fn check_bounds(deadline: Instant, answers_bytes: usize) -> Result<(), Refusal> {
+fn check_bounds(deadline: Instant, answers_bytes: usize) -> Result<(), HttpError> {
     if Instant::now() >= deadline {
-        return Err(Refusal::of(Code::DeadlineExceeded, "The batch ran out of time before this operation began."));
+        return Err(HttpError::of(Code::DeadlineExceeded, "The batch ran out of time before this operation began."));
     }
     if answers_bytes > ANSWERS_BYTES_MAX {
         let message = format!("The batch's answers passed {ANSWERS_BYTES_MAX} bytes before this operation began.");
-        return Err(Refusal::of(Code::QueryTooComplex, message));
+        return Err(HttpError::of(Code::QueryTooComplex, message));
     }
     Ok(())
 }

@@ -6,7 +6,7 @@
 use super::accept::ResponseMediaType;
 use super::context::RequestContext;
 use super::graphql::{body_refusal, require_json};
-use super::response::{self, Refusal, respond};
+use super::response::{self, HttpError, respond};
 use super::service::HttpService;
 use super::{body, guard};
 use crate::auth::Caller;
@@ -49,9 +49,9 @@ pub async fn export(
     session: &Session,
     request: &Request,
     request_id: &str,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let Export { collection, with_ids, version, links_once } =
-        request.params().map_err(|error| Refusal::bad_request(format!("Say which collection: {error}.")))?;
+        request.params().map_err(|error| HttpError::bad_request(format!("Say which collection: {error}.")))?;
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
     let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
@@ -75,12 +75,12 @@ pub async fn export(
 }
 
 /// Writes a batch of records and reports each rejected one.
-pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
+pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
     write(context, caller, request, |database, batch: BulkBatch| async move { database.bulk_write(&batch).await }).await
 }
 
 /// Replays changes of another database, all or none.
-pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
+pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
     write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await })
         .await
 }
@@ -91,7 +91,7 @@ async fn write<Batch, Written, Work>(
     mut caller: Caller,
     mut request: Request,
     work: fn(Database, Batch) -> Work,
-) -> Result<Response, Refusal>
+) -> Result<Response, HttpError>
 where
     Batch: DeserializeOwned + Send + 'static,
     Written: Serialize + Send + 'static,
@@ -109,7 +109,7 @@ where
         parse_time(&body),
         Box::pin(async move {
             let batch: Batch = serde_json::from_slice(&body)
-                .map_err(|error| Refusal::bad_request(format!("The body is no batch of records: {error}.")))?;
+                .map_err(|error| HttpError::bad_request(format!("The body is no batch of records: {error}.")))?;
             drop(body);
             work(database, batch).await.map_err(refusal)
         }),
@@ -118,18 +118,18 @@ where
 }
 
 /// Previews an import: columns, first rows and unresolved ambiguities.
-pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: Request) -> Result<Response, Refusal> {
+pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: Request) -> Result<Response, HttpError> {
     let (file, params) = file(context.service, request).await?;
     let _slot = context.service.admission().admit().await?;
     let catalog = context.service.database(caller)?.catalog().await.map_err(refusal)?;
     let preview = offload(parse_time(&file), Box::pin(async move { preview::read(file, &catalog, &params) }))
         .await
-        .map_err(Refusal::bad_request)?;
+        .map_err(HttpError::bad_request)?;
     Ok(response::json(StatusCode::OK, &preview, context.request_id))
 }
 
 /// Imports a file and responds with a summary.
-pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, Refusal> {
+pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, HttpError> {
     let (file, params) = file(context.service, request).await?;
     let _slot = context.service.admission().admit().await?;
     guard::confirm(context, &mut caller).await?;
@@ -140,29 +140,29 @@ pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: R
         // A revocation stops the import, and is reported with its own status.
         guard::try_confirm(context, &mut caller).await?;
     }
-    let summary = summary.map_err(Refusal::bad_request)?;
+    let summary = summary.map_err(HttpError::bad_request)?;
     Ok(response::json(StatusCode::OK, &summary, context.request_id))
 }
 
 /// Reads an uploaded file and its parameters.
-async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, preview::ImportParams), Refusal> {
+async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, preview::ImportParams), HttpError> {
     only_post(&request)?;
     let media = request.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
     if media != Some(b"application/octet-stream") {
         let message = "The body must be a file. Send it with Content-Type: application/octet-stream.";
-        return Err(Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
+        return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
     }
     let params =
-        request.params().map_err(|error| Refusal::bad_request(format!("Say which collection and file: {error}.")))?;
+        request.params().map_err(|error| HttpError::bad_request(format!("Say which collection and file: {error}.")))?;
     let body = body::read(&mut request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
     Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, params))
 }
 
-fn only_post(request: &Request) -> Result<(), Refusal> {
+fn only_post(request: &Request) -> Result<(), HttpError> {
     if request.method() == Method::POST {
         return Ok(());
     }
-    let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "Records are sent with POST.");
+    let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "Records are sent with POST.");
     Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")))
 }
 
@@ -171,6 +171,6 @@ fn parse_time(body: &[u8]) -> Duration {
 }
 
 /// Maps a database failure, after which nothing was written, to an HTTP status.
-fn refusal(failure: Failure) -> Refusal {
-    Refusal::new(response::status_of(failure.code, ResponseMediaType::GraphqlResponse), failure.code, failure.message)
+fn refusal(failure: Failure) -> HttpError {
+    HttpError::new(response::status_of(failure.code, ResponseMediaType::GraphqlResponse), failure.code, failure.message)
 }

@@ -1,6 +1,6 @@
 //! What is known of a request before its caller is: its route and client, with their rate limits and audit events.
 
-use super::response::{Refusal, retry_after};
+use super::response::{HttpError, retry_after};
 use super::route::Route;
 use super::service::HttpService;
 use super::{client_address, cors, host};
@@ -104,13 +104,13 @@ impl<'a> RequestContext<'a> {
     ///
     /// # Errors
     /// 403 for a page whose origin is not allowed.
-    pub fn check_origin(&self, request: &Request) -> Result<(), Refusal> {
+    pub fn check_origin(&self, request: &Request) -> Result<(), HttpError> {
         if self.service.options().cors.admits(request) {
             return Ok(());
         }
         self.audit("refused", &format!("a page of another origin at {}", self.route.path));
         let message = "This page's origin may not call this server. Allow it with --origin URL (http.origins).";
-        Err(Refusal::of(Code::Forbidden, message))
+        Err(HttpError::of(Code::Forbidden, message))
     }
 
     /// The session of this client without a credential.
@@ -128,7 +128,7 @@ impl<'a> RequestContext<'a> {
     ///
     /// # Errors
     /// 429 once the limit is reached.
-    pub fn charge(&self, limit: Limit<'_>) -> Result<(), Refusal> {
+    pub fn charge(&self, limit: Limit<'_>) -> Result<(), HttpError> {
         let (address, rate, _) = self.describe(limit);
         self.service.limiter().take((limit, address), rate, Instant::now()).or_else(|wait| self.throttle(limit, wait))
     }
@@ -137,14 +137,14 @@ impl<'a> RequestContext<'a> {
     ///
     /// # Errors
     /// 429 if the address has sent too many invalid tokens.
-    pub fn check_failures(&self) -> Result<(), Refusal> {
+    pub fn check_failures(&self) -> Result<(), HttpError> {
         let limit = Limit::Failures;
         let (address, rate, _) = self.describe(limit);
         self.service.limiter().check((limit, address), rate, Instant::now()).or_else(|wait| self.throttle(limit, wait))
     }
 
     /// Counts an invalid token. Only the log gets the reason.
-    pub fn reject_token(&self, reason: &str) -> Refusal {
+    pub fn reject_token(&self, reason: &str) -> HttpError {
         self.audit("token.refused", reason);
         self.charge(Limit::Failures).err().unwrap_or_else(|| invalid_token().into())
     }
@@ -171,14 +171,14 @@ impl<'a> RequestContext<'a> {
     }
 
     /// Refuses a request beyond a limit, unless its client could act as an admin anyway. Quotas hold for all clients.
-    fn throttle(&self, limit: Limit<'_>, wait: Duration) -> Result<(), Refusal> {
+    fn throttle(&self, limit: Limit<'_>, wait: Duration) -> Result<(), HttpError> {
         if !matches!(limit, Limit::Database { .. }) && self.is_unlimited() {
             return Ok(());
         }
         let (.., counted) = self.describe(limit);
         self.audit("rate-limited", counted);
         let message = format!("Too many {counted}. Try again later.");
-        Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited, message)
+        Err(HttpError::new(StatusCode::TOO_MANY_REQUESTS, Code::RateLimited, message)
             .with_header(header::RETRY_AFTER, retry_after(wait)))
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the identity that a request claims. Nothing is verified here, and no message repeats a credential.
 
-use super::response::Refusal;
+use super::response::HttpError;
 use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::collections::BTreeSet;
@@ -28,9 +28,9 @@ pub enum Credential<'a> {
 ///
 /// # Errors
 /// 400 for several `Authorization` headers, or a token in the URL.
-pub fn read(request: &Request) -> Result<Credential<'_>, Refusal> {
+pub fn read(request: &Request) -> Result<Credential<'_>, HttpError> {
     if request.uri().query().is_some_and(holds_token) {
-        return Err(Refusal::bad_request(
+        return Err(HttpError::bad_request(
             "A token in a URL is not accepted, because URLs end up in logs. Replace that token, and send the new one as \
              Authorization: Bearer TOKEN.",
         ));
@@ -56,13 +56,12 @@ pub fn read(request: &Request) -> Result<Credential<'_>, Refusal> {
 ///
 /// # Errors
 /// 400 if it is malformed or repeated.
-pub fn view_as(headers: &HeaderMap) -> Result<Option<(ViewAs, &str)>, Refusal> {
+pub fn view_as(headers: &HeaderMap) -> Result<Option<(ViewAs, &str)>, HttpError> {
     let Some(value) = single(headers, &VIEW_AS)? else { return Ok(None) };
     let text = value.to_str().ok().filter(|text| text.len() <= HEADER_BYTES_MAX);
-    text.and_then(parse_view_as)
-        .zip(text)
-        .map(Some)
-        .ok_or_else(|| Refusal::bad_request("Vivarium-As must be role=NAME,NAME or user=ID_OR_LOGIN, percent-encoded."))
+    text.and_then(parse_view_as).zip(text).map(Some).ok_or_else(|| {
+        HttpError::bad_request("Vivarium-As must be role=NAME,NAME or user=ID_OR_LOGIN, percent-encoded.")
+    })
 }
 
 fn parse_view_as(text: &str) -> Option<ViewAs> {
@@ -75,11 +74,11 @@ fn parse_view_as(text: &str) -> Option<ViewAs> {
 }
 
 /// A proxy and this server could each pick a different one of repeated headers.
-fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a HeaderValue>, Refusal> {
+fn single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Result<Option<&'a HeaderValue>, HttpError> {
     let mut values = headers.get_all(name).iter();
     match (values.next(), values.next()) {
         (first, None) => Ok(first),
-        _ => Err(Refusal::bad_request(format!("The request has several {name} headers. Send one."))),
+        _ => Err(HttpError::bad_request(format!("The request has several {name} headers. Send one."))),
     }
 }
 

@@ -5,7 +5,7 @@ use super::context::RequestContext;
 use super::drain::BodyDrain;
 use super::encoding::{Encoding, encoded};
 use super::graphql::is_get;
-use super::response::{self, Refusal};
+use super::response::{self, HttpError};
 use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
@@ -114,14 +114,14 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
     response
 }
 
-fn refuse(context: &RequestContext<'_>, refusal: Refusal, media: ResponseMediaType) -> Response {
+fn refuse(context: &RequestContext<'_>, refusal: HttpError, media: ResponseMediaType) -> Response {
     let request_id = context.request_id;
     context.service.counters().refused(refusal.code);
     tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");
     if context.route.is_rest() { rest::refuse(refusal, request_id) } else { refusal.into_response(media, request_id) }
 }
 
-async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, Refusal> {
+async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
     let (service, request_id) = (context.service, context.request_id);
     match context.route.handler {
         Handler::Graphql | Handler::Kv => unreachable!("`respond` runs operations"),
@@ -162,7 +162,7 @@ fn refuse_preflight(context: &RequestContext<'_>) -> Response {
         "Pages of other origins may not call this route. Let"
     };
     let message = format!("{cause} the page's own server pass {} on (Vite: server.proxy).", route.path);
-    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
+    HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
         .with_header(header::ALLOW, HeaderValue::from_static(route.methods()))
         .into_response(ResponseMediaType::Json, context.request_id)
 }

@@ -4,7 +4,7 @@ use super::admission::{Lane, Slot, may_mutate};
 use super::context::RequestContext;
 use super::guard;
 use super::occupancy::HolderSlot;
-use super::response::Refusal;
+use super::response::HttpError;
 use super::service::HttpService;
 use crate::auth::Caller;
 use crate::query_stats::Execution;
@@ -50,7 +50,7 @@ impl Allowance {
         &'a self,
         service: &'a HttpService,
         caller: &Caller,
-    ) -> Result<(Option<SemaphorePermit<'a>>, Slot<'a>), Refusal> {
+    ) -> Result<(Option<SemaphorePermit<'a>>, Slot<'a>), HttpError> {
         let within_quota = match &self.quota {
             Some(lane) => Some(lane.enter_within(self.timeout).await?),
             None => None,
@@ -76,7 +76,7 @@ pub async fn subscribe(
     context: &RequestContext<'_>,
     caller: &Caller,
     mut request: Request,
-) -> Result<Result<AdmittedSubscription, Response>, Refusal> {
+) -> Result<Result<AdmittedSubscription, Response>, HttpError> {
     let (service, database) = (context.service, context.service.database(caller)?);
     let slots = guard::hold(context, caller, database)?;
     let allowance = Allowance::of(service, caller, database);
@@ -96,7 +96,11 @@ pub async fn subscribe(
 ///
 /// # Errors
 /// 503 when the server is busy or not ready.
-pub async fn execute(context: &RequestContext<'_>, caller: &Caller, mut request: Request) -> Result<Response, Refusal> {
+pub async fn execute(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    mut request: Request,
+) -> Result<Response, HttpError> {
     let (service, request_id, session) = (context.service, context.request_id, &caller.session);
     let (database, admission) = (service.database(caller)?, service.admission());
     let allowance = Allowance::of(service, caller, database);

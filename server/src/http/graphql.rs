@@ -6,7 +6,7 @@ use super::accept::{self, ResponseMediaType};
 use super::body::{self, BodyError};
 use super::context::RequestContext;
 use super::operation::Operation;
-use super::response::{self, Refusal, TIMING, VERSION};
+use super::response::{self, HttpError, TIMING, VERSION};
 use super::service::HttpService;
 use super::{batch, execution, stream};
 use crate::auth::Caller;
@@ -29,7 +29,7 @@ pub async fn handle(
     caller: &Caller,
     request: &mut Request,
     media: Option<ResponseMediaType>,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     if media.is_none() && accept::stream_format(accept::header_of(request).as_deref()).is_none() {
         return Err(not_acceptable());
     }
@@ -68,8 +68,8 @@ pub(super) fn is_get(request: &Request) -> bool {
     matches!(*request.method(), Method::GET | Method::HEAD)
 }
 
-fn not_acceptable() -> Refusal {
-    Refusal::new(
+fn not_acceptable() -> HttpError {
+    HttpError::new(
         StatusCode::NOT_ACCEPTABLE,
         Code::BadUserInput,
         "Accept must allow application/graphql-response+json, application/json, text/event-stream or \
@@ -78,7 +78,7 @@ fn not_acceptable() -> Refusal {
 }
 
 /// The body of a POST; `None` for a GET.
-async fn read_body(service: &HttpService, request: &mut Request) -> Result<Option<Bytes>, Refusal> {
+async fn read_body(service: &HttpService, request: &mut Request) -> Result<Option<Bytes>, HttpError> {
     match *request.method() {
         Method::POST => {
             require_json(request.headers())?;
@@ -89,7 +89,7 @@ async fn read_body(service: &HttpService, request: &mut Request) -> Result<Optio
         Method::GET | Method::HEAD => Ok(None),
         _ => {
             let message = "Send operations with POST, or queries with GET.";
-            let refusal = Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
+            let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
             Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("GET, HEAD, POST")))
         }
     }
@@ -101,7 +101,7 @@ pub(super) fn prepare(
     caller: &Caller,
     request: &Request,
     mut operation: Operation,
-) -> Result<vivarium_schema::Request, Refusal> {
+) -> Result<vivarium_schema::Request, HttpError> {
     if let Some(hash) = operation.hash.take() {
         operation.query = context.service.persisted_queries().resolve(caller, &hash, operation.query)?;
     }
@@ -116,12 +116,12 @@ pub(super) fn prepare(
 
 /// Prevents cross-site requests: browsers send JSON across origins only after a preflight, which only allowed
 /// origins pass.
-pub(super) fn require_json(headers: &HeaderMap) -> Result<(), Refusal> {
+pub(super) fn require_json(headers: &HeaderMap) -> Result<(), HttpError> {
     let encoding =
         headers.get(header::CONTENT_ENCODING).filter(|name| !name.as_bytes().eq_ignore_ascii_case(b"identity"));
     if encoding.is_some() {
         let message = "The body is compressed. Send it as it is, without Content-Encoding.";
-        let refusal = Refusal::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message);
+        let refusal = HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ACCEPT_ENCODING, HeaderValue::from_static("identity")));
     }
     let given = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
@@ -139,7 +139,7 @@ pub(super) fn require_json(headers: &HeaderMap) -> Result<(), Refusal> {
     if is_json && is_utf8 {
         return Ok(());
     }
-    let refusal = Refusal::new(
+    let refusal = HttpError::new(
         StatusCode::UNSUPPORTED_MEDIA_TYPE,
         Code::BadUserInput,
         "The body must be JSON in UTF-8. Send it with Content-Type: application/json.",
@@ -147,9 +147,9 @@ pub(super) fn require_json(headers: &HeaderMap) -> Result<(), Refusal> {
     Err(refusal.with_header(HeaderName::from_static("accept-post"), HeaderValue::from_static("application/json")))
 }
 
-pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> Refusal {
+pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> HttpError {
     match error {
-        BodyError::TooLarge => Refusal::new(
+        BodyError::TooLarge => HttpError::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             Code::BadUserInput,
             format!(
@@ -158,19 +158,19 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> Refusal {
             ),
         ),
         BodyError::TooSlow => {
-            Refusal::new(StatusCode::REQUEST_TIMEOUT, Code::BadUserInput, "The body did not arrive in time.")
+            HttpError::new(StatusCode::REQUEST_TIMEOUT, Code::BadUserInput, "The body did not arrive in time.")
         }
         BodyError::Broken(reason) => {
-            Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, format!("The body broke off: {reason}."))
+            HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, format!("The body broke off: {reason}."))
         }
     }
 }
 
-pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Refusal> {
+pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, HttpError> {
     let Some(value) = headers.get(&PREFER_VERSION) else { return Ok(None) };
     value.to_str().ok().and_then(|text| text.trim().parse().ok()).map(|version| Some(Version(version))).ok_or_else(
         || {
-            Refusal::new(
+            HttpError::new(
                 StatusCode::BAD_REQUEST,
                 Code::BadUserInput,
                 "Prefer-Version must be a number, as Vivarium-Version of an earlier answer was.",
@@ -179,20 +179,20 @@ pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Ref
     )
 }
 
-fn explain(headers: &HeaderMap) -> Result<Option<Explain>, Refusal> {
+fn explain(headers: &HeaderMap) -> Result<Option<Explain>, HttpError> {
     let Some(value) = headers.get(&EXPLAIN) else { return Ok(None) };
     match value.to_str().map(str::trim) {
         Ok(word) if word.eq_ignore_ascii_case("plan") => Ok(Some(Explain::Plan)),
         Ok(word) if word.eq_ignore_ascii_case("analyze") => Ok(Some(Explain::Analyze)),
-        _ => Err(Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, "X-Explain must be plan or analyze.")),
+        _ => Err(HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, "X-Explain must be plan or analyze.")),
     }
 }
 
-pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Refusal> {
+pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, HttpError> {
     let Some(value) = headers.get(&IDEMPOTENCY_KEY) else { return Ok(None) };
     match value.to_str() {
         Ok(key) if (1..=IDEMPOTENCY_KEY_BYTES_MAX).contains(&key.len()) => Ok(Some(key.to_owned())),
-        _ => Err(Refusal::new(
+        _ => Err(HttpError::new(
             StatusCode::BAD_REQUEST,
             Code::BadUserInput,
             format!("Idempotency-Key must have 1 to {IDEMPOTENCY_KEY_BYTES_MAX} visible ASCII characters."),

@@ -5,7 +5,7 @@
 use super::context::{Limit, RequestContext};
 use super::credential::{self, Credential};
 use super::occupancy::{Holder, HolderSlot};
-use super::response::Refusal;
+use super::response::HttpError;
 use super::route::{Handler, Resource};
 use crate::auth::jwt::{Rejection, Verifier};
 use crate::auth::{Caller, Privilege};
@@ -28,7 +28,7 @@ static KEYLESS_ADMIN: LazyLock<Arc<Principal>> =
 ///
 /// # Errors
 /// 400, 401, 403, 404 or 429; 503 when the decision needs a leader and there is none.
-pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Caller, Refusal> {
+pub async fn admit(context: &RequestContext<'_>, request: &Request) -> Result<Caller, HttpError> {
     let credential = credential::read(request).inspect_err(|refusal| context.audit("refused", &refusal.message))?;
     let Some(database) = select(context).await? else {
         return Err(Box::pin(unknown_database(context, credential)).await);
@@ -70,7 +70,7 @@ pub fn is_public(caller: &Caller) -> bool {
 ///
 /// # Errors
 /// As [`admit`].
-pub async fn confirm(context: &RequestContext<'_>, caller: &mut Caller) -> Result<(), Refusal> {
+pub async fn confirm(context: &RequestContext<'_>, caller: &mut Caller) -> Result<(), HttpError> {
     // Only `main` can be selected before it is open.
     let database = caller.database.as_ref().unwrap_or(context.service.state().databases().main());
     let identity =
@@ -83,7 +83,7 @@ pub async fn confirm(context: &RequestContext<'_>, caller: &mut Caller) -> Resul
 ///
 /// # Errors
 /// When the caller is no longer valid.
-pub async fn try_confirm(context: &RequestContext<'_>, caller: &mut Caller) -> Result<(), Refusal> {
+pub async fn try_confirm(context: &RequestContext<'_>, caller: &mut Caller) -> Result<(), HttpError> {
     if context.service.state().node().status().leader.is_none() {
         return Ok(());
     }
@@ -93,7 +93,7 @@ pub async fn try_confirm(context: &RequestContext<'_>, caller: &mut Caller) -> R
     }
 }
 
-async fn select(context: &RequestContext<'_>) -> Result<Option<Database>, Refusal> {
+async fn select(context: &RequestContext<'_>) -> Result<Option<Database>, HttpError> {
     let state = context.service.state();
     if &*context.database_name == MAIN_NAME {
         return Ok(Some(state.databases().main().clone()));
@@ -103,7 +103,7 @@ async fn select(context: &RequestContext<'_>) -> Result<Option<Database>, Refusa
 }
 
 /// A token gets the same answer from a database that does not exist as from one that does not know it.
-async fn unknown_database(context: &RequestContext<'_>, credential: Credential<'_>) -> Refusal {
+async fn unknown_database(context: &RequestContext<'_>, credential: Credential<'_>) -> HttpError {
     let session = match credential {
         Credential::Absent => context.anonymous(),
         Credential::Token(Some(token)) => Session::token(token),
@@ -114,7 +114,7 @@ async fn unknown_database(context: &RequestContext<'_>, credential: Credential<'
     if is_cluster_wide || (!session.is_revocable() && context.route.is_for_apps()) {
         let message =
             format!("There is no database {:?}. `vivarium database list` shows the names.", context.database_name);
-        Refusal::of(Code::NotFound, message)
+        HttpError::of(Code::NotFound, message)
     } else if session.is_revocable() {
         context.reject_token("no such database")
     } else {
@@ -126,7 +126,7 @@ async fn session(
     context: &RequestContext<'_>,
     database: &Database,
     credential: Credential<'_>,
-) -> Result<Session, Refusal> {
+) -> Result<Session, HttpError> {
     let reason = match credential {
         Credential::Absent => return Ok(context.anonymous()),
         Credential::Token(Some(token)) => return Ok(Session::token(token)),
@@ -146,7 +146,7 @@ async fn session(
     Err(context.reject_token(reason))
 }
 
-async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &str) -> Result<Session, Refusal> {
+async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &str) -> Result<Session, HttpError> {
     let now = context.service.state().node().runtime().now_micros();
     if let Some(jwt) = verifier.cached(token, now) {
         return Ok(Session::jwt(jwt));
@@ -155,7 +155,7 @@ async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &s
     Box::pin(verifier.verify(token, now)).await.map(Session::jwt).map_err(|rejection| match rejection {
         Rejection::Invalid(reason) => context.reject_token(reason),
         Rejection::KeysUnavailable => {
-            Refusal::of(Code::Unavailable, "The keys of the token's issuer cannot be read now. Try again later.")
+            HttpError::of(Code::Unavailable, "The keys of the token's issuer cannot be read now. Try again later.")
         }
     })
 }
@@ -169,7 +169,7 @@ fn is_keyless_operation(context: &RequestContext<'_>, session: &Session) -> bool
 }
 
 /// The local lookup comes before the limit of failures, so that clients who share an address cannot lock each other out.
-async fn identify(context: &RequestContext<'_>, database: &Database, session: &Session) -> Result<Identity, Refusal> {
+async fn identify(context: &RequestContext<'_>, database: &Database, session: &Session) -> Result<Identity, HttpError> {
     if let Ok(identity) = database.identify_local(session).await {
         return Ok(identity);
     }
@@ -178,14 +178,14 @@ async fn identify(context: &RequestContext<'_>, database: &Database, session: &S
     Box::pin(database.identify(session, Consistency::Stale)).await.map_err(|refusal| rejected(context, refusal))
 }
 
-fn rejected(context: &RequestContext<'_>, auth::Refusal { abort, reason }: auth::Refusal) -> Refusal {
-    match Refusal::from(abort) {
+fn rejected(context: &RequestContext<'_>, auth::Refusal { abort, reason }: auth::Refusal) -> HttpError {
+    match HttpError::from(abort) {
         refusal if refusal.code == Code::Unauthenticated => context.reject_token(&reason.unwrap_or_default()),
         refusal => refusal,
     }
 }
 
-fn authorize(context: &RequestContext<'_>, caller: &Caller) -> Result<(), Refusal> {
+fn authorize(context: &RequestContext<'_>, caller: &Caller) -> Result<(), HttpError> {
     let privilege = context.route.privilege;
     if caller.has(privilege) {
         return Ok(());
@@ -203,8 +203,8 @@ fn name(caller: &Caller) -> &str {
     if caller.principal.name.is_empty() { "anonymous" } else { &caller.principal.name }
 }
 
-fn missing_credential(privilege: Privilege) -> Refusal {
-    Refusal::of(
+fn missing_credential(privilege: Privilege) -> HttpError {
+    HttpError::of(
         Code::Unauthenticated,
         format!("This needs {}. Send it as Authorization: Bearer KEY.", privilege.credential()),
     )
@@ -214,7 +214,7 @@ fn missing_credential(privilege: Privilege) -> Refusal {
 ///
 /// The caller's own limit comes first, so that its refused requests do not use up the database's quota.
 /// Public callers have a bucket of their own, so that they cannot lock out keys and users.
-pub fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<(), Refusal> {
+pub fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<(), HttpError> {
     if is_public(caller) {
         context.charge(Limit::Public)?;
     } else if caller.principal.roles.contains(USER) {
@@ -233,14 +233,14 @@ pub fn charge(context: &RequestContext<'_>, caller: &Caller, database: &Database
 ///
 /// # Errors
 /// 429 at a limit.
-pub fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<Vec<HolderSlot>, Refusal> {
+pub fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) -> Result<Vec<HolderSlot>, HttpError> {
     let limits = &context.service.options().rate_limits;
     let hold = |holder, limit, setting: &str| {
         context.service.occupancy().hold(holder, limit).ok_or_else(|| {
             context.audit("rate-limited", setting);
             let message =
                 format!("{limit} sockets and subscriptions are open (rate_limits.{setting}). Close one first.");
-            Refusal::of(Code::RateLimited, message)
+            HttpError::of(Code::RateLimited, message)
         })
     };
     Ok(if context.is_unlimited() {
@@ -258,11 +258,11 @@ pub fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) 
     })
 }
 
-fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Caller) -> Result<Caller, Refusal> {
+fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Caller) -> Result<Caller, HttpError> {
     let Some((view_as, text)) = credential::view_as(request.headers())? else { return Ok(caller) };
     if !caller.has(Privilege::Admin) {
         audit_refusal(context, &caller);
-        return Err(Refusal::of(Code::Forbidden, "Only admins may send Vivarium-As."));
+        return Err(HttpError::of(Code::Forbidden, "Only admins may send Vivarium-As."));
     }
     context.audit("view-as", &format!("{} as {text}", name(&caller)));
     caller.session = caller.session.view_as(view_as);

@@ -1,6 +1,6 @@
 //! Checks the `Host` header against DNS rebinding.
 
-use super::response::Refusal;
+use super::response::HttpError;
 use poem::Request;
 use poem::http::{StatusCode, Version, header::HOST};
 use std::net::IpAddr;
@@ -12,12 +12,12 @@ use vivarium_schema::Code;
 ///
 /// # Errors
 /// When the host is not allowed, missing where HTTP requires it, or repeated.
-pub fn check(request: &Request, allowed: &[String]) -> Result<(), Refusal> {
+pub fn check(request: &Request, allowed: &[String]) -> Result<(), HttpError> {
     let mut given = request.headers().get_all(HOST).iter();
     let first = given.next();
     if given.next().is_some() || (first.is_none() && request.version() == Version::HTTP_11) {
         let message = "A request has one Host header: the name under which it reaches this server.";
-        return Err(Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
+        return Err(HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
     }
     let host = request.uri().host().or_else(|| first.and_then(|value| value.to_str().ok()).map(without_port));
     // "localhost." is the fully qualified form of the same name.
@@ -25,7 +25,7 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), Refusal> {
     if name.is_some_and(|name| is_local(name) || allowed.iter().any(|one| one.eq_ignore_ascii_case(name))) {
         return Ok(());
     }
-    Err(Refusal::new(
+    Err(HttpError::new(
         StatusCode::MISDIRECTED_REQUEST,
         Code::Forbidden,
         format!(

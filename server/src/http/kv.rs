@@ -4,7 +4,7 @@ use super::accept::ResponseMediaType;
 use super::context::RequestContext;
 use super::credential::percent_decode;
 use super::graphql::{body_refusal, idempotency_key, is_get};
-use super::response::{self, Refusal, VERSION};
+use super::response::{self, HttpError, VERSION};
 use super::route::Route;
 use super::{body, execution};
 use crate::auth::Caller;
@@ -37,7 +37,11 @@ struct WriteParameters {
 }
 
 /// Answers a request for a bucket or one of its keys.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &mut Request) -> Result<Response, Refusal> {
+pub async fn handle(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    request: &mut Request,
+) -> Result<Response, HttpError> {
     // Browsers send an increment across origins without a preflight.
     context.check_origin(request)?;
     let (bucket, key) = bucket_and_key(request.uri().path())?;
@@ -64,16 +68,16 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &mut
     Ok(response)
 }
 
-fn bucket_and_key(path: &str) -> Result<(String, Option<String>), Refusal> {
+fn bucket_and_key(path: &str) -> Result<(String, Option<String>), HttpError> {
     let path = Route::below_kv(path);
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
     let decoded = percent_decode(bucket).zip(percent_decode(key));
     let (bucket, key) =
-        decoded.ok_or_else(|| Refusal::bad_request("The bucket and the key must be percent-encoded UTF-8."))?;
+        decoded.ok_or_else(|| HttpError::bad_request("The bucket and the key must be percent-encoded UTF-8."))?;
     Ok((bucket, Some(key).filter(|key| !key.is_empty())))
 }
 
-async fn change(context: &RequestContext<'_>, request: &mut Request) -> Result<Change, Refusal> {
+async fn change(context: &RequestContext<'_>, request: &mut Request) -> Result<Change, HttpError> {
     let WriteParameters { ttl, by } = parameters(request)?;
     let ttl = ttl.as_deref().map(kv::parse_ttl).transpose()?;
     match (request.method().clone(), by) {
@@ -84,15 +88,15 @@ async fn change(context: &RequestContext<'_>, request: &mut Request) -> Result<C
         }
         (Method::POST, Some(by)) => Ok(Change::Increment { by, ttl }),
         (Method::DELETE, None) if ttl.is_none() => Ok(Change::Delete),
-        (Method::DELETE, _) => Err(Refusal::bad_request("DELETE takes no parameters.")),
+        (Method::DELETE, _) => Err(HttpError::bad_request("DELETE takes no parameters.")),
         (Method::PUT | Method::POST, _) => {
-            Err(Refusal::bad_request("Store a value with PUT, or increment one with POST and ?by=NUMBER."))
+            Err(HttpError::bad_request("Store a value with PUT, or increment one with POST and ?by=NUMBER."))
         }
         _ => Err(wrong_method(context.route.methods(), "A key takes GET, PUT, POST and DELETE.")),
     }
 }
 
-fn condition(headers: &HeaderMap) -> Result<Condition, Refusal> {
+fn condition(headers: &HeaderMap) -> Result<Condition, HttpError> {
     let [matching, not_matching] =
         [header::IF_MATCH, header::IF_NONE_MATCH].map(|name| Vec::from_iter(tags(headers, name)));
     let condition = match (&matching[..], &not_matching[..]) {
@@ -103,7 +107,7 @@ fn condition(headers: &HeaderMap) -> Result<Condition, Refusal> {
         _ => None,
     };
     condition.ok_or_else(|| {
-        Refusal::bad_request("A write takes one condition: If-Match with one ETag or *, or If-None-Match: *.")
+        HttpError::bad_request("A write takes one condition: If-Match with one ETag or *, or If-None-Match: *.")
     })
 }
 
@@ -120,7 +124,7 @@ async fn execute(
     context: &RequestContext<'_>,
     caller: &Caller,
     mut call: kv::Request,
-) -> Result<kv::Response, Refusal> {
+) -> Result<kv::Response, HttpError> {
     let (service, database) = (context.service, context.service.database(caller)?);
     let allowance = execution::Allowance::of(service, caller, database);
     let _slots = allowance.admit(service, caller).await?;
@@ -129,7 +133,7 @@ async fn execute(
     let answer = database.kv(&call, &caller.session).await;
     service.counters().answered(matches!(call.operation, Operation::Write(_)), began.elapsed(), &[]);
     answer.map_err(|abort| {
-        let mut refusal = Refusal::from(abort);
+        let mut refusal = HttpError::from(abort);
         execution::audit_errors(context, caller, &[refusal.code]);
         if refusal.extra.contains_key("currentVersion") {
             refusal.status = StatusCode::PRECONDITION_FAILED;
@@ -138,7 +142,7 @@ async fn execute(
     })
 }
 
-fn into_response(context: &RequestContext<'_>, request: &Request, outcome: Outcome) -> Result<Response, Refusal> {
+fn into_response(context: &RequestContext<'_>, request: &Request, outcome: Outcome) -> Result<Response, HttpError> {
     let (status, entry) = match outcome {
         Outcome::Page(page) => return respond(context, StatusCode::OK, page_body(&page)),
         Outcome::Entry(None) => return Err(missing_key()),
@@ -159,22 +163,22 @@ fn into_response(context: &RequestContext<'_>, request: &Request, outcome: Outco
 }
 
 /// `type` tells it from the 404 of an unknown database, which a client must not take for a cache miss.
-fn missing_key() -> Refusal {
-    let mut refusal = Refusal::of(Code::NotFound, "The bucket has no such key.");
+fn missing_key() -> HttpError {
+    let mut refusal = HttpError::of(Code::NotFound, "The bucket has no such key.");
     refusal.extra.insert("type", "KvEntry".into());
     refusal
 }
 
-fn read_status(headers: &HeaderMap, version: Version) -> Result<StatusCode, Refusal> {
+fn read_status(headers: &HeaderMap, version: Version) -> Result<StatusCode, HttpError> {
     let matches = |name| tags(headers, name).any(|tag| tag == "*" || tag_version(tag) == Some(version));
     if headers.contains_key(header::IF_MATCH) && !matches(header::IF_MATCH) {
         let message = "The entry is at another version than If-Match names.";
-        return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
+        return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
     }
     Ok(if matches(header::IF_NONE_MATCH) { StatusCode::NOT_MODIFIED } else { StatusCode::OK })
 }
 
-fn respond(context: &RequestContext<'_>, status: StatusCode, body: Vec<u8>) -> Result<Response, Refusal> {
+fn respond(context: &RequestContext<'_>, status: StatusCode, body: Vec<u8>) -> Result<Response, HttpError> {
     let reservation = context.service.response_memory().reserve(body.len(), false)?;
     let mut response = response::respond(status, ResponseMediaType::Json, body, context.request_id);
     if status != StatusCode::OK {
@@ -205,11 +209,11 @@ fn expiry(entry: &Entry) -> Option<String> {
     Some(jiff::Timestamp::from_microsecond(entry.expires_at?).unwrap_or(jiff::Timestamp::MAX).to_string())
 }
 
-fn parameters<T: DeserializeOwned>(request: &Request) -> Result<T, Refusal> {
-    request.params().map_err(|error| Refusal::bad_request(format!("The query string cannot be read: {error}.")))
+fn parameters<T: DeserializeOwned>(request: &Request) -> Result<T, HttpError> {
+    request.params().map_err(|error| HttpError::bad_request(format!("The query string cannot be read: {error}.")))
 }
 
-fn wrong_method(allowed: &'static str, message: &'static str) -> Refusal {
-    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
+fn wrong_method(allowed: &'static str, message: &'static str) -> HttpError {
+    HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
         .with_header(header::ALLOW, HeaderValue::from_static(allowed))
 }

@@ -6,7 +6,7 @@
 use super::accept::ResponseMediaType;
 use super::connection::{AcceptedConnection, ConnectionSlot, Connections, IDLE_WHEN_FULL};
 use super::health;
-use super::response::Refusal;
+use super::response::HttpError;
 use super::service::HttpService;
 use super::tls::Tls;
 use crate::config::HttpSettings;
@@ -224,7 +224,7 @@ async fn refuse_requests(connections: Connections, opened: oneshot::Receiver<()>
             return health::live();
         }
         let message = "This node has not opened its data folder yet. Its log says what it waits for.";
-        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
+        HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
             .into_response(ResponseMediaType::Json, "")
     });
     let opened = async { opened.await.unwrap_or_default() };

@@ -1,6 +1,6 @@
 //! Counts long-lived connections and subscriptions, so that they lock out neither requests nor other callers.
 
-use super::response::Refusal;
+use super::response::HttpError;
 use prometheus_client::metrics::gauge::Gauge;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -54,10 +54,10 @@ impl Occupancy {
     ///
     /// # Errors
     /// 503 when all are taken.
-    pub fn open_stream(&self, gauge: &Gauge) -> Result<StreamSlot, Refusal> {
+    pub fn open_stream(&self, gauge: &Gauge) -> Result<StreamSlot, HttpError> {
         let permit = Arc::clone(&self.streams).try_acquire_owned().map_err(|_| {
             let message = "This node has too many open streams. Try another node, or raise http.connections_max.";
-            Refusal::of(Code::Unavailable, message)
+            HttpError::of(Code::Unavailable, message)
         })?;
         gauge.inc();
         Ok(StreamSlot { _permit: permit, gauge: gauge.clone() })

@@ -1,6 +1,6 @@
 //! Decodes a GraphQL request from a body or query string, with a specific error for each malformation.
 
-use super::response::Refusal;
+use super::response::HttpError;
 use poem::http::StatusCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -65,7 +65,7 @@ impl Operation {
     ///
     /// # Errors
     /// A refusal with status 400 that names the member that is wrong.
-    pub fn from_body(body: &[u8]) -> Result<Operation, Refusal> {
+    pub fn from_body(body: &[u8]) -> Result<Operation, HttpError> {
         match body.iter().find(|byte| !byte.is_ascii_whitespace()) {
             None => return Err(wrong("The body is empty. Send {\"query\": \"...\"} as JSON.")),
             Some(b'[') => {
@@ -94,7 +94,7 @@ impl Operation {
     ///
     /// # Errors
     /// As [`Operation::from_body`].
-    pub fn from_request(request: &poem::Request) -> Result<Operation, Refusal> {
+    pub fn from_request(request: &poem::Request) -> Result<Operation, HttpError> {
         let parameters: Parameters =
             request.params().map_err(|error| wrong(format!("The query string cannot be read: {error}.")))?;
         let extensions = json_parameter("extensions", parameters.extensions)?;
@@ -113,7 +113,7 @@ impl Operation {
     ///
     /// # Errors
     /// `PERSISTED_QUERY_NOT_SUPPORTED` if the operation has a hash.
-    pub fn without_hash(self) -> Result<Operation, Refusal> {
+    pub fn without_hash(self) -> Result<Operation, HttpError> {
         if self.hash.is_some() { Err(persisted_query_not_supported()) } else { Ok(self) }
     }
 }
@@ -124,11 +124,11 @@ impl From<Operation> for vivarium_schema::Request {
     }
 }
 
-fn wrong(message: impl Into<Cow<'static, str>>) -> Refusal {
-    Refusal::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
+fn wrong(message: impl Into<Cow<'static, str>>) -> HttpError {
+    HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
 }
 
-fn missing_query() -> Refusal {
+fn missing_query() -> HttpError {
     wrong("There is no \"query\". Send the text of a GraphQL document in it.")
 }
 
@@ -137,7 +137,7 @@ fn name(name: Option<String>) -> Option<String> {
     name.filter(|name| !name.is_empty())
 }
 
-fn string(member: &str, raw: &RawValue) -> Result<String, Refusal> {
+fn string(member: &str, raw: &RawValue) -> Result<String, HttpError> {
     if !raw.get().starts_with('"') {
         return Err(wrong(format!("\"{member}\" must be a string.")));
     }
@@ -147,12 +147,12 @@ fn string(member: &str, raw: &RawValue) -> Result<String, Refusal> {
     })
 }
 
-fn object<'a>(member: &str, raw: &'a str) -> Result<&'a str, Refusal> {
+fn object<'a>(member: &str, raw: &'a str) -> Result<&'a str, HttpError> {
     if raw.starts_with('{') { Ok(raw) } else { Err(wrong(format!("\"{member}\" must be a JSON object."))) }
 }
 
 /// A parameter that holds a JSON object; `null` and nothing mean the same.
-fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, Refusal> {
+fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, HttpError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
     let raw: &RawValue = serde_json::from_str(&text)
         .map_err(|error| wrong(format!("The parameter \"{name}\" is not JSON: {error}.")))?;
@@ -163,7 +163,7 @@ fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, Re
 }
 
 /// Whether the version is wanted, and the hash of a persisted query.
-fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), Refusal> {
+fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), HttpError> {
     let Some(text) = extensions.filter(|text| *text != "{}") else { return Ok((false, None)) };
     let extensions: Extensions =
         serde_json::from_str(text).map_err(|error| wrong(format!("\"extensions\" cannot be read: {error}.")))?;
@@ -176,8 +176,8 @@ fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), R
 }
 
 /// Apollo's clients look for exactly this message, and then send whole queries.
-fn persisted_query_not_supported() -> Refusal {
-    Refusal::new(StatusCode::BAD_REQUEST, Code::PersistedQueryNotSupported, "PersistedQueryNotSupported")
+fn persisted_query_not_supported() -> HttpError {
+    HttpError::new(StatusCode::BAD_REQUEST, Code::PersistedQueryNotSupported, "PersistedQueryNotSupported")
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a document is stored only under its own hash, so no caller can change what another one runs.
 
-use super::response::Refusal;
+use super::response::HttpError;
 use crate::auth::Caller;
 use poem::http::StatusCode;
 use quick_cache::Weighter;
@@ -42,15 +42,17 @@ impl PersistedQueries {
     ///
     /// # Errors
     /// `PERSISTED_QUERY_NOT_FOUND`; 400 if the hash is not that of `sent`.
-    pub fn resolve(&self, caller: &Caller, hash: &str, sent: String) -> Result<String, Refusal> {
+    pub fn resolve(&self, caller: &Caller, hash: &str, sent: String) -> Result<String, HttpError> {
         let key = key(caller, hash);
         if sent.is_empty() {
             // Apollo's clients look for exactly this message, and then send the document.
-            let unknown = || Refusal::new(StatusCode::OK, Code::PersistedQueryNotFound, "PersistedQueryNotFound");
+            let unknown = || HttpError::new(StatusCode::OK, Code::PersistedQueryNotFound, "PersistedQueryNotFound");
             return self.0.get(&key).map(|document| document.as_ref().to_owned()).ok_or_else(unknown);
         }
         if format!("{:x}", Sha256::digest(&sent)) != hash {
-            return Err(Refusal::bad_request("sha256Hash is not the SHA-256 of the query, in lowercase hexadecimal."));
+            return Err(HttpError::bad_request(
+                "sha256Hash is not the SHA-256 of the query, in lowercase hexadecimal.",
+            ));
         }
         if sent.len() <= DOCUMENT_BYTES_MAX {
             self.0.insert(key, sent.as_str().into());

@@ -15,7 +15,7 @@ const UNAVAILABLE_RETRY: Duration = Duration::from_secs(1);
 
 /// A request that does not reach the database.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct HttpError {
     /// The HTTP status.
     pub status: StatusCode,
     /// The GraphQL error code.
@@ -35,21 +35,21 @@ pub const TIMING: HeaderName = HeaderName::from_static("server-timing");
 /// The request id.
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
-impl Refusal {
+impl HttpError {
     /// A refusal without a special header.
-    pub fn new(status: StatusCode, code: Code, message: impl Into<Cow<'static, str>>) -> Refusal {
-        Refusal { status, code, message: message.into(), header: None, extra: BTreeMap::new() }
+    pub fn new(status: StatusCode, code: Code, message: impl Into<Cow<'static, str>>) -> HttpError {
+        HttpError { status, code, message: message.into(), header: None, extra: BTreeMap::new() }
     }
 
     /// A refusal whose status follows from its code, and is never 200.
-    pub fn of(code: Code, message: impl Into<Cow<'static, str>>) -> Refusal {
+    pub fn of(code: Code, message: impl Into<Cow<'static, str>>) -> HttpError {
         let status = match (code, status_of(code, ResponseMediaType::GraphqlResponse)) {
             (Code::NotFound, _) => StatusCode::NOT_FOUND,
             (Code::CheckViolation, _) => StatusCode::BAD_REQUEST,
             (_, StatusCode::OK) => StatusCode::CONFLICT,
             (_, status) => status,
         };
-        let refusal = Refusal::new(status, code, message);
+        let refusal = HttpError::new(status, code, message);
         if code == Code::Unavailable {
             refusal.with_header(header::RETRY_AFTER, retry_after(UNAVAILABLE_RETRY))
         } else {
@@ -58,8 +58,8 @@ impl Refusal {
     }
 
     /// 400 `BAD_USER_INPUT`.
-    pub fn bad_request(message: impl Into<Cow<'static, str>>) -> Refusal {
-        Refusal::of(Code::BadUserInput, message)
+    pub fn bad_request(message: impl Into<Cow<'static, str>>) -> HttpError {
+        HttpError::of(Code::BadUserInput, message)
     }
 
     /// Whether the node or its leader did not answer.
@@ -68,14 +68,14 @@ impl Refusal {
     }
 
     /// Adds the header that the status calls for.
-    pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> Refusal {
+    pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> HttpError {
         self.header = Some(Box::new((name, value)));
         self
     }
 
     /// Ends a stream at shutdown.
-    pub fn stopping() -> Refusal {
-        Refusal::of(Code::Unavailable, "This node is stopping. Subscribe again, at any node.")
+    pub fn stopping() -> HttpError {
+        HttpError::of(Code::Unavailable, "This node is stopping. Subscribe again, at any node.")
     }
 
     /// The refusal as the JSON of a GraphQL response.
@@ -102,19 +102,19 @@ impl Refusal {
     }
 }
 
-impl From<Failure> for Refusal {
-    fn from(failure: Failure) -> Refusal {
+impl From<Failure> for HttpError {
+    fn from(failure: Failure) -> HttpError {
         if failure.code == Code::InternalServerError {
             tracing::error!(reason = failure.message, "request failed");
-            return Refusal::of(failure.code, "The server failed. Its log has the reason.");
+            return HttpError::of(failure.code, "The server failed. Its log has the reason.");
         }
         let extra = failure.extra.into_iter().filter(|(name, _)| *name != "retryable").collect();
-        Refusal { extra, ..Refusal::of(failure.code, failure.message) }
+        HttpError { extra, ..HttpError::of(failure.code, failure.message) }
     }
 }
 
-impl From<Abort> for Refusal {
-    fn from(abort: Abort) -> Refusal {
+impl From<Abort> for HttpError {
+    fn from(abort: Abort) -> HttpError {
         abort.into_failure().into()
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the total size of large query responses is bounded.
 
-use super::response::{self, Refusal};
+use super::response::{self, HttpError};
 use bytes::Bytes;
 use poem::http::{StatusCode, header};
 use poem::{Body, Response};
@@ -51,18 +51,18 @@ impl ResponseMemory {
     ///
     /// # Errors
     /// 503 when the budget is exhausted.
-    pub fn reserve(&self, bytes: usize, mutation: bool) -> Result<Option<SharedReservation>, Refusal> {
+    pub fn reserve(&self, bytes: usize, mutation: bool) -> Result<Option<SharedReservation>, HttpError> {
         (bytes >= COUNTED_BYTES_MIN)
             .then(|| self.take(bytes, if mutation { u64::MAX } else { self.bytes_max }))
             .transpose()
     }
 
     /// As [`ResponseMemory::reserve`], for a message of a subscription.
-    pub fn reserve_message(&self, bytes: usize) -> Result<Option<SharedReservation>, Refusal> {
+    pub fn reserve_message(&self, bytes: usize) -> Result<Option<SharedReservation>, HttpError> {
         (bytes >= COUNTED_MESSAGE_BYTES_MIN).then(|| self.take(bytes, self.bytes_max)).transpose()
     }
 
-    fn take(&self, bytes: usize, total_max: u64) -> Result<SharedReservation, Refusal> {
+    fn take(&self, bytes: usize, total_max: u64) -> Result<SharedReservation, HttpError> {
         let bytes = bytes as u64;
         let before = self.taken.fetch_add(bytes, Ordering::Relaxed);
         let part = Reservation { taken: Arc::clone(&self.taken), bytes };
@@ -72,7 +72,7 @@ impl ResponseMemory {
         }
         let message = "Answers that other clients have not taken yet fill the server's memory for them. Try again later, or ask \
                        for less at once.";
-        let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
+        let refusal = HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
         Err(refusal.with_header(header::RETRY_AFTER, response::retry_after(RETRY)))
     }
 }

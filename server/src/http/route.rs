@@ -20,13 +20,13 @@ const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/collections", Privilege::Admin, Handler::Rest(Resource::Collections)),
     (DATABASES, Privilege::ClusterAdmin, Handler::Rest(Resource::Databases)),
     ("/auth/session", Privilege::Any, Handler::Session),
-    ("/auth/sign-up", Privilege::Any, Handler::Account(Action::SignUp)),
-    ("/auth/sign-in", Privilege::Any, Handler::Account(Action::SignIn)),
-    ("/auth/refresh", Privilege::Any, Handler::Account(Action::Refresh)),
-    ("/auth/sign-out", Privilege::Any, Handler::Account(Action::SignOut)),
-    ("/auth/password", Privilege::Any, Handler::Account(Action::Password)),
-    ("/auth/mail", Privilege::Any, Handler::Account(Action::Mail)),
-    ("/auth/verify", Privilege::Any, Handler::Account(Action::Verify)),
+    ("/auth/sign-up", Privilege::Any, Handler::Account(AccountAction::SignUp)),
+    ("/auth/sign-in", Privilege::Any, Handler::Account(AccountAction::SignIn)),
+    ("/auth/refresh", Privilege::Any, Handler::Account(AccountAction::Refresh)),
+    ("/auth/sign-out", Privilege::Any, Handler::Account(AccountAction::SignOut)),
+    ("/auth/password", Privilege::Any, Handler::Account(AccountAction::Password)),
+    ("/auth/mail", Privilege::Any, Handler::Account(AccountAction::Mail)),
+    ("/auth/verify", Privilege::Any, Handler::Account(AccountAction::Verify)),
     // Each field requires a privilege of its own as well.
     ("/admin/graphql", Privilege::Operator, Handler::Admin),
     ("/admin/import", Privilege::Admin, Handler::Import),
@@ -56,7 +56,7 @@ pub enum Handler {
     Rest(Resource),
     Schema,
     Session,
-    Account(Action),
+    Account(AccountAction),
     Admin,
     Import,
     ImportChanges,
@@ -79,7 +79,7 @@ pub enum Resource {
 
 /// The `POST /auth/*` routes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub enum AccountAction {
     SignUp,
     SignIn,
     Refresh,

@@ -1,7 +1,7 @@
 //! `/schema.graphql`: the SDL of the caller's API, for code generators and editors, with an ETag.
 
 use super::encoding::Encoding;
-use super::response::Refusal;
+use super::response::HttpError;
 use super::service::text;
 use poem::http::{HeaderValue, StatusCode, header};
 use poem::{Request, Response};
@@ -10,7 +10,7 @@ use std::fmt::Write;
 use vivarium_schema::{Database, Session};
 
 /// Answers with the SDL, or with 304 when the client has it.
-pub async fn handle(database: &Database, session: &Session, request: &Request) -> Result<Response, Refusal> {
+pub async fn handle(database: &Database, session: &Session, request: &Request) -> Result<Response, HttpError> {
     let (sdl, version) = database.api_for(session).await?;
     let encoding = Encoding::choose(request.headers()).for_bytes(sdl.len());
     let tag = entity_tag(&sdl, version, encoding);

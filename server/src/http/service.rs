@@ -6,7 +6,7 @@ use super::cors::Cors;
 use super::occupancy::Occupancy;
 use super::persisted::PersistedQueries;
 use super::request_id::RequestIds;
-use super::response::Refusal;
+use super::response::HttpError;
 use super::response_memory::ResponseMemory;
 use crate::admin::AdminSchema;
 use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter};
@@ -141,15 +141,15 @@ impl HttpService {
         &self.inner.state
     }
     /// The caller's database, or what to answer while it is not open.
-    pub(super) fn database<'a>(&self, caller: &'a Caller) -> Result<&'a Database, Refusal> {
+    pub(super) fn database<'a>(&self, caller: &'a Caller) -> Result<&'a Database, HttpError> {
         caller.database.as_ref().ok_or_else(|| self.not_ready())
     }
-    pub(super) fn not_ready(&self) -> Refusal {
+    pub(super) fn not_ready(&self) -> HttpError {
         let reason = self.inner.state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
         let message = format!(
             "This node cannot answer yet: {reason}. Nothing was done: ask another node, or this one again later."
         );
-        Refusal::of(Code::Unavailable, message)
+        HttpError::of(Code::Unavailable, message)
     }
     pub(super) fn request_ids(&self) -> &RequestIds {
         &self.inner.request_ids

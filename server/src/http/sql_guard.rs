@@ -3,7 +3,7 @@
 //! Invariant: a statement is charged as a request to `/graphql` from the same address is.
 
 use super::context::RequestContext;
-use super::response::Refusal;
+use super::response::HttpError;
 use super::service::HttpService;
 use super::{Tls, client_address, guard};
 use crate::auth::Caller;
@@ -142,6 +142,6 @@ impl Guard for SqlGuard {
     }
 }
 
-fn failure(refusal: Refusal) -> Failure {
+fn failure(refusal: HttpError) -> Failure {
     Failure::new(refusal.code, refusal.message)
 }

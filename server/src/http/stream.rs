@@ -7,7 +7,7 @@ use super::context::RequestContext;
 use super::encoding::Streamed;
 use super::execution::{self, AdmittedSubscription};
 use super::occupancy::StreamSlot;
-use super::response::{self, Refusal};
+use super::response::{self, HttpError};
 use super::response_memory;
 use super::service::HttpService;
 use crate::auth::Caller;
@@ -40,12 +40,12 @@ pub async fn handle(
     caller: &Caller,
     request: &Request,
     mut operation: vivarium_schema::Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let (service, request_id) = (context.service, context.request_id);
     let format = accept::stream_format(accept::header_of(request).as_deref()).ok_or_else(|| {
         let message = "A subscription needs a WebSocket, or Accept: text/event-stream or application/x-ndjson. On the \
                        command line, use `vivarium watch`.";
-        Refusal::new(StatusCode::NOT_ACCEPTABLE, Code::OperationNotAllowed, message)
+        HttpError::new(StatusCode::NOT_ACCEPTABLE, Code::OperationNotAllowed, message)
     })?;
     if !operation.is_subscription() {
         return single_result(context, format, execution::execute(context, caller, operation).await?);
@@ -98,13 +98,13 @@ impl ResponseStream {
     /// A message or a keep-alive; `Break` has the last chunk.
     async fn next_chunk(&mut self) -> ControlFlow<Vec<u8>, Bytes> {
         let ResponseStream { service, subscription, format, client, request_id, .. } = self;
-        let refused = |refusal: Refusal| Break(format.interruption(&refusal.body(request_id)));
+        let refused = |refusal: HttpError| Break(format.interruption(&refusal.body(request_id)));
         // Held only during the wait for a message, so that a client that stops reading still times out.
         let exemptions = service.exemptions();
         let _exemption = client.map(|client| exemptions.begin(client));
         let next = tokio::select! {
             biased;
-            () = service.stopping() => return refused(Refusal::stopping()),
+            () = service.stopping() => return refused(HttpError::stopping()),
             next = subscription.next(service) => next,
             () = tokio::time::sleep(service.options().http.keep_alive_interval()) => return Continue(format.keep_alive()),
         };
@@ -167,7 +167,7 @@ fn single_result(
     context: &RequestContext<'_>,
     format: StreamFormat,
     answer: vivarium_schema::Response,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let status =
         answer.refused.map_or(StatusCode::OK, |code| response::status_of(code, ResponseMediaType::GraphqlResponse));
     // SSE clients cannot read the body of an error status, so the operation's own errors travel as an event.
@@ -196,10 +196,10 @@ fn respond(format: StreamFormat, body: Body, request_id: &str) -> Response {
     response
 }
 
-fn last_event_id(request: &Request) -> Result<Option<Version>, Refusal> {
+fn last_event_id(request: &Request) -> Result<Option<Version>, HttpError> {
     let Some(value) = request.headers().get(&LAST_EVENT_ID).filter(|value| !value.is_empty()) else { return Ok(None) };
     match value.to_str().map(str::parse) {
         Ok(Ok(version)) => Ok(Some(Version(version))),
-        _ => Err(Refusal::bad_request("Last-Event-ID must be the version of the last message received.")),
+        _ => Err(HttpError::bad_request("Last-Event-ID must be the version of the last message received.")),
     }
 }

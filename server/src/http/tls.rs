@@ -3,7 +3,7 @@
 //! Invariant: the certificate in use matches its key. Handshakes run on the request threads, so they never delay Raft.
 
 use crate::config::TlsFiles;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use crate::text_file;
 use arc_swap::ArcSwap;
 use std::io;
@@ -47,12 +47,12 @@ impl Tls {
     ///
     /// # Errors
     /// When a file is unreadable, or the two are not a certificate and its key.
-    pub fn load(files: &TlsFiles, arrival_max: Duration) -> Result<Option<Arc<Tls>>, Failure> {
+    pub fn load(files: &TlsFiles, arrival_max: Duration) -> Result<Option<Arc<Tls>>, CliError> {
         let (Some(certificate), Some(key)) = (files.certificate.clone(), files.key.clone()) else { return Ok(None) };
         let at_start = PemPair::read(&certificate, &key)?;
         let config = ArcSwap::new(at_start.config().map_err(|reason| {
             let message = format!("Cannot use {} and {} for TLS: {reason}.", certificate.display(), key.display());
-            Failure::new(Exit::Usage, message)
+            CliError::new(Exit::Usage, message)
         })?);
         Ok(Some(Arc::new(Tls { certificate, key, config, at_start, handshake_max: arrival_max.min(HANDSHAKE_MAX) })))
     }
@@ -89,9 +89,9 @@ impl Tls {
 }
 
 impl PemPair {
-    fn read(certificate: &Path, key: &Path) -> Result<PemPair, Failure> {
+    fn read(certificate: &Path, key: &Path) -> Result<PemPair, CliError> {
         let read =
-            |path| text_file::read(path).map(String::into_bytes).map_err(|error| Failure::file("read", path, &error));
+            |path| text_file::read(path).map(String::into_bytes).map_err(|error| CliError::file("read", path, &error));
         Ok(PemPair { certificate: read(certificate)?, key: read(key)? })
     }
 

@@ -1,7 +1,7 @@
 //! Rows deferred because of forward references. They spill to a temporary file to bound memory.
 
 use super::batch::BatchRow;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::io::{BufRead, BufReader, Seek, Write};
 use tempfile::SpooledTempFile;
 
@@ -27,7 +27,7 @@ impl DeferredRows {
     ///
     /// # Errors
     /// A temporary file that cannot be written.
-    pub fn add(&mut self, sent: &BatchRow) -> Result<(), Failure> {
+    pub fn add(&mut self, sent: &BatchRow) -> Result<(), CliError> {
         self.count += 1;
         self.begun += u64::from(sent.begun);
         let mut line = serde_json::to_vec(sent).expect("texts and numbers have a JSON form");
@@ -39,7 +39,7 @@ impl DeferredRows {
     ///
     /// # Errors
     /// A temporary file that cannot be read.
-    pub fn read(mut self) -> Result<impl Iterator<Item = Result<BatchRow, Failure>>, Failure> {
+    pub fn read(mut self) -> Result<impl Iterator<Item = Result<BatchRow, CliError>>, CliError> {
         self.rows.rewind().map_err(|error| failed(&error))?;
         let row = |line: std::io::Result<String>| {
             let line = line.map_err(|error| failed(&error))?;
@@ -49,6 +49,6 @@ impl DeferredRows {
     }
 }
 
-fn failed(error: &std::io::Error) -> Failure {
-    Failure::new(Exit::File, format!("The temporary file for rows that refer to later ones cannot be used: {error}."))
+fn failed(error: &std::io::Error) -> CliError {
+    CliError::new(Exit::File, format!("The temporary file for rows that refer to later ones cannot be used: {error}."))
 }

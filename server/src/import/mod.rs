@@ -15,6 +15,6 @@ pub mod upload;
 
 pub use read::ReadOptions;
 pub use rejects::Rejects;
-pub use run::{ImportError, Job, Options, Summary, Tell, import};
+pub use run::{ImportError, ImportOptions, Job, OnSummary, Summary, import};
 pub use send::Destination;
-pub use source::{Source, SourceIdentity};
+pub use source::{ImportSource, SourceIdentity};

@@ -2,8 +2,8 @@
 //!
 //! Each run writes it anew, and removes it when everything fits.
 
-use super::read::Problem;
-use crate::terminal::Failure;
+use super::read::RowProblem;
+use crate::terminal::CliError;
 use serde::Serialize;
 use std::fs::File;
 use std::io::Write;
@@ -17,7 +17,7 @@ pub enum Rejects {
     /// Written to a file, which is created for the first reject.
     File(PathBuf, Option<File>),
     /// The first ones, kept for an HTTP response.
-    Memory(Vec<Problem>),
+    Memory(Vec<RowProblem>),
 }
 
 #[derive(Serialize)]
@@ -33,9 +33,9 @@ impl Rejects {
     ///
     /// # Errors
     /// A file that cannot be removed.
-    pub fn to(path: PathBuf) -> Result<Rejects, Failure> {
+    pub fn to(path: PathBuf) -> Result<Rejects, CliError> {
         match std::fs::remove_file(&path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Failure::file("remove", &path, &error)),
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(CliError::file("remove", &path, &error)),
             _ => Ok(Rejects::File(path, None)),
         }
     }
@@ -44,7 +44,7 @@ impl Rejects {
     ///
     /// # Errors
     /// A file that cannot be written.
-    pub fn add(&mut self, problem: Problem, row: &str) -> Result<(), Failure> {
+    pub fn add(&mut self, problem: RowProblem, row: &str) -> Result<(), CliError> {
         let (path, file) = match self {
             Rejects::File(path, file) => (path, file),
             Rejects::Memory(kept) => {
@@ -54,7 +54,7 @@ impl Rejects {
                 return Ok(());
             }
         };
-        let failed = |error: std::io::Error| Failure::file("write", path, &error);
+        let failed = |error: std::io::Error| CliError::file("write", path, &error);
         let file = match file {
             Some(file) => file,
             None => file.insert(File::create(&*path).map_err(failed)?),

@@ -3,11 +3,11 @@
 use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
 use super::deferred::DeferredRows;
 use super::progress::{Progress, ProgressOutput};
-use super::read::{InputError, Next, Problem, ReadOptions, RowError, Rows};
+use super::read::{InputError, NextRow, ReadOptions, RowError, RowProblem, Rows};
 use super::rejects::Rejects;
-use super::send::{BatchResult, CancelFlag, Destination, Refusal, SendError, Sender};
-use super::source::Source;
-use crate::terminal::{Exit, Failure};
+use super::send::{BatchResult, CancelFlag, Destination, RowRefusal, SendError, Sender};
+use super::source::ImportSource;
+use crate::terminal::{CliError, Exit};
 use serde::Serialize;
 use std::io::{self, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +24,7 @@ const SENDERS: usize = 4;
 
 /// How files are imported.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
+pub struct ImportOptions {
     /// How they are to be read.
     pub read: ReadOptions,
     /// How to treat existing records with different values.
@@ -41,7 +41,7 @@ pub struct Job {
     /// The target collection.
     pub collection: CollectionId,
     /// The input.
-    pub source: Source,
+    pub source: ImportSource,
     /// Collect rows that do not fit here and go on; `None` stops at the first.
     pub rejects: Option<Rejects>,
     /// Makes the rows of a source that is neither CSV nor JSON.
@@ -49,7 +49,7 @@ pub struct Job {
 }
 
 /// Makes rows of a source's bytes.
-pub type Parser = Box<dyn FnOnce(Box<dyn Read + Send>) -> io::Result<Box<dyn Iterator<Item = Next>>> + Send>;
+pub type Parser = Box<dyn FnOnce(Box<dyn Read + Send>) -> io::Result<Box<dyn Iterator<Item = NextRow>>> + Send>;
 
 /// The result of importing a file.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -81,7 +81,7 @@ pub struct Summary {
 }
 
 /// Takes the summary of each file or table.
-pub type Tell<'a> = &'a mut dyn FnMut(&Summary) -> Result<(), Failure>;
+pub type OnSummary<'a> = &'a mut dyn FnMut(&Summary) -> Result<(), CliError>;
 
 /// The state of a file during the import.
 struct File {
@@ -93,7 +93,7 @@ struct File {
 struct Run<'a> {
     destination: &'a Destination,
     catalog: &'a Catalog,
-    options: &'a Options,
+    options: &'a ImportOptions,
     cancel: CancelFlag,
     /// The collections of this run: a missing record in them may still be imported.
     coming: Vec<CollectionId>,
@@ -106,16 +106,16 @@ struct Run<'a> {
 #[derive(Debug)]
 pub enum ImportError {
     /// An invalid or ambiguous row, its file, and the option that would resolve it.
-    Row(Problem, String, Option<&'static str>),
+    Row(RowProblem, String, Option<&'static str>),
     /// A file cannot be read as it is.
     InputError(InputError, String),
     /// The server or the source failed.
-    Fatal(Failure),
+    Fatal(CliError),
 }
 
 impl ImportError {
     /// The failure with location and advice. `records` were imported before it.
-    pub fn failure(self, records: u64) -> Failure {
+    pub fn failure(self, records: u64) -> CliError {
         let resume = match records {
             0 => "Nothing is in yet.".to_owned(),
             _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
@@ -128,19 +128,19 @@ impl ImportError {
                     None => "Correct the line where it stands, or collect such lines with --keep-going. ".to_owned(),
                 };
                 let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
-                Failure::new(Exit::Refused, message)
+                CliError::new(Exit::Refused, message)
             }
             ImportError::InputError(input_error, name) => {
                 let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
-                Failure::new(exit, format!("{name}: {}", input_error.reason))
+                CliError::new(exit, format!("{name}: {}", input_error.reason))
             }
-            ImportError::Fatal(failure) => Failure::new(failure.exit, format!("{}\n{resume}", failure.message)),
+            ImportError::Fatal(failure) => CliError::new(failure.exit, format!("{}\n{resume}", failure.message)),
         }
     }
 }
 
-impl From<Failure> for ImportError {
-    fn from(failure: Failure) -> ImportError {
+impl From<CliError> for ImportError {
+    fn from(failure: CliError) -> ImportError {
         ImportError::Fatal(failure)
     }
 }
@@ -154,8 +154,8 @@ pub fn import(
     destination: &Destination,
     catalog: &Catalog,
     jobs: Vec<Job>,
-    options: &Options,
-    mut tell: impl FnMut(&Summary, Option<&Rejects>) -> Result<(), Failure>,
+    options: &ImportOptions,
+    mut tell: impl FnMut(&Summary, Option<&Rejects>) -> Result<(), CliError>,
 ) -> Result<(), (ImportError, u64)> {
     let run = Run {
         destination,
@@ -177,7 +177,7 @@ impl Run<'_> {
     fn all(
         &self,
         jobs: Vec<Job>,
-        tell: &mut impl FnMut(&Summary, Option<&Rejects>) -> Result<(), Failure>,
+        tell: &mut impl FnMut(&Summary, Option<&Rejects>) -> Result<(), CliError>,
     ) -> Result<(), ImportError> {
         let mut reported = 0;
         let last = jobs.len().saturating_sub(1);
@@ -215,13 +215,13 @@ impl Run<'_> {
         let position = source.count();
         let (name, identity) = (source.name, source.identity);
         let boxed =
-            |mut rows: Rows| Box::new(std::iter::from_fn(move || rows.next())) as Box<dyn Iterator<Item = Next>>;
+            |mut rows: Rows| Box::new(std::iter::from_fn(move || rows.next())) as Box<dyn Iterator<Item = NextRow>>;
         let begun = match parser {
             Some(parser) => parser(source.reader).map(Ok),
             None => Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read)
                 .map(|rows| rows.map(boxed)),
         };
-        let begun = begun.map_err(|error| Failure::new(Exit::File, format!("{name} cannot be read: {error}.")))?;
+        let begun = begun.map_err(|error| CliError::new(Exit::File, format!("{name} cannot be read: {error}.")))?;
         let rows = begun.map_err(|input_error| ImportError::InputError(input_error, name))?;
         let identities = SourceKeyBuilder::new(collection, at, identity);
         // Backward references resolve only if batches arrive in order.
@@ -249,7 +249,7 @@ impl Run<'_> {
         &self,
         file: usize,
         collection: &Collection,
-        rows: impl Iterator<Item = Next>,
+        rows: impl Iterator<Item = NextRow>,
         mut identities: SourceKeyBuilder<'_>,
         queue: &SyncSender<Vec<BatchRow>>,
     ) -> Result<(), ImportError> {
@@ -269,7 +269,7 @@ impl Run<'_> {
                 }
                 Err(RowError::Unreadable(error)) => {
                     let message = format!("{} cannot be read further: {error}.", self.name(file));
-                    return Err(ImportError::Fatal(Failure::new(Exit::File, message)));
+                    return Err(ImportError::Fatal(CliError::new(Exit::File, message)));
                 }
             };
             for sent in parts(identities.sent(row), self.catalog, collection) {
@@ -343,7 +343,7 @@ impl Run<'_> {
             Ok(written) => self.record_result(rows, written, stage),
             Err(SendError::Fatal(failure)) => Err(ImportError::Fatal(failure)),
             Err(SendError::TooLarge(reason)) => match rows {
-                [row] => self.reject(row.file, Problem::of_line(row.line, reason), &row.record),
+                [row] => self.reject(row.file, RowProblem::of_line(row.line, reason), &row.record),
                 _ => {
                     let (first, second) = rows.split_at(rows.len() / 2);
                     self.send(collection, first, stage)?;
@@ -381,13 +381,13 @@ impl Run<'_> {
         written.refused.into_iter().try_for_each(|refusal| self.refuse(&rows[refusal.row], refusal))
     }
 
-    fn refuse(&self, row: &BatchRow, refusal: Refusal) -> Result<(), ImportError> {
-        let problem = Problem { line: row.line, field: refusal.field, reason: refusal.message };
+    fn refuse(&self, row: &BatchRow, refusal: RowRefusal) -> Result<(), ImportError> {
+        let problem = RowProblem { line: row.line, field: refusal.field, reason: refusal.message };
         self.reject(row.file, problem, &row.record)
     }
 
     /// Whether the missing record belongs to a collection of this run.
-    fn may_come(&self, refusal: &Refusal) -> bool {
+    fn may_come(&self, refusal: &RowRefusal) -> bool {
         let missing = refusal.missing.as_deref().unwrap_or_default();
         missing.is_empty() || self.coming.iter().any(|id| self.collection(*id).name == missing)
     }
@@ -435,7 +435,7 @@ impl Run<'_> {
     }
 
     /// Records a rejected row, or ends the import if rejects are not collected.
-    fn reject(&self, file: usize, problem: Problem, text: &str) -> Result<(), ImportError> {
+    fn reject(&self, file: usize, problem: RowProblem, text: &str) -> Result<(), ImportError> {
         let mut files = lock(&self.files);
         let File { summary, rejects } = &mut files[file];
         let Some(rejects) = rejects else { return Err(ImportError::Row(problem, summary.source.clone(), None)) };

@@ -2,7 +2,7 @@
 
 use super::batch::BatchRow;
 use crate::client::{Client, Response};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Write;
@@ -56,15 +56,15 @@ pub struct BatchResult {
     /// Records that got other values.
     pub updated: u64,
     /// Rows that do not fit.
-    pub refused: Vec<Refusal>,
+    pub refused: Vec<RowRefusal>,
     /// Rows that refer to missing records.
-    pub waiting: Vec<Refusal>,
+    pub waiting: Vec<RowRefusal>,
 }
 
 /// Why a row is not written, or not whole.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Refusal {
+pub struct RowRefusal {
     /// Its place in the batch.
     pub row: usize,
     /// The field, dotted.
@@ -84,7 +84,7 @@ pub enum SendError {
     /// The batch is too large; none of it was written.
     TooLarge(String),
     /// Nothing can be sent any more.
-    Fatal(Failure),
+    Fatal(CliError),
 }
 
 #[derive(Deserialize)]
@@ -116,7 +116,7 @@ impl Sender<'_> {
             Destination::Server(client) => client,
             Destination::InProcess(database, session, tasks) => {
                 let checked = tasks.block_on(database.recheck_admin(session));
-                checked.map_err(|failure| SendError::Fatal(Failure::new(Exit::Refused, failure.message)))?;
+                checked.map_err(|failure| SendError::Fatal(CliError::new(Exit::Refused, failure.message)))?;
                 return self.write(database, tasks, rows, stage);
             }
         };
@@ -163,7 +163,7 @@ impl Sender<'_> {
         match tasks.block_on(database.bulk_write(&batch)) {
             Ok(written) => Ok(written.into()),
             Err(failure) if failure.code == Code::QueryTooComplex => Err(SendError::TooLarge(failure.message)),
-            Err(failure) => Err(SendError::Fatal(Failure::new(Exit::Refused, failure.message))),
+            Err(failure) => Err(SendError::Fatal(CliError::new(Exit::Refused, failure.message))),
         }
     }
 }
@@ -175,7 +175,7 @@ impl Sender<'_> {
 pub fn with_retries<T: DeserializeOwned>(
     client: &Client,
     cancel: &CancelFlag,
-    post: impl Fn() -> Result<Response, Failure>,
+    post: impl Fn() -> Result<Response, CliError>,
 ) -> Result<T, SendError> {
     let mut wait = WAIT_FIRST;
     for tried in 1.. {
@@ -194,7 +194,7 @@ pub fn with_retries<T: DeserializeOwned>(
                 if answer.status == PAYLOAD_TOO_LARGE || error.extensions.code == "QUERY_TOO_COMPLEX" {
                     return Err(SendError::TooLarge(error.message));
                 }
-                let failure = Failure::new(Exit::Refused, error.message);
+                let failure = CliError::new(Exit::Refused, error.message);
                 if !error.extensions.retryable && error.extensions.code != "TRANSACTION_CONFLICT" {
                     return Err(SendError::Fatal(failure));
                 }
@@ -218,21 +218,21 @@ fn not_understood(client: &Client, status: u16) -> SendError {
         "{} answered with status {status} and not as a server of this release does. Use the server's own release of vivarium.",
         client.url()
     );
-    SendError::Fatal(Failure::new(Exit::Unreachable, message))
+    SendError::Fatal(CliError::new(Exit::Unreachable, message))
 }
 
 impl From<BulkWritten> for BatchResult {
     fn from(written: BulkWritten) -> BatchResult {
-        let refusals = |refusals: Vec<BulkRefusal>| refusals.into_iter().map(Refusal::from).collect();
+        let refusals = |refusals: Vec<BulkRefusal>| refusals.into_iter().map(RowRefusal::from).collect();
         let BulkWritten { created, there, differ, updated, refused, waiting } = written;
         BatchResult { created, there, differ, updated, refused: refusals(refused), waiting: refusals(waiting) }
     }
 }
 
-impl From<BulkRefusal> for Refusal {
-    fn from(refusal: BulkRefusal) -> Refusal {
+impl From<BulkRefusal> for RowRefusal {
+    fn from(refusal: BulkRefusal) -> RowRefusal {
         let BulkRefusal { row, field, message, missing, begun, .. } = refusal;
-        Refusal { row, field, message, missing, begun }
+        RowRefusal { row, field, message, missing, begun }
     }
 }
 

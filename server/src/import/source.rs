@@ -1,6 +1,6 @@
 //! Import sources: a file, standard input, or embedded data.
 
-use crate::terminal::Failure;
+use crate::terminal::CliError;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A file that is to be imported.
-pub struct Source {
+pub struct ImportSource {
     /// For messages, and to tell the format.
     pub name: String,
     /// Distinguishes its lines from equal lines of other files, across runs.
@@ -48,22 +48,22 @@ impl SourceIdentity {
     }
 }
 
-impl Source {
+impl ImportSource {
     /// Opens a file; `-` is standard input. A label replaces the path in its identity.
     ///
     /// # Errors
     /// A file that cannot be opened.
-    pub fn open(path: &Path, label: &str) -> Result<Source, Failure> {
+    pub fn open(path: &Path, label: &str) -> Result<ImportSource, CliError> {
         if path == Path::new("-") {
             let identity = SourceIdentity::of(format!("{label}\n-"));
-            return Ok(Source {
+            return Ok(ImportSource {
                 name: "standard input".to_owned(),
                 identity,
                 reader: Box::new(io::stdin()),
                 bytes: None,
             });
         }
-        let failed = |error: io::Error| Failure::file("read", path, &error);
+        let failed = |error: io::Error| CliError::file("read", path, &error);
         let file = File::open(path).map_err(failed)?;
         let bytes = file.metadata().ok().filter(std::fs::Metadata::is_file).map(|metadata| metadata.len());
         let whole = path.canonicalize().map_err(failed)?;
@@ -71,7 +71,7 @@ impl Source {
             "" => SourceIdentity::at(&whole),
             label => SourceIdentity::of(format!("{label}\n{}", whole.file_name().unwrap_or_default().display())),
         };
-        Ok(Source { name: path.display().to_string(), identity, reader: Box::new(file), bytes })
+        Ok(ImportSource { name: path.display().to_string(), identity, reader: Box::new(file), bytes })
     }
 
     /// Counts the bytes that are read, for a progress bar.

@@ -2,11 +2,11 @@
 
 use super::preview::{ImportParams, Question, camel};
 use super::progress::ProgressOutput;
-use super::read::Problem;
+use super::read::RowProblem;
 use super::rejects::Rejects;
-use super::run::{ImportError, Job, Options, Summary, import};
+use super::run::{ImportError, ImportOptions, Job, Summary, import};
 use super::send::Destination;
-use super::source::{Source, SourceIdentity};
+use super::source::{ImportSource, SourceIdentity};
 use bytes::Bytes;
 use serde::Serialize;
 use std::io::Cursor;
@@ -55,14 +55,14 @@ pub async fn upload(
     catalog: Arc<Catalog>,
     params: ImportParams,
 ) -> Result<UploadSummary, String> {
-    let options = Options {
+    let options = ImportOptions {
         read: params.options()?,
         on_conflict: params.on_conflict,
         show: ProgressOutput::Silent,
         is_ordered: false,
     };
     let collection = params.collection(&catalog)?.id;
-    let source = Source {
+    let source = ImportSource {
         identity: SourceIdentity::uploaded(&params.file),
         name: params.file,
         bytes: Some(file.len() as u64),
@@ -94,7 +94,7 @@ impl UploadSummary {
             Some(Rejects::Memory(kept)) => kept.as_slice(),
             _ => &[],
         };
-        let reject = |Problem { line, field, reason }: Problem| Reject { line, field, reason };
+        let reject = |RowProblem { line, field, reason }: RowProblem| Reject { line, field, reason };
         UploadSummary {
             created,
             there,

@@ -33,22 +33,22 @@ impl From<Exit> for ExitCode {
 
 /// A command's error message and exit code.
 #[derive(Debug)]
-pub struct Failure {
+pub struct CliError {
     /// The exit code.
     pub exit: Exit,
     /// What is wrong, where, and how to fix it.
     pub message: String,
 }
 
-impl Failure {
+impl CliError {
     /// A failure from its parts.
-    pub fn new(exit: Exit, message: impl Into<String>) -> Failure {
-        Failure { exit, message: message.into() }
+    pub fn new(exit: Exit, message: impl Into<String>) -> CliError {
+        CliError { exit, message: message.into() }
     }
 
     /// The failure of a file operation.
-    pub fn file(action: &str, path: &Path, error: &std::io::Error) -> Failure {
-        Failure::new(Exit::File, format!("Cannot {action} {}: {error}.", path.display()))
+    pub fn file(action: &str, path: &Path, error: &std::io::Error) -> CliError {
+        CliError::new(Exit::File, format!("Cannot {action} {}: {error}.", path.display()))
     }
 }
 
@@ -60,7 +60,7 @@ pub fn sentence(fragment: &str) -> String {
     first.into_iter().chain(letters).chain(end.chars()).collect()
 }
 
-impl fmt::Display for Failure {
+impl fmt::Display for CliError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
     }

@@ -6,5 +6,5 @@ mod exit;
 pub mod output;
 mod table;
 
-pub use exit::{Exit, Failure, sentence};
+pub use exit::{CliError, Exit, sentence};
 pub use table::{or_dash, table};

@@ -1,6 +1,6 @@
 //! Data goes to standard output, messages to standard error. A closed pipe ends the output, not the program.
 
-use super::{Exit, Failure};
+use super::{CliError, Exit};
 use serde::Serialize;
 use std::io::{self, IsTerminal, Write};
 use std::ops::ControlFlow;
@@ -9,17 +9,17 @@ use std::ops::ControlFlow;
 ///
 /// # Errors
 /// A failure when standard output cannot be written (a full disk); a reader that went away is no failure.
-pub fn data(text: &str) -> Result<(), Failure> {
+pub fn data(text: &str) -> Result<(), CliError> {
     stream(text).map(drop)
 }
 
 /// As [`data`], for output without an end: `Break` means that the reader went away.
-pub fn stream(text: &str) -> Result<ControlFlow<()>, Failure> {
+pub fn stream(text: &str) -> Result<ControlFlow<()>, CliError> {
     let mut out = io::stdout().lock();
     let end = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };
     match write!(out, "{text}{end}").and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Failure::new(Exit::File, format!("Cannot write to standard output: {error}.")))
+            Err(CliError::new(Exit::File, format!("Cannot write to standard output: {error}.")))
         }
         Err(_) => Ok(ControlFlow::Break(())),
         Ok(()) => Ok(ControlFlow::Continue(())),
@@ -30,7 +30,7 @@ pub fn stream(text: &str) -> Result<ControlFlow<()>, Failure> {
 ///
 /// # Errors
 /// As [`data`].
-pub fn json(value: &impl Serialize) -> Result<(), Failure> {
+pub fn json(value: &impl Serialize) -> Result<(), CliError> {
     data(&serde_json::to_string(value).expect("what we print has string keys and no fallible parts"))
 }
 

@@ -6,7 +6,7 @@ use super::log_reader::{LogReader, MAGIC, Manifest};
 use crate::atomic_file::AtomicFile;
 use crate::backup::frame::{Frame, FrameHeader};
 use crate::backup::{LogRequest, Recipients};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -29,13 +29,13 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error.
-    pub fn create(path: &Path, manifest: Manifest, start: Position) -> Result<LogWriter, Failure> {
+    pub fn create(path: &Path, manifest: Manifest, start: Position) -> Result<LogWriter, CliError> {
         let header = FrameHeader { after: start.index, end: start, through: start.version, has_more: true };
         let body = serde_json::to_vec(&manifest).expect("a manifest has a JSON form");
         let bytes = [&MAGIC[..], &Frame { header, body }.encode()].concat();
         let file = AtomicFile::begin(path, 0o600)?;
         let written = file.file().write_all(&bytes);
-        written.and_then(|()| file.finish()).map_err(|error| Failure::file("write", path, &error))?;
+        written.and_then(|()| file.finish()).map_err(|error| CliError::file("write", path, &error))?;
         LogWriter::open(path, manifest, header, bytes.len() as u64)
     }
 
@@ -43,12 +43,12 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error.
-    pub fn resume(path: &Path, read: LogReader) -> Result<LogWriter, Failure> {
+    pub fn resume(path: &Path, read: LogReader) -> Result<LogWriter, CliError> {
         LogWriter::open(path, read.manifest, read.last, read.offset)
     }
 
-    fn open(path: &Path, manifest: Manifest, last: FrameHeader, length: u64) -> Result<LogWriter, Failure> {
-        let failed = |error: io::Error| Failure::file("write", path, &error);
+    fn open(path: &Path, manifest: Manifest, last: FrameHeader, length: u64) -> Result<LogWriter, CliError> {
+        let failed = |error: io::Error| CliError::file("write", path, &error);
         let file = OpenOptions::new().append(true).open(path).map_err(failed)?;
         file.set_len(length).and_then(|()| file.sync_all()).map_err(failed)?;
         Ok(LogWriter { manifest, last, path: path.into(), file })
@@ -70,9 +70,9 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error, or a frame that does not continue the log. The writer must not be used afterwards.
-    pub fn append(&mut self, mut frame: Frame, recipients: &Recipients) -> Result<(), Failure> {
+    pub fn append(&mut self, mut frame: Frame, recipients: &Recipients) -> Result<(), CliError> {
         if frame.header.after != self.last.end.index {
-            return Err(Failure::new(
+            return Err(CliError::new(
                 Exit::File,
                 format!("The server's answer does not continue {}.", self.path.display()),
             ));
@@ -83,7 +83,7 @@ impl LogWriter {
         if is_idle && frame.header.through.0 - self.last.through.0 < HEARTBEAT_MICROS {
             return Ok(());
         }
-        self.write(frame, recipients).map_err(|error| Failure::file("write", &self.path, &error))
+        self.write(frame, recipients).map_err(|error| CliError::file("write", &self.path, &error))
     }
 
     fn write(&mut self, mut frame: Frame, recipients: &Recipients) -> io::Result<()> {

@@ -12,7 +12,7 @@ pub use commits::Commits;
 pub use log_reader::{LogReader, Manifest};
 pub use log_writer::LogWriter;
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -30,7 +30,7 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn list(dir: &Path) -> Result<Vec<Generation>, Failure> {
+    pub fn list(dir: &Path) -> Result<Vec<Generation>, CliError> {
         Generation::with_file(dir, Generation::log)
     }
 
@@ -38,14 +38,14 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn without_log(dir: &Path) -> Result<Vec<Generation>, Failure> {
+    pub fn without_log(dir: &Path) -> Result<Vec<Generation>, CliError> {
         let mut generations = Generation::with_file(dir, Generation::snapshot)?;
         generations.retain(|generation| !generation.log().exists());
         Ok(generations)
     }
 
-    fn with_file(dir: &Path, file: fn(&Generation) -> PathBuf) -> Result<Vec<Generation>, Failure> {
-        let failed = |error: io::Error| Failure::file("read", dir, &error);
+    fn with_file(dir: &Path, file: fn(&Generation) -> PathBuf) -> Result<Vec<Generation>, CliError> {
+        let failed = |error: io::Error| CliError::file("read", dir, &error);
         let mut generations = Vec::new();
         for entry in std::fs::read_dir(dir).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
@@ -61,7 +61,7 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn next(dir: &Path) -> Result<Generation, Failure> {
+    pub fn next(dir: &Path) -> Result<Generation, CliError> {
         let number = Generation::list(dir)?.last().map_or(1, |last| last.number + 1);
         let mut next = Generation { number, dir: dir.into() };
         while next.snapshot().exists() {
@@ -79,10 +79,10 @@ impl Generation {
     ///
     /// # Errors
     /// When the file is unreadable.
-    pub fn checksum(&self) -> Result<u32, Failure> {
+    pub fn checksum(&self) -> Result<u32, CliError> {
         let (path, mut sink) = (self.snapshot(), crc32c::Crc32cWriter::new(io::sink()));
         let copied = File::open(&path).and_then(|mut file| io::copy(&mut file, &mut sink));
-        copied.map(|_| sink.crc32c()).map_err(|error| Failure::file("read", &path, &error))
+        copied.map(|_| sink.crc32c()).map_err(|error| CliError::file("read", &path, &error))
     }
 
     /// The path of the log.
@@ -95,14 +95,14 @@ impl Generation {
 ///
 /// # Errors
 /// When the path is a file, the folder is locked, or I/O fails.
-pub fn lock(dir: &Path) -> Result<[File; 2], Failure> {
+pub fn lock(dir: &Path) -> Result<[File; 2], CliError> {
     if dir == Path::new("-") || (dir.exists() && !dir.is_dir()) {
-        return Err(Failure::new(
+        return Err(CliError::new(
             Exit::Usage,
             format!("With --follow, --out names a folder, and {} is not one.", dir.display()),
         ));
     }
-    let failed = |error: io::Error| Failure::file("write to", dir, &error);
+    let failed = |error: io::Error| CliError::file("write to", dir, &error);
     if !dir.exists() {
         DirBuilder::new().mode(0o700).create(dir).map_err(failed)?;
         File::open(dir.join("..")).and_then(|parent| parent.sync_all()).map_err(failed)?;
@@ -114,7 +114,7 @@ pub fn lock(dir: &Path) -> Result<[File; 2], Failure> {
             "Another `vivarium backup --follow` is writing to {}. Stop it, or name another folder.",
             dir.display()
         );
-        return Err(Failure::new(Exit::File, message));
+        return Err(CliError::new(Exit::File, message));
     }
     Ok([folder, file])
 }

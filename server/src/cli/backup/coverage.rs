@@ -4,7 +4,7 @@ use super::recovery_point::{LATEST, check_pair, generations, open_log, timestamp
 use super::{open, read, unusable};
 use crate::backup::archive::{Commits, Generation};
 use crate::backup::{Contents, Identities};
-use crate::terminal::{self, Exit, Failure};
+use crate::terminal::{self, CliError, Exit};
 use serde::{Serialize, Serializer};
 use std::path::Path;
 use vivarium_storage::Version;
@@ -41,7 +41,7 @@ impl Coverage {
     ///
     /// # Errors
     /// The first file that is unusable.
-    pub fn verify(dir: &Path, identities: &Identities) -> Result<Coverage, Failure> {
+    pub fn verify(dir: &Path, identities: &Identities) -> Result<Coverage, CliError> {
         let generations: Vec<_> =
             generations(dir)?.iter().map(|each| verify(each, identities)).collect::<Result<_, _>>()?;
         let between = generations.windows(2).map(|pair| Period { from: pair[0].period.to, to: pair[1].period.from });
@@ -63,7 +63,7 @@ impl Coverage {
     }
 
     /// Fails if there is a gap.
-    pub fn check_gaps(&self) -> Result<(), Failure> {
+    pub fn check_gaps(&self) -> Result<(), CliError> {
         if self.gaps.is_empty() {
             return Ok(());
         }
@@ -72,11 +72,11 @@ impl Coverage {
         let gaps: String = self.gaps.iter().map(describe).collect();
         let advice =
             "All other moments can be restored. To clear this error, move the earlier generations to another folder.";
-        Err(Failure::new(Exit::Found, gaps + advice))
+        Err(CliError::new(Exit::Found, gaps + advice))
     }
 }
 
-fn verify(generation: &Generation, identities: &Identities) -> Result<Verified, Failure> {
+fn verify(generation: &Generation, identities: &Identities) -> Result<Verified, CliError> {
     let path = generation.snapshot();
     let snapshot = read(open(&path, identities)?, |_| Ok(()), |fault| unusable(&path, &fault))?;
     let mut log = open_log(generation)?;

@@ -8,7 +8,7 @@ use crate::atomic_file::defer_signal;
 use crate::backup::archive::{self, Generation, LogReader, LogWriter, Manifest};
 use crate::backup::{BackupRefusal, BackupWriter, DecodeError, Frame, Recipients};
 use crate::client::{Client, FetchError};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_storage::engine::Position;
@@ -61,7 +61,7 @@ impl Follow {
     ///
     /// # Errors
     /// A refusal by the server, or a failure of the folder.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let _lock = archive::lock(&self.dir)?;
         let signal = defer_signal(STOP_TIME_MAX)?;
         let runtime = Runtime::system();
@@ -95,7 +95,7 @@ impl Follow {
 
 impl Follower {
     /// Opens the newest log, if there is one that can be continued.
-    fn resume(&mut self) -> Result<(), Failure> {
+    fn resume(&mut self) -> Result<(), CliError> {
         warn_of_missing_logs(&self.options.dir)?;
         let Some(generation) = Generation::list(&self.options.dir)?.pop() else { return Ok(()) };
         let path = generation.log();
@@ -105,7 +105,7 @@ impl Follower {
                 "{} was begun with different encryption options. Pass the same recipients as then, or name another folder.",
                 self.options.dir.display()
             );
-            return Err(Failure::new(Exit::Usage, message));
+            return Err(CliError::new(Exit::Usage, message));
         }
         (self.holder, self.manifest) = (log.manifest.holder, Some(log.manifest.clone()));
         match log.skip_to(LATEST) {
@@ -135,7 +135,7 @@ impl Follower {
     }
 
     /// Fetches all that was acknowledged before the signal, and reports how far the backup reaches.
-    fn stop(mut self) -> Result<(), Failure> {
+    fn stop(mut self) -> Result<(), CliError> {
         let error = loop {
             match self.fetch() {
                 Ok(true) => {}
@@ -145,17 +145,17 @@ impl Follower {
         let log = self
             .log
             .as_ref()
-            .ok_or_else(|| Failure::new(Exit::Unreachable, "Stopped while a snapshot was still needed."))?;
+            .ok_or_else(|| CliError::new(Exit::Unreachable, "Stopped while a snapshot was still needed."))?;
         let reach = format!("Stopped. The backup reaches {}", timestamp(log.last().through));
-        let Failure { exit, message } = match error {
+        let CliError { exit, message } = match error {
             None => {
                 self.inform(&format!("{reach}, and has every commit that was acknowledged before the signal."));
                 return Ok(());
             }
-            Some(FetchError::Gap(reason) | FetchError::Postponed(reason)) => Failure::new(Exit::Refused, reason),
+            Some(FetchError::Gap(reason) | FetchError::Postponed(reason)) => CliError::new(Exit::Refused, reason),
             Some(FetchError::Failed(failure)) => failure,
         };
-        Err(Failure::new(exit, format!("{reach}; later commits could not be fetched. {message}")))
+        Err(CliError::new(exit, format!("{reach}; later commits could not be fetched. {message}")))
     }
 
     fn step(&mut self) -> Result<(), FetchError> {
@@ -189,8 +189,8 @@ impl Follower {
         let writer = BackupWriter::open(Some(&path), recipients)?;
         let (contents, summary) = save(stream, writer, |fault, _| interrupted(&clients[0], &fault))?;
         if self.manifest.as_ref().is_some_and(|earlier| !earlier.has_source_of(&contents)) {
-            std::fs::remove_file(&path).map_err(|error| Failure::file("delete", &path, &error))?;
-            return Err(Failure::new(Exit::Refused, BackupRefusal::OtherSource.to_string()).into());
+            std::fs::remove_file(&path).map_err(|error| CliError::file("delete", &path, &error))?;
+            return Err(CliError::new(Exit::Refused, BackupRefusal::OtherSource.to_string()).into());
         }
         self.inform(&summary);
         let manifest = Manifest {
@@ -206,7 +206,7 @@ impl Follower {
     }
 
     /// Prepares the next attempt, or returns the failure that ends the command.
-    fn recover(&mut self, error: FetchError) -> Result<(), Failure> {
+    fn recover(&mut self, error: FetchError) -> Result<(), CliError> {
         let nodes = self.options.clients.len();
         self.outage.failures += 1;
         let all_were_asked = self.outage.failures >= nodes;
@@ -221,7 +221,7 @@ impl Follower {
             FetchError::Gap(_) => {}
             // A backup that never began more likely has a wrong URL than an outage.
             FetchError::Failed(failure) if all_were_asked && self.manifest.is_none() => return Err(failure),
-            FetchError::Postponed(message) | FetchError::Failed(Failure { exit: Exit::Unreachable, message }) => {
+            FetchError::Postponed(message) | FetchError::Failed(CliError { exit: Exit::Unreachable, message }) => {
                 if self.outage.reported.is_none_or(|reported| reported.elapsed() >= REMINDER_INTERVAL) {
                     output::print_info(&format!("Warning: the backup is interrupted, and keeps trying. {message}"));
                     self.outage.reported = Some(runtime::now());
@@ -251,6 +251,6 @@ fn report_gap(since: &str, reason: &str) {
     ));
 }
 
-fn interrupted(client: &Client, fault: &DecodeError) -> Failure {
-    Failure::new(Exit::Unreachable, format!("The response of {} is unusable: {fault}.", client.url()))
+fn interrupted(client: &Client, fault: &DecodeError) -> CliError {
+    CliError::new(Exit::Unreachable, format!("The response of {} is unusable: {fault}.", client.url()))
 }

@@ -6,11 +6,11 @@ pub(super) mod recovery_point;
 
 use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
-use crate::backup::{BackupStream, BackupWriter, Contents, DecodeError, Decoder, Identities, Recipients, Source};
-use crate::config::{Flags, Settings};
+use crate::backup::{BackupSource, BackupStream, BackupWriter, Contents, DecodeError, Decoder, Identities, Recipients};
+use crate::config::{ServeFlags, Settings};
 use crate::decompress::decompress;
 use crate::serve::folder_failure;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::{Args, Subcommand};
 use coverage::Coverage;
 use follow::Follow;
@@ -98,7 +98,7 @@ impl Backup {
     ///
     /// # Errors
     /// When the server, the folder or the file fails.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         if let Some(Command::Verify(verify)) = self.command {
             return verify.run();
         }
@@ -122,7 +122,7 @@ impl Backup {
                         "The backup of {} was broken off: {fault}. Its log says why. {failure_note}",
                         client.url()
                     );
-                    Failure::new(Exit::Unreachable, message)
+                    CliError::new(Exit::Unreachable, message)
                 })?
             }
         };
@@ -133,7 +133,7 @@ impl Backup {
     }
 }
 
-fn suggest_offline_backup(mut failure: Failure) -> Failure {
+fn suggest_offline_backup(mut failure: CliError) -> CliError {
     if failure.exit == Exit::Unreachable {
         failure.message += "\nIf the server's release has no `backup` command, stop it and pass --data DIR.";
     }
@@ -141,11 +141,11 @@ fn suggest_offline_backup(mut failure: Failure) -> Failure {
 }
 
 /// Opens a folder as a server would, and copies it.
-fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -> Result<(Contents, String), Failure> {
+fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -> Result<(Contents, String), CliError> {
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
-        return Err(Failure::new(Exit::Folder, format!("There is no data folder {}.", folder.display())));
+        return Err(CliError::new(Exit::Folder, format!("There is no data folder {}.", folder.display())));
     }
     let awaits_replacement = looked.map_or(Ok(false), |looked| looked.awaits_replacement());
     let awaits_replacement = awaits_replacement.map_err(|error| folder_failure(folder, &error.into()))?;
@@ -155,7 +155,7 @@ fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -
     runtime.block_on(async {
         let opened = Node::open(settings.node()).await;
         let node = opened.map_err(|error| match &error {
-            Error::Storage(Storage::Locked { .. }) => Failure::new(
+            Error::Storage(Storage::Locked { .. }) => CliError::new(
                 Exit::Folder,
                 format!(
                     "The data folder {} is in use: a server has it open. Leave --data out, and name the server with --url.",
@@ -175,11 +175,11 @@ fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -
     })
 }
 
-fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<DatabaseId, Failure> {
+fn find_database(node: &Node, settings: &Settings, name: &str) -> Result<DatabaseId, CliError> {
     let databases = Databases::new(node.clone(), settings.limits.clone()).list_local();
-    let databases = databases.map_err(|abort| Failure::new(Exit::Folder, abort.into_failure().message))?;
+    let databases = databases.map_err(|abort| CliError::new(Exit::Folder, abort.into_failure().message))?;
     let found = databases.iter().find(|info| info.name == name && info.dropped_at.is_none());
-    found.map(|info| info.id).ok_or_else(|| Failure::new(Exit::Usage, format!("The folder has no database {name}.")))
+    found.map(|info| info.id).ok_or_else(|| CliError::new(Exit::Usage, format!("The folder has no database {name}.")))
 }
 
 async fn back_up_node(
@@ -187,7 +187,7 @@ async fn back_up_node(
     folder: &Path,
     only: Option<DatabaseId>,
     writer: BackupWriter,
-) -> Result<(Contents, String), Failure> {
+) -> Result<(Contents, String), CliError> {
     let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
     let missing = ShardSet::ALL - snapshot.holdings().held;
     if !missing.is_empty() {
@@ -196,25 +196,25 @@ async fn back_up_node(
              name any running node with --url.",
             folder.display()
         );
-        return Err(Failure::new(Exit::Refused, message));
+        return Err(CliError::new(Exit::Refused, message));
     }
-    let source = Source::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
+    let source = BackupSource::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
     let copy = BackupStream::begin(node, source);
-    let copy = copy.map_err(|error| Failure::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
+    let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
     save(copy.reader(), writer, |fault, failure_note| {
         let message = format!(
             "{} cannot be copied: {fault}. `vivarium check` says what is damaged. {failure_note}",
             folder.display()
         );
-        Failure::new(Exit::Folder, message)
+        CliError::new(Exit::Folder, message)
     })
 }
 
 /// Recovers a shadow copy of a folder that waits for its replacement, and so cannot be opened itself. Also returns the
 /// locked original, whose files the copy links to.
-async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), Failure> {
+async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), CliError> {
     let folder = DataFolder::open(dir).map_err(|error| folder_failure(dir, &error.into()))?;
-    let copy = tempfile::tempdir().map_err(|error| Failure::file("write to", &std::env::temp_dir(), &error))?;
+    let copy = tempfile::tempdir().map_err(|error| CliError::file("write to", &std::env::temp_dir(), &error))?;
     folder.shadow(copy.path()).map_err(|error| folder_failure(dir, &error.into()))?;
     let recovered = recover(&offline_settings(copy.path())?.node(), true).await;
     let report = recovered.map_err(|error| folder_failure(dir, &error))?;
@@ -230,8 +230,8 @@ async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), Failure> {
 fn save(
     copy: impl Read,
     mut writer: BackupWriter,
-    failure: impl Fn(DecodeError, &str) -> Failure,
-) -> Result<(Contents, String), Failure> {
+    failure: impl Fn(DecodeError, &str) -> CliError,
+) -> Result<(Contents, String), CliError> {
     let failure_note = writer.failure_note();
     let contents = read(copy, |raw| writer.take(raw), |fault| failure(fault, failure_note))?;
     let name = writer.name().to_owned();
@@ -244,9 +244,9 @@ fn save(
 /// Reads a whole backup and passes its raw bytes to a callback.
 fn read(
     from: impl Read,
-    mut take: impl FnMut(&[u8]) -> Result<(), Failure>,
-    failure: impl Fn(DecodeError) -> Failure,
-) -> Result<Contents, Failure> {
+    mut take: impl FnMut(&[u8]) -> Result<(), CliError>,
+    failure: impl Fn(DecodeError) -> CliError,
+) -> Result<Contents, CliError> {
     let (head, mut decoder) = Decoder::begin(from).map_err(&failure)?;
     let mut reading = Contents::begin(head, decoder.raw().len());
     take(decoder.raw())?;
@@ -258,7 +258,7 @@ fn read(
 }
 
 impl Verify {
-    fn run(self) -> Result<(), Failure> {
+    fn run(self) -> Result<(), CliError> {
         let identities = Identities::load(&self.input.identity)?;
         if self.input.file.is_dir() {
             let coverage = Coverage::verify(&self.input.file, &identities)?;
@@ -294,8 +294,8 @@ impl Verify {
 }
 
 /// Settings with small caches, for a folder that serves no clients.
-pub(super) fn offline_settings(folder: &Path) -> Result<Settings, Failure> {
-    let flags = Flags { data: Some(folder.into()), ..Flags::default() };
+pub(super) fn offline_settings(folder: &Path) -> Result<Settings, CliError> {
+    let flags = ServeFlags { data: Some(folder.into()), ..ServeFlags::default() };
     let mut settings = Settings::resolve(flags, "")?;
     settings.storage.cache_bytes = CACHE_BYTES as u64;
     settings.storage.log_cache_bytes = CACHE_BYTES;
@@ -304,14 +304,14 @@ pub(super) fn offline_settings(folder: &Path) -> Result<Settings, Failure> {
 }
 
 /// An async runtime for an offline node.
-pub(super) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
+pub(super) fn runtime() -> Result<tokio::runtime::Runtime, CliError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    runtime.map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))
+    runtime.map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))
 }
 
 /// Opens a backup file, decrypting and decompressing it as needed.
-pub(super) fn open(path: &Path, identities: &Identities) -> Result<Box<dyn Read + Send>, Failure> {
-    let failed = |error: io::Error| Failure::file("read", path, &error);
+pub(super) fn open(path: &Path, identities: &Identities) -> Result<Box<dyn Read + Send>, CliError> {
+    let failed = |error: io::Error| CliError::file("read", path, &error);
     let bytes: Box<dyn Read + Send> =
         if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
     let plain = identities.decrypt(bytes).map_err(|fault| unusable(path, &fault))?;
@@ -319,7 +319,7 @@ pub(super) fn open(path: &Path, identities: &Identities) -> Result<Box<dyn Read 
 }
 
 /// The failure for a file that is not an intact backup.
-pub(super) fn unusable(path: &Path, fault: &DecodeError) -> Failure {
+pub(super) fn unusable(path: &Path, fault: &DecodeError) -> CliError {
     let exit = match fault {
         DecodeError::Truncated { .. } | DecodeError::Damaged { .. } => Exit::Found,
         DecodeError::Foreign
@@ -328,5 +328,5 @@ pub(super) fn unusable(path: &Path, fault: &DecodeError) -> Failure {
         | DecodeError::Newer(_)
         | DecodeError::Unreadable(_) => Exit::File,
     };
-    Failure::new(exit, format!("{} cannot be used: {fault}.", path.display()))
+    CliError::new(exit, format!("{} cannot be used: {fault}.", path.display()))
 }

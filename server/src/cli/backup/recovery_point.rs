@@ -3,7 +3,7 @@
 use super::unusable;
 use crate::backup::archive::{Generation, LogReader};
 use crate::backup::{Contents, DecodeError};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use jiff::Timestamp;
 use std::path::Path;
 use vivarium_storage::{Version, runtime};
@@ -27,7 +27,7 @@ pub fn timestamp(version: Version) -> String {
 }
 
 /// The generations of a folder, oldest first; at least one.
-pub fn generations(dir: &Path) -> Result<Vec<Generation>, Failure> {
+pub fn generations(dir: &Path) -> Result<Vec<Generation>, CliError> {
     warn_of_missing_logs(dir)?;
     let generations = Generation::list(dir)?;
     if generations.is_empty() {
@@ -35,13 +35,13 @@ pub fn generations(dir: &Path) -> Result<Vec<Generation>, Failure> {
             "{} is a folder without a continuous backup. Name a backup file, or the folder of `backup --follow`.",
             dir.display()
         );
-        return Err(Failure::new(Exit::File, message));
+        return Err(CliError::new(Exit::File, message));
     }
     Ok(generations)
 }
 
 /// Warns of each snapshot whose log is missing, which the folder's periods do not include.
-pub fn warn_of_missing_logs(dir: &Path) -> Result<(), Failure> {
+pub fn warn_of_missing_logs(dir: &Path) -> Result<(), CliError> {
     for generation in Generation::without_log(dir)? {
         let (log, snapshot) = (generation.log(), generation.snapshot());
         output::print_info(&format!(
@@ -55,7 +55,7 @@ pub fn warn_of_missing_logs(dir: &Path) -> Result<(), Failure> {
 }
 
 /// Opens the log of a generation.
-pub fn open_log(generation: &Generation) -> Result<LogReader, Failure> {
+pub fn open_log(generation: &Generation) -> Result<LogReader, CliError> {
     LogReader::open(&generation.log()).map_err(|fault| unusable(&generation.log(), &fault))
 }
 
@@ -63,7 +63,7 @@ pub fn open_log(generation: &Generation) -> Result<LogReader, Failure> {
 ///
 /// # Errors
 /// When the moment is before the first snapshot, in a gap, or after the end.
-pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, Failure> {
+pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, CliError> {
     let (mut generations, target) = (generations(dir)?, at.unwrap_or(LATEST));
     let uncovered = |reason: String| {
         let message = format!(
@@ -72,7 +72,7 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, Failure> {
             timestamp(target),
             target.0
         );
-        Failure::new(Exit::Found, message)
+        CliError::new(Exit::Found, message)
     };
     let mut next_start = None;
     while let Some(mut generation) = generations.pop() {
@@ -104,7 +104,7 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, Failure> {
 }
 
 /// The failure for a log that was read up to a fault.
-pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeError) -> Failure {
+pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeError) -> CliError {
     let mut failure = unusable(&generation.log(), fault);
     if matches!(fault, DecodeError::Damaged { .. }) {
         failure.message +=
@@ -137,12 +137,12 @@ pub fn suggest_folder(path: &Path) {
 }
 
 /// Fails unless the log continues this snapshot.
-pub fn check_pair(generation: &Generation, snapshot: &Contents, log: &LogReader) -> Result<(), Failure> {
+pub fn check_pair(generation: &Generation, snapshot: &Contents, log: &LogReader) -> Result<(), CliError> {
     if log.manifest.has_source_of(snapshot) && log.start == snapshot.position {
         return Ok(());
     }
     let (log, snapshot) = (generation.log(), generation.snapshot());
-    Err(Failure::new(
+    Err(CliError::new(
         Exit::Found,
         format!("{} does not continue {}: one of them is from another backup.", log.display(), snapshot.display()),
     ))

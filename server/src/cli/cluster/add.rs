@@ -4,7 +4,7 @@ use super::failure;
 use super::node_commands::{HOST_PORT, NodeCommands};
 use crate::cli::server_args::ServerArgs;
 use crate::config::{PeerTlsFiles, check_zone};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -76,19 +76,19 @@ impl Add {
     ///
     /// # Errors
     /// When the server is unreachable or has no cluster address, the cluster is full, or the folder has no token.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         self.zone.as_deref().map_or(Ok(()), check_zone)?;
         let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
                 "The server meets no other nodes. Serve it with --cluster-listen HOST:PORT, and run this again.";
-            Failure::new(Exit::Refused, message)
+            CliError::new(Exit::Refused, message)
         })?;
         if cluster.present() >= NODES_MAX {
             let message = format!(
                 "The cluster has {NODES_MAX} nodes, which is the most. Remove one first with `vivarium cluster remove`."
             );
-            return Err(Failure::new(Exit::Refused, message));
+            return Err(CliError::new(Exit::Refused, message));
         }
         let token = self.data.as_deref().map(|data| token(data, &cluster.id)).transpose()?;
         let tls = self.certificates(cluster.peer_tls)?;
@@ -110,7 +110,7 @@ impl Add {
     }
 
     /// The certificate paths for the commands: those given, or placeholders if the cluster uses TLS.
-    fn certificates(&self, has_tls: bool) -> Result<PeerTlsFiles, Failure> {
+    fn certificates(&self, has_tls: bool) -> Result<PeerTlsFiles, CliError> {
         let given = [&self.tls.certificate, &self.tls.key, &self.tls.authority].into_iter().flatten().count();
         match (has_tls, given) {
             (true, 0) => Ok(PeerTlsFiles {
@@ -119,11 +119,11 @@ impl Add {
                 authority: Some("AUTHORITY.pem".into()),
             }),
             (true, 3) | (false, 0) => Ok(self.tls.clone()),
-            (true, _) => Err(Failure::new(
+            (true, _) => Err(CliError::new(
                 Exit::Usage,
                 "TLS between nodes needs three files: --cluster-certificate, --cluster-key and --cluster-authority.",
             )),
-            (false, _) => Err(Failure::new(
+            (false, _) => Err(CliError::new(
                 Exit::Usage,
                 "The nodes of this cluster have no TLS, so a node with certificates could not talk to them. All nodes of a \
                  cluster have TLS, or none.",
@@ -133,16 +133,16 @@ impl Add {
 }
 
 /// The token of a member's folder, when it is of the server's cluster.
-fn token(data: &Path, cluster: &str) -> Result<String, Failure> {
+fn token(data: &Path, cluster: &str) -> Result<String, CliError> {
     let dir = data.display();
     match vivarium_consensus::token(data).map_err(|error| failure(data, &error))? {
         Some(token) if token.cluster().to_string() == cluster => Ok(token.to_string()),
         Some(token) => {
             let other = token.cluster();
             let message = format!("The folder {dir} is of cluster {other}, the server is of cluster {cluster}.");
-            Err(Failure::new(Exit::Folder, message))
+            Err(CliError::new(Exit::Folder, message))
         }
-        None => Err(Failure::new(Exit::Folder, format!("The folder {dir} belongs to no cluster, and has no token."))),
+        None => Err(CliError::new(Exit::Folder, format!("The folder {dir} belongs to no cluster, and has no token."))),
     }
 }
 

@@ -3,7 +3,7 @@
 use super::failure;
 use super::node_commands::{HOST_PORT, NodeCommands};
 use crate::config::PeerTlsFiles;
-use crate::terminal::{Failure, output};
+use crate::terminal::{CliError, output};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::initialise;
@@ -34,7 +34,7 @@ impl Init {
     ///
     /// # Errors
     /// Those of the folder; certificates that cannot be read.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         self.tls.read()?;
         let token = initialise(&self.data, &Runtime::system()).map_err(|error| failure(&self.data, &error))?;
         let listen = self.cluster_listen.as_deref().unwrap_or(LISTEN);

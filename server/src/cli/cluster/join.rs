@@ -3,7 +3,7 @@
 use super::failure;
 use super::node_commands::NodeCommands;
 use crate::config;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -40,11 +40,11 @@ impl Join {
     ///
     /// # Errors
     /// A wrong token, a member that cannot be reached or refuses, a folder that holds something.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let token = self.token.read()?.ok_or_else(|| {
             let message = "Say with --token or --token-file, or in VIVARIUM_TOKEN, what `vivarium cluster token` prints \
                            for the folder of a member.";
-            Failure::new(Exit::Usage, message)
+            CliError::new(Exit::Usage, message)
         })?;
         let options = config::cluster(Some(self.cluster_listen.clone()), self.advertise.clone(), &self.tls)?
             .expect("it listens somewhere");
@@ -53,7 +53,7 @@ impl Join {
             .worker_threads(1)
             .enable_all()
             .build()
-            .map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))?;
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))?;
         let system = Runtime::system();
         let joining = async { join(&self.data, &options, &token, &self.member, &system, now() + JOIN_TIME_MAX).await };
         let node = runtime.block_on(joining).map_err(|error| failure(&self.data, &error))?;

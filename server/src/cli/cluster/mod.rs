@@ -13,7 +13,7 @@ mod token;
 mod transfer;
 
 use crate::serve::folder_failure;
-use crate::terminal::{Exit, Failure, sentence};
+use crate::terminal::{CliError, Exit, sentence};
 use clap::Subcommand;
 use std::path::Path;
 use vivarium_consensus::Error;
@@ -46,7 +46,7 @@ impl Cluster {
     ///
     /// # Errors
     /// Those of the subcommand.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             Cluster::Init(init) => init.run(),
             Cluster::Join(join) => join.run(),
@@ -62,19 +62,19 @@ impl Cluster {
 }
 
 /// Converts a folder or join error to a failure with advice.
-pub fn failure(dir: &Path, error: &Error) -> Failure {
+pub fn failure(dir: &Path, error: &Error) -> CliError {
     match error {
-        Error::Refused(reason) => Failure::new(Exit::Refused, sentence(reason)),
+        Error::Refused(reason) => CliError::new(Exit::Refused, sentence(reason)),
         Error::Peer { address, reason } => {
             let message = format!("The node at {address} cannot be reached: {}", sentence(reason));
-            Failure::new(Exit::Unreachable, message)
+            CliError::new(Exit::Unreachable, message)
         }
-        Error::Unavailable { .. } | Error::Reopened | Error::DeadlineExceeded | Error::UnknownOutcome => Failure::new(
+        Error::Unavailable { .. } | Error::Reopened | Error::DeadlineExceeded | Error::UnknownOutcome => CliError::new(
             Exit::Unreachable,
             "The cluster did not answer in time: it may have no leader now. Look with `vivarium cluster status`, and run \
              the same command again: it is the same attempt.",
         ),
-        Error::ShardsUnavailable(shards) => Failure::new(
+        Error::ShardsUnavailable(shards) => CliError::new(
             Exit::Unreachable,
             format!("Too few replicas of {shards} can be reached. Look with `vivarium cluster shards`, and try again."),
         ),

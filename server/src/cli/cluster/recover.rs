@@ -1,8 +1,8 @@
 //! `vivarium cluster recover`: for a majority that is lost, and for a log that is damaged where no other node can help.
 
 use super::failure;
-use crate::config::{Flags, Settings};
-use crate::terminal::{Exit, Failure, output};
+use crate::config::{ServeFlags, Settings};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use vivarium_consensus::{RecoveryReport, recover};
@@ -27,18 +27,18 @@ impl Recover {
     ///
     /// # Errors
     /// A folder that is in use or damaged, or a node that needs no recovery.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         if !self.data.is_dir() {
             let message = format!("There is no data folder {}.", self.data.display());
-            return Err(Failure::new(Exit::Folder, message));
+            return Err(CliError::new(Exit::Folder, message));
         }
-        let flags = Flags { data: Some(self.data.clone()), ..Flags::default() };
+        let flags = ServeFlags { data: Some(self.data.clone()), ..ServeFlags::default() };
         let options = Settings::resolve(flags, "")?.node();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()
-            .map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))?;
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))?;
         let report = runtime.block_on(recover(&options, self.force)).map_err(|error| failure(&self.data, &error))?;
         if self.json {
             output::json(&report)?;

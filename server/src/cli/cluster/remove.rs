@@ -4,7 +4,7 @@ use super::shards::{Layout, Pace};
 use crate::cli::progress;
 use crate::cli::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -43,7 +43,7 @@ impl Remove {
     ///
     /// # Errors
     /// When the server is unreachable or refuses the removal.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let node = self.node;
         let client = self.server.client()?;
         let ask = move |client: &Client| client.change(REMOVE, &json!({ "node": node.to_string() }), ADVICE);
@@ -60,11 +60,11 @@ impl Remove {
             }
             Ok(pace.describe(&layout, Instant::now()))
         };
-        let gone = || Failure::new(Exit::Unreachable, format!("{} no longer answers. {ADVICE}", client.url()));
+        let gone = || CliError::new(Exit::Unreachable, format!("{} no longer answers. {ADVICE}", client.url()));
         let response: RemoveResponse = progress::follow(&client, ask, describe, gone)?;
         let Outcome { reason, voters } = response.remove_member;
         if let Some(reason) = reason {
-            return Err(Failure::new(Exit::Refused, reason));
+            return Err(CliError::new(Exit::Refused, reason));
         }
         output::print_info(&format!(
             "Node {node} is removed, and its number is never given again. Who votes now: {}. Stop its process and delete \

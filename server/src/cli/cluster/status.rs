@@ -1,7 +1,7 @@
 //! `vivarium cluster status`.
 
 use crate::cli::server_args::ServerArgs;
-use crate::terminal::{self, Failure, output};
+use crate::terminal::{self, CliError, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -53,7 +53,7 @@ impl Status {
     ///
     /// # Errors
     /// When the server is unreachable.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
         if self.json {
             return output::json(&cluster);

@@ -1,7 +1,7 @@
 //! `vivarium cluster token`.
 
 use super::failure;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use vivarium_storage::runtime::Runtime;
@@ -22,14 +22,14 @@ impl Token {
     ///
     /// # Errors
     /// A folder without one.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         // --new wins rather than conflicts, because images set VIVARIUM_DATA.
         let Some(data) = self.data.filter(|_| !self.new) else {
             return output::data(&vivarium_consensus::Token::generate(&Runtime::system()).to_string());
         };
         if !data.is_dir() {
             let message = format!("There is no data folder {}.", data.display());
-            return Err(Failure::new(Exit::Folder, message));
+            return Err(CliError::new(Exit::Folder, message));
         }
         match vivarium_consensus::token(&data).map_err(|error| failure(&data, &error))? {
             Some(token) => output::data(&token.to_string()),
@@ -39,7 +39,7 @@ impl Token {
                     "The folder {dir} belongs to no cluster. Make it the first node of one with `vivarium cluster init \
                      --data {dir}`."
                 );
-                Err(Failure::new(Exit::Folder, message))
+                Err(CliError::new(Exit::Folder, message))
             }
         }
     }

@@ -1,7 +1,7 @@
 //! `vivarium cluster transfer-leader`.
 
 use crate::cli::server_args::ServerArgs;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -36,12 +36,12 @@ impl Transfer {
     ///
     /// # Errors
     /// No server, or a node that does not take over.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let to = self.node.map(|node| node.to_string());
         let response: TransferResponse = self.server.client()?.admin(TRANSFER, &json!({ "to": to }))?;
         let Outcome { reason, leader } = response.transfer_leadership;
         if let Some(reason) = reason {
-            return Err(Failure::new(Exit::Refused, reason));
+            return Err(CliError::new(Exit::Refused, reason));
         }
         output::print_info(&match leader {
             Some(leader) => format!("Node {leader} leads now."),

@@ -5,7 +5,7 @@ use super::{SCHEMA, apply_first_schema, create_todos, load_shop, next_steps};
 use crate::client::Client;
 use crate::config::Settings;
 use crate::shutdown::ShutdownSignal;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use serde::Deserialize;
 use serde_json::json;
 use std::net::SocketAddr;
@@ -26,13 +26,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// Addresses in use, folders of something else, nodes that do not find each other.
-pub fn run(settings: &Settings, nodes: u16) -> Result<(), Failure> {
+pub fn run(settings: &Settings, nodes: u16) -> Result<(), CliError> {
     let specs = specs(settings, nodes)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_all()
         .build()
-        .map_err(|error| Failure::new(Exit::File, format!("Cannot start threads: {error}.")))?;
+        .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))?;
     let (events, happened) = channel();
     let signals = runtime.block_on(async { ShutdownSignal::install(false) })?;
     runtime.spawn(forward_signals(signals, events.clone()));
@@ -48,11 +48,11 @@ pub fn run(settings: &Settings, nodes: u16) -> Result<(), Failure> {
     Ok(())
 }
 
-fn specs(settings: &Settings, nodes: u16) -> Result<Vec<NodeSpec>, Failure> {
+fn specs(settings: &Settings, nodes: u16) -> Result<Vec<NodeSpec>, CliError> {
     let base = settings.listen;
     if base.port() == 0 || base.port().checked_add(CLUSTER_PORT_OFFSET + nodes).is_none() {
         let message = format!("The nodes listen at consecutive ports: {base} leaves no room for them.");
-        return Err(Failure::new(Exit::Usage, message));
+        return Err(CliError::new(Exit::Usage, message));
     }
     let spec = |number: u16| NodeSpec {
         number,
@@ -68,7 +68,7 @@ fn start(
     specs: &[NodeSpec],
     runtime: &tokio::runtime::Runtime,
     events: &Sender<Event>,
-) -> Result<Vec<Process>, Failure> {
+) -> Result<Vec<Process>, CliError> {
     let first = &specs[0];
     let token = initialise(&first.data, &Runtime::system())
         .map_err(|error| crate::serve::folder_failure(&first.data, &error))?;
@@ -83,7 +83,7 @@ fn start(
 }
 
 /// Joins the cluster, unless the folder belongs to it already.
-async fn ensure_joined(spec: &NodeSpec, token: &Token, member: SocketAddr) -> Result<(), Failure> {
+async fn ensure_joined(spec: &NodeSpec, token: &Token, member: SocketAddr) -> Result<(), CliError> {
     let options = ClusterOptions::new(spec.cluster_listen.to_string());
     let joined =
         join(&spec.data, &options, token, &member.to_string(), &Runtime::system(), now() + STARTUP_TIMEOUT).await;
@@ -107,11 +107,11 @@ struct Member {
 }
 
 /// Waits until all nodes are voters and ready. Returns the leader.
-fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, Failure> {
+fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, CliError> {
     let clients = specs.iter().map(|spec| Client::new(&spec.url())).collect::<Result<Vec<_>, _>>()?;
     let until = Instant::now() + STARTUP_TIMEOUT;
     loop {
-        let response: Result<ClusterResponse, Failure> =
+        let response: Result<ClusterResponse, CliError> =
             clients[0].admin("{ cluster { leader members { part } } }", &json!({}));
         if let Ok(ClusterResponse { cluster: Cluster { leader: Some(leader), members } }) = response
             && members.iter().filter(|member| member.part == "VOTER").count() >= specs.len()
@@ -121,14 +121,14 @@ fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, Failure> {
         }
         if Instant::now() >= until {
             let message = "The nodes did not find each other in time. To begin anew, delete the demo's folder.";
-            return Err(Failure::new(Exit::Unreachable, message));
+            return Err(CliError::new(Exit::Unreachable, message));
         }
         pause(POLL_INTERVAL);
     }
 }
 
 /// Sets up the shop and the to-do database, unless they exist.
-fn load_cluster(spec: &NodeSpec) -> Result<(), Failure> {
+fn load_cluster(spec: &NodeSpec) -> Result<(), CliError> {
     apply_first_schema(&Client::new(&spec.url())?, SCHEMA)?;
     load_shop(spec.listen)?;
     create_todos(spec.listen)

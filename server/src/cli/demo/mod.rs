@@ -4,11 +4,11 @@ mod cluster;
 mod process;
 
 use crate::client::Client;
-use crate::config::{Flags, Settings};
-use crate::import::{Destination, ImportError, Job, Options, Source, SourceIdentity, import};
+use crate::config::{ServeFlags, Settings};
+use crate::import::{Destination, ImportError, ImportOptions, ImportSource, Job, SourceIdentity, import};
 use crate::schema_file::SchemaFile;
 use crate::serve;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde_json::{Value, json};
 use std::io::Cursor;
@@ -46,7 +46,7 @@ const RECORDS: &[(&str, &str)] = &[
 )]
 pub struct Demo {
     #[command(flatten)]
-    flags: Flags,
+    flags: ServeFlags,
     /// Start this many nodes as separate processes, on consecutive ports from that of --listen
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
@@ -57,9 +57,9 @@ impl Demo {
     ///
     /// # Errors
     /// As `serve`.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         if self.flags.schema.is_some() {
-            return Err(Failure::new(
+            return Err(CliError::new(
                 Exit::Usage,
                 "The demo brings its own schema. Use `vivarium serve --schema FILE`.",
             ));
@@ -68,7 +68,7 @@ impl Demo {
             let settings = Settings::resolve(self.flags, CLUSTER_DATA_DEFAULT)?;
             if settings.cluster.is_some() {
                 let message = "With --nodes the demo gives its nodes their addresses. Leave --cluster-listen out.";
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
             return cluster::run(&settings, self.nodes);
         }
@@ -103,7 +103,7 @@ fn next_steps(address: SocketAddr, data: &Path) -> String {
 }
 
 /// Creates the to-do database unless it exists.
-fn create_todos(address: SocketAddr) -> Result<(), Failure> {
+fn create_todos(address: SocketAddr) -> Result<(), CliError> {
     let client = Client::new(&format!("http://{address}"))?;
     let databases: Vec<Value> = client.admin_field("{ databases { name droppedMicros } }", &json!({}))?;
     if !databases.iter().any(|database| database["name"] == TODOS && database["droppedMicros"].is_null()) {
@@ -114,21 +114,21 @@ fn create_todos(address: SocketAddr) -> Result<(), Failure> {
 }
 
 /// Applies `sdl` to a database without a schema. Later changes are the user's.
-fn apply_first_schema(client: &Client, sdl: &str) -> Result<(), Failure> {
+fn apply_first_schema(client: &Client, sdl: &str) -> Result<(), CliError> {
     if client.admin_field::<Value>("{ schema { version } }", &json!({}))?["version"] != 0 {
         return Ok(());
     }
     let apply = "mutation ($sdl: String!) { applySchema(sdl: $sdl) { __typename ... on RefusedChange { reason } } }";
     let result: Value = client.admin_field(apply, &json!({ "sdl": sdl }))?;
     if result["__typename"] != "AppliedSchema" {
-        return Err(Failure::new(Exit::Refused, format!("The demo's schema was not applied: {result}")));
+        return Err(CliError::new(Exit::Refused, format!("The demo's schema was not applied: {result}")));
     }
     Ok(())
 }
 
 /// Imports the shop's records if they are missing. Imports are idempotent, so the next start completes an interrupted
 /// one.
-fn load_shop(address: SocketAddr) -> Result<(), Failure> {
+fn load_shop(address: SocketAddr) -> Result<(), CliError> {
     let client = Client::new(&format!("http://{address}"))?;
     let catalog = sdl::declare(SCHEMA, None).expect("the shop's schema is tested");
     let Some((last, _)) = RECORDS.last() else { return Ok(()) };
@@ -138,7 +138,7 @@ fn load_shop(address: SocketAddr) -> Result<(), Failure> {
     }
     let job = |(name, lines): &(&str, &'static str)| {
         let collection = catalog.collection_named(name).expect("the shop's files are named after its collections");
-        let source = Source {
+        let source = ImportSource {
             name: format!("{name}.jsonl"),
             identity: SourceIdentity::of(format!("demo {name}")),
             reader: Box::new(Cursor::new(lines.as_bytes())),
@@ -147,21 +147,21 @@ fn load_shop(address: SocketAddr) -> Result<(), Failure> {
         Job { collection: collection.id, source, rejects: None, parser: None }
     };
     let jobs = RECORDS.iter().map(job).collect();
-    import(&Destination::Server(client), &catalog, jobs, &Options::default(), |_, _| Ok(())).map_err(|(ended, _)| {
-        match ended {
+    import(&Destination::Server(client), &catalog, jobs, &ImportOptions::default(), |_, _| Ok(())).map_err(
+        |(ended, _)| match ended {
             ImportError::Fatal(failure) => failure,
             ImportError::Row(problem, name, _) => {
-                Failure::new(Exit::Refused, format!("{name}, line {}: {}", problem.line, problem.reason))
+                CliError::new(Exit::Refused, format!("{name}, line {}: {}", problem.line, problem.reason))
             }
             ImportError::InputError(input_error, name) => {
-                Failure::new(Exit::Refused, format!("{name}: {}", input_error.reason))
+                CliError::new(Exit::Refused, format!("{name}: {}", input_error.reason))
             }
-        }
-    })
+        },
+    )
 }
 
 /// Records of the collection. One that the user's own schema no longer has counts as filled.
-fn count(client: &Client, plural: &str) -> Result<u64, Failure> {
+fn count(client: &Client, plural: &str) -> Result<u64, CliError> {
     let body = json!({ "query": format!("{{ {plural} {{ totalCount }} }}") }).to_string();
     let answer = client.graphql(body.as_bytes(), None)?;
     let answer: Value = serde_json::from_slice(&answer.body).unwrap_or_default();

@@ -2,7 +2,7 @@
 //!
 //! A node stops when its standard input closes, so none is orphaned, however the parent exits.
 
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
@@ -79,8 +79,8 @@ impl Process {
     ///
     /// # Errors
     /// With the exit code of a process that ended instead.
-    pub fn start(spec: NodeSpec, events: Sender<Event>) -> Result<Process, Failure> {
-        let failed = |error: std::io::Error| Failure::new(Exit::File, format!("Cannot start a node: {error}."));
+    pub fn start(spec: NodeSpec, events: Sender<Event>) -> Result<Process, CliError> {
+        let failed = |error: std::io::Error| CliError::new(Exit::File, format!("Cannot start a node: {error}."));
         let program = std::env::current_exe().map_err(failed)?;
         let mut child = Command::new(program)
             .args(spec.arguments())
@@ -119,7 +119,7 @@ impl Process {
                 Some(6) => Exit::Address,
                 _ => Exit::Folder,
             };
-            return Err(Failure::new(exit, format!("Node {number} did not start; its own words are above.")));
+            return Err(CliError::new(exit, format!("Node {number} did not start; its own words are above.")));
         }
         std::thread::spawn(move || {
             // No more output is expected; reading keeps the pipe open.

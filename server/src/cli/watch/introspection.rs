@@ -1,7 +1,7 @@
 //! Finds a collection's change stream and default selection by introspection, which shows only what the caller may read.
 
 use crate::client::Client;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde_json::{Value, json};
 
 const INTROSPECTION: &str = "{ __schema { subscriptionType { name } types { name kind fields { name args { name }
@@ -21,7 +21,7 @@ pub struct ChangeStream {
 
 impl ChangeStream {
     /// Looks up the stream of a collection, by its type name.
-    pub fn find(client: &Client, collection: &str) -> Result<ChangeStream, Failure> {
+    pub fn find(client: &Client, collection: &str) -> Result<ChangeStream, CliError> {
         let result = client.subscribe(&json!({ "query": INTROSPECTION }), None)?.next_result()?;
         let result: Value = serde_json::from_str(&result).unwrap_or_default();
         let schema = &result["data"]["__schema"];
@@ -40,7 +40,7 @@ impl ChangeStream {
             "There is no collection {collection}, or no rule gives this caller SUBSCRIBE on it. Collections that it can \
              watch: {known}."
         );
-        Err(Failure::new(Exit::Refused, message))
+        Err(CliError::new(Exit::Refused, message))
     }
 }
 

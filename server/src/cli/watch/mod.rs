@@ -7,7 +7,7 @@ mod introspection;
 use super::query::{parse_variables, text, view_as_header};
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use introspection::ChangeStream;
 use serde::Deserialize;
@@ -84,7 +84,7 @@ impl Watch {
     ///
     /// # Errors
     /// When no server answers at the start, or the subscription is refused.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let mut progress = Progress { request: self.given_request()?, ..Progress::default() };
         let mut clients = vec![self.server.client()?];
         for url in &self.fallback {
@@ -101,7 +101,7 @@ impl Watch {
             if failure.exit != Exit::Unreachable || never_started {
                 let position =
                     progress.version.map(|version| format!("\nThe output is complete up to version {version}."));
-                return Err(Failure::new(failure.exit, failure.message + &position.unwrap_or_default()));
+                return Err(CliError::new(failure.exit, failure.message + &position.unwrap_or_default()));
             }
             if progress.failures == 1 {
                 output::print_info(&format!("{failure} Reconnecting."));
@@ -114,7 +114,7 @@ impl Watch {
     }
 
     /// Prints what one connection delivers.
-    fn follow(&self, client: &Client, progress: &mut Progress) -> Result<(), Failure> {
+    fn follow(&self, client: &Client, progress: &mut Progress) -> Result<(), CliError> {
         let request = match &mut progress.request {
             Some(request) => request,
             absent => absent.insert(self.stream_request(&ChangeStream::find(client, &self.target)?)),
@@ -122,7 +122,7 @@ impl Watch {
         let mut results = client.subscribe(request, progress.version.or(self.after))?;
         loop {
             let (lines, version) = self.render(&results.next_result()?).ok_or_else(|| {
-                Failure::new(Exit::Refused, format!("{} sent a message that this release cannot read.", client.url()))
+                CliError::new(Exit::Refused, format!("{} sent a message that this release cannot read.", client.url()))
             })?;
             if progress.version.is_none() || progress.failures > 0 {
                 let after = progress.version.or(self.after).unwrap_or(version);
@@ -161,8 +161,8 @@ impl Watch {
     }
 
     /// The request for a subscription that the user wrote; `None` for a collection.
-    fn given_request(&self) -> Result<Option<Value>, Failure> {
-        let usage = |message| Err(Failure::new(Exit::Usage, message));
+    fn given_request(&self) -> Result<Option<Value>, CliError> {
+        let usage = |message| Err(CliError::new(Exit::Usage, message));
         if self.names_collection() {
             return if self.variables.is_some() {
                 usage("--variables needs a subscription, not a collection.")

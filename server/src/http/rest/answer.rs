@@ -5,7 +5,7 @@ use super::parameters;
 use super::request::{RestRequest, tag_version};
 use crate::http::accept::ResponseMediaType;
 use crate::http::encoding::Encoding;
-use crate::http::response::{self, Refusal};
+use crate::http::response::{self, HttpError};
 use poem::Response;
 use poem::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,7 @@ impl Answer {
     ///
     /// # Errors
     /// 404 and 412 of a read.
-    pub fn of(request: &RestRequest, action: Action, type_name: &str, body: &[u8]) -> Result<Answer, Refusal> {
+    pub fn of(request: &RestRequest, action: Action, type_name: &str, body: &[u8]) -> Result<Answer, HttpError> {
         let missing = || missing_record(type_name, format!("There is no {type_name} with this id."));
         match action {
             Action::ListRelated => {
@@ -170,13 +170,13 @@ fn record(request: &RestRequest, status: StatusCode, record: &RawValue) -> Answe
     answer.with(header::LOCATION, &format!("{}/{id}", request.collection_path))
 }
 
-fn conditional(request: &RestRequest, answer: Answer) -> Result<Answer, Refusal> {
+fn conditional(request: &RestRequest, answer: Answer) -> Result<Answer, HttpError> {
     let tag = answer.headers[header::ETAG].to_str().expect("a tag is ASCII");
     let version = tag_version(tag).expect("a tag begins with the version");
     let has_version = |given: &String| given == "*" || tag_version(given) == Some(version);
     if !request.if_match.is_empty() && !request.if_match.iter().any(has_version) {
         let message = "The record is at another version.";
-        let mut refusal = Refusal::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message);
+        let mut refusal = HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message);
         refusal.extra.insert("currentVersion", format!("{:016}", version.0).into());
         return Err(refusal);
     }

@@ -7,7 +7,7 @@ use super::request::parse_object;
 use super::{Command, created, input};
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use crate::terminal::sentence;
 use poem::Request;
 use poem::http::StatusCode;
@@ -52,7 +52,7 @@ pub async fn handle(
     caller: &Caller,
     request: &Request,
     command: Command,
-) -> Result<Answer, Refusal> {
+) -> Result<Answer, HttpError> {
     let editor = Editor { database: context.service.database(caller)?, caller };
     // Deleting the records of a collection can outlast the connection's request timeout.
     let exemptions = context.service.exemptions();
@@ -78,16 +78,16 @@ pub async fn handle(
 }
 
 impl Editor<'_> {
-    async fn catalog(&self) -> Result<Arc<Catalog>, Refusal> {
+    async fn catalog(&self) -> Result<Arc<Catalog>, HttpError> {
         Ok(self.database.catalog_for(&self.caller.session, Consistency::Strong).await?)
     }
 
-    async fn describe(&self, name: &str) -> Result<Value, Refusal> {
+    async fn describe(&self, name: &str) -> Result<Value, HttpError> {
         let catalog = self.catalog().await?;
         Ok(describe(find(&catalog, name)?, &edit::declared_fields(&catalog.sdl)))
     }
 
-    async fn apply(&self, edit: impl Fn(&Catalog) -> Result<Edit, Refusal>) -> Result<(), Refusal> {
+    async fn apply(&self, edit: impl Fn(&Catalog) -> Result<Edit, HttpError>) -> Result<(), HttpError> {
         for _ in 0..ATTEMPTS_MAX {
             let catalog = self.catalog().await?;
             let Edit { sdl, removed } = edit(&catalog)?;
@@ -103,11 +103,14 @@ impl Editor<'_> {
                 Err(error) => return Err(refusal(error, removed)),
             }
         }
-        Err(Refusal::of(Code::TransactionConflict, "Others kept changing the schema. Nothing was changed: try again."))
+        Err(HttpError::of(
+            Code::TransactionConflict,
+            "Others kept changing the schema. Nothing was changed: try again.",
+        ))
     }
 }
 
-fn new_collection(body: Body) -> Result<NewCollection, Refusal> {
+fn new_collection(body: Body) -> Result<NewCollection, HttpError> {
     let field = |(name, text): (String, Value)| match text {
         Value::String(text) => Ok((name, text)),
         _ => Err(input::invalid("fields", format!("The field {name} needs its type as a string, such as \"Int!\"."))),
@@ -119,12 +122,12 @@ fn new_collection(body: Body) -> Result<NewCollection, Refusal> {
     Ok(NewCollection { name: body.name, plural: body.plural, fields, directives: body.directives.unwrap_or_default() })
 }
 
-fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, Refusal> {
+fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, HttpError> {
     let definition = new.definition()?;
     let names = [&new.type_name(), &new.name].into_iter().chain(&new.plural).cloned().collect::<Vec<_>>();
     if let Some(taken) = names.iter().find_map(|name| find(catalog, name).ok()) {
         let message = format!("The collection {} exists already, at /rest/{}.", taken.name, taken.plural);
-        return Err(Refusal::of(Code::UniqueViolation, message));
+        return Err(HttpError::of(Code::UniqueViolation, message));
     }
     let sdl = match catalog.sdl.trim_end() {
         "" => definition,
@@ -133,17 +136,17 @@ fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, Refusal> {
     Ok(Edit { sdl, removed: None })
 }
 
-fn remove(catalog: &Catalog, name: &str) -> Result<Edit, Refusal> {
+fn remove(catalog: &Catalog, name: &str) -> Result<Edit, HttpError> {
     let name = &find(catalog, name)?.name;
     let sdl = edit::without_type(&catalog.sdl, name).ok_or_else(|| {
-        Refusal::of(Code::PreconditionFailed, "The schema is being changed. Try again when that has ended.")
+        HttpError::of(Code::PreconditionFailed, "The schema is being changed. Try again when that has ended.")
     })?;
     Ok(Edit { sdl, removed: Some(name.clone()) })
 }
 
-fn find<'a>(catalog: &'a Catalog, name: &str) -> Result<&'a Collection, Refusal> {
+fn find<'a>(catalog: &'a Catalog, name: &str) -> Result<&'a Collection, HttpError> {
     let found = catalog.collection_named(name).or_else(|| catalog.collections.iter().find(|each| each.plural == name));
-    found.ok_or_else(|| Refusal::of(Code::NotFound, format!("There is no collection {name}.")))
+    found.ok_or_else(|| HttpError::of(Code::NotFound, format!("There is no collection {name}.")))
 }
 
 fn describe(collection: &Collection, declared: &BTreeMap<String, Vec<(String, String)>>) -> Value {
@@ -152,7 +155,7 @@ fn describe(collection: &Collection, declared: &BTreeMap<String, Vec<(String, St
     json!({ "name": collection.name, "plural": collection.plural, "fields": fields })
 }
 
-fn refusal(error: Error, removed: Option<String>) -> Refusal {
+fn refusal(error: Error, removed: Option<String>) -> HttpError {
     match error {
         Error::Consensus(error) => Abort::Consensus(error).into(),
         Error::Schema(errors) => {
@@ -160,11 +163,11 @@ fn refusal(error: Error, removed: Option<String>) -> Refusal {
             match removed {
                 Some(name) => {
                     let message = format!("The rest of the schema needs {name}. Without it: {reasons}");
-                    Refusal::of(Code::ReferenceViolation, message)
+                    HttpError::of(Code::ReferenceViolation, message)
                 }
-                None => Refusal::bad_request(reasons),
+                None => HttpError::bad_request(reasons),
             }
         }
-        other => Refusal::of(Code::PreconditionFailed, sentence(&other.to_string())),
+        other => HttpError::of(Code::PreconditionFailed, sentence(&other.to_string())),
     }
 }

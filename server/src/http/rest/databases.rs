@@ -5,7 +5,7 @@ use super::request::parse_object;
 use super::{Command, created};
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use poem::http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ struct NewDatabase {
 }
 
 /// Runs a command of a cluster admin.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, command: Command) -> Result<Answer, Refusal> {
+pub async fn handle(context: &RequestContext<'_>, caller: &Caller, command: Command) -> Result<Answer, HttpError> {
     let (databases, session) = (context.service.state().databases(), &caller.session);
     let live =
         async || databases.list(session).await.map(|all| all.into_iter().filter(|info| info.dropped_at.is_none()));
@@ -29,7 +29,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, command: Comm
             Answer::new(StatusCode::OK, json!({ "nodes": nodes }).to_string())
         }
         Command::Get(name) => {
-            let missing = || Refusal::of(Code::NotFound, format!("There is no database named {name}."));
+            let missing = || HttpError::of(Code::NotFound, format!("There is no database named {name}."));
             let info = live().await?.find(|info| info.name == name).ok_or_else(missing)?;
             Answer::new(StatusCode::OK, describe(&info).to_string())
         }

@@ -4,7 +4,7 @@
 
 use super::parameters::{PARAMETERS_MAX, Parameters, RESERVED, invalid, steps};
 use super::shape::Shape;
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use serde_json::{Map, Value, json};
 use vivarium_schema::api::{list_operators, operators};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
@@ -86,7 +86,11 @@ impl Filter {
     ///
     /// # Errors
     /// 400 for a parameter that names no field of the caller's, or no operator of that field.
-    pub fn of(catalog: &Catalog, collection: &Collection, parameters: &Parameters) -> Result<Option<Filter>, Refusal> {
+    pub fn of(
+        catalog: &Catalog,
+        collection: &Collection,
+        parameters: &Parameters,
+    ) -> Result<Option<Filter>, HttpError> {
         let mut filter = Filter::default();
         let mut add = |name, given, parameter: &str| {
             let steps = steps(name, name)?.into_iter();
@@ -122,7 +126,7 @@ impl Filter {
         Ok(Some(filter))
     }
 
-    fn insert(&mut self, parameter: &str, path: &[&str], leaf: Leaf) -> Result<(), Refusal> {
+    fn insert(&mut self, parameter: &str, path: &[&str], leaf: Leaf) -> Result<(), HttpError> {
         let mut origin =
             Origin { path: path.iter().map(|step| json!(step)).collect(), parameter: parameter.to_owned() };
         match leaf {
@@ -153,7 +157,7 @@ impl Filter {
 
 impl<'a> Resolver<'a> {
     /// The rest of the name, in the filter of a record or of an embedded value.
-    fn object(&mut self, shape: Shape<'a>) -> Result<Leaf, Refusal> {
+    fn object(&mut self, shape: Shape<'a>) -> Result<Leaf, HttpError> {
         let (owner, fields, is_record) = match shape {
             Shape::Record(collection) => (&collection.name, &collection.fields, true),
             Shape::Embedded(embedded) => (&embedded.name, &embedded.fields, false),
@@ -178,7 +182,7 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    fn field(&mut self, field: &'a Field) -> Result<Leaf, Refusal> {
+    fn field(&mut self, field: &'a Field) -> Result<Leaf, HttpError> {
         if field.kind == FieldKind::Scalar(Scalar::Json) && field.list.is_none() {
             return self.json(field);
         }
@@ -203,7 +207,7 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    fn operator(&mut self, scalar: Scalar, known: &[String]) -> Result<Leaf, Refusal> {
+    fn operator(&mut self, scalar: Scalar, known: &[String]) -> Result<Leaf, HttpError> {
         let operator = self.steps.next().unwrap_or("eq");
         if !known.iter().any(|known| known == operator) {
             let meant = did_you_mean(operator, known.iter().map(String::as_str));
@@ -216,12 +220,12 @@ impl<'a> Resolver<'a> {
         }
     }
 
-    fn count(&mut self, step: &'a str) -> Result<Leaf, Refusal> {
+    fn count(&mut self, step: &'a str) -> Result<Leaf, HttpError> {
         self.path.push(step);
         self.operator(Scalar::Int, &operators(Scalar::Int))
     }
 
-    fn operand(&mut self, operator: &'a str, scalar: Scalar) -> Result<Leaf, Refusal> {
+    fn operand(&mut self, operator: &'a str, scalar: Scalar) -> Result<Leaf, HttpError> {
         if self.steps.next().is_some() {
             return Err(invalid(self.parameter, &format!("must end with {operator}.")));
         }
@@ -234,7 +238,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// The rest of the name leads into the value, up to an operator.
-    fn json(&mut self, field: &Field) -> Result<Leaf, Refusal> {
+    fn json(&mut self, field: &Field) -> Result<Leaf, HttpError> {
         let mut path: Vec<&str> = self.steps.by_ref().collect();
         let is_operator = |of: Vec<String>, step: &str| step != "path" && of.iter().any(|known| known == step);
         let operator = path.pop_if(|last| is_operator(operators(Scalar::Json), last));
@@ -259,7 +263,7 @@ impl<'a> Resolver<'a> {
     }
 }
 
-fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, Refusal> {
+fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, HttpError> {
     let parsed = parameters.get(name).map(serde_json::from_str).transpose();
     parsed.map_err(|error| invalid(name, &format!("is no JSON object: {error}.")))
 }
@@ -284,7 +288,7 @@ pub fn typed(scalar: Scalar, text: &str) -> Value {
 ///
 /// # Errors
 /// 400 for a malformed path.
-pub fn order(text: &str) -> Result<Value, Refusal> {
+pub fn order(text: &str) -> Result<Value, HttpError> {
     let key = |key: &str| {
         // An unescaped `+` arrives as a space.
         let key = key.trim().trim_start_matches('+');

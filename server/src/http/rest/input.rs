@@ -3,7 +3,7 @@
 //! Invariant: a member that the caller cannot write passes unchanged, so the database refuses it like an unknown one.
 
 use super::shape::{Shape, is_server_set};
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use serde_json::{Map, Value, json};
 use vivarium_schema::catalog::{Collection, Default, Embedded, Field};
 use vivarium_schema::{Catalog, Input};
@@ -38,7 +38,7 @@ impl Converter<'_> {
     ///
     /// # Errors
     /// 400 with a `pointer`, as all that convert.
-    pub fn create(self, body: &mut Value) -> Result<(), Refusal> {
+    pub fn create(self, body: &mut Value) -> Result<(), HttpError> {
         match body {
             Value::Object(record) => self.record(record, Write::Create),
             Value::Array(records) => records.iter_mut().enumerate().try_for_each(|(position, record)| {
@@ -50,13 +50,13 @@ impl Converter<'_> {
     }
 
     /// Splits a merge patch into the arguments `data` and `merge`.
-    pub fn patch(self, mut body: Object) -> Result<(Object, Object), Refusal> {
+    pub fn patch(self, mut body: Object) -> Result<(Object, Object), HttpError> {
         self.record(&mut body, Write::Update)?;
         Ok(body.into_iter().partition(|(name, _)| !self.collection.field_named(name).is_some_and(Field::takes_merges)))
     }
 
     /// Converts a whole record, as `GET` gave it.
-    pub fn whole(self, mut body: Object, write: Write) -> Result<Object, Refusal> {
+    pub fn whole(self, mut body: Object, write: Write) -> Result<Object, HttpError> {
         body.shift_remove("_meta");
         self.drop_server_set(&self.collection.fields, &mut body, write);
         self.record(&mut body, write)?;
@@ -93,7 +93,7 @@ impl Converter<'_> {
         }
     }
 
-    fn record(self, record: &mut Object, write: Write) -> Result<(), Refusal> {
+    fn record(self, record: &mut Object, write: Write) -> Result<(), HttpError> {
         for (name, value) in record {
             let Some(field) = self.collection.field_named(name).filter(|field| write.takes(field)) else { continue };
             let converted = match Shape::of(self.catalog, field) {
@@ -124,7 +124,7 @@ impl Converter<'_> {
         }
     }
 
-    fn one(self, value: &mut Value) -> Result<(), Refusal> {
+    fn one(self, value: &mut Value) -> Result<(), HttpError> {
         if let Some(created) = value.get_mut("create").filter(|created| created.is_object()) {
             self.create(created).map_err(|refusal| within("create", refusal))?;
         } else if !value.is_null() {
@@ -133,7 +133,7 @@ impl Converter<'_> {
         Ok(())
     }
 
-    fn many(self, value: &mut Value, write: Write) -> Result<(), Refusal> {
+    fn many(self, value: &mut Value, write: Write) -> Result<(), HttpError> {
         if value.is_array() {
             let operator = if write == Write::Create { "connect" } else { "set" };
             *value = json!({ operator: keys(value.take()) });
@@ -160,8 +160,8 @@ pub fn is_reset(field: &Field) -> bool {
 }
 
 /// 400 for a member of the body.
-pub fn invalid(member: &str, message: String) -> Refusal {
-    within(member, Refusal::bad_request(message))
+pub fn invalid(member: &str, message: String) -> HttpError {
+    within(member, HttpError::bad_request(message))
 }
 
 /// One step of a JSON pointer (RFC 6901).
@@ -169,7 +169,7 @@ pub fn pointer_step(member: &str) -> String {
     format!("/{}", member.replace('~', "~0").replace('/', "~1"))
 }
 
-fn within(member: &str, mut refusal: Refusal) -> Refusal {
+fn within(member: &str, mut refusal: HttpError) -> HttpError {
     let below = refusal.extra.get("pointer").and_then(Value::as_str).unwrap_or_default();
     let pointer = pointer_step(member) + below;
     refusal.extra.insert("pointer", pointer.into());

@@ -22,7 +22,7 @@ pub use problem::refuse;
 use super::context::RequestContext;
 use super::graphql::is_get;
 use super::guard;
-use super::response::Refusal;
+use super::response::HttpError;
 use super::route::Resource;
 use crate::auth::Caller;
 use answer::Answer;
@@ -46,7 +46,7 @@ pub async fn handle(
     mut caller: Caller,
     resource: Resource,
     mut request: Request,
-) -> Result<Response, Refusal> {
+) -> Result<Response, HttpError> {
     let answer = match resource {
         Resource::Records => return records::handle(context, &caller, request).await,
         Resource::OpenApi => return openapi::handle(context, &caller, &request).await,
@@ -67,7 +67,7 @@ impl Command {
         context: &RequestContext<'_>,
         caller: &mut Caller,
         request: &mut Request,
-    ) -> Result<Command, Refusal> {
+    ) -> Result<Command, HttpError> {
         Parameters::parse(request.uri().query().unwrap_or_default())?.allow_only(&[])?;
         let name = context.route.split(request.uri().path()).1.to_owned();
         if is_get(request) {

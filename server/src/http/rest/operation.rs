@@ -9,7 +9,7 @@ use super::parameters::invalid;
 use super::request::{Precondition, RestRequest, parse, parse_object, wrong_method};
 use super::selection::{self, PAGE_INFO};
 use super::shape::{Offers, listed_relations};
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use poem::http::Method;
 use serde_json::{Map, Value, json};
 use vivarium_schema::catalog::{Collection, Field, Scalar};
@@ -81,7 +81,7 @@ impl<'a> Target<'a> {
     ///
     /// # Errors
     /// 404, alike for one that does not exist and one that is closed to the caller.
-    pub fn of(catalog: &'a Catalog, request: &'a RestRequest) -> Result<Target<'a>, Refusal> {
+    pub fn of(catalog: &'a Catalog, request: &'a RestRequest) -> Result<Target<'a>, HttpError> {
         let offered = || catalog.collections.iter().filter(|collection| Offers::of(collection).any());
         let Some(collection) = offered().find(|collection| collection.plural == request.plural) else {
             let advice = match (offered().next(), catalog.is_restricted) {
@@ -91,7 +91,7 @@ impl<'a> Target<'a> {
                 }
                 (None, false) => " Declare one with POST /collections, or with `vivarium schema apply FILE`.".into(),
             };
-            return Err(Refusal::of(Code::NotFound, format!("There is no collection {}.{advice}", request.plural)));
+            return Err(HttpError::of(Code::NotFound, format!("There is no collection {}.{advice}", request.plural)));
         };
         Ok(Target { catalog, collection, request, offers: Offers::of(collection) })
     }
@@ -100,7 +100,7 @@ impl<'a> Target<'a> {
     ///
     /// # Errors
     /// 405 if the collection does not offer it to the caller.
-    pub fn action(&self) -> Result<Action, Refusal> {
+    pub fn action(&self) -> Result<Action, HttpError> {
         let (offers, request) = (self.offers, self.request);
         if request.relation.is_some() {
             self.relation()?;
@@ -137,7 +137,7 @@ impl<'a> Target<'a> {
     ///
     /// # Errors
     /// 400; 404 for what is no id of the collection.
-    pub fn translate(&self, action: Action) -> Result<Operation, Refusal> {
+    pub fn translate(&self, action: Action) -> Result<Operation, HttpError> {
         self.request.parameters.allow_only(match action {
             Action::List | Action::ListRelated => &LIST_PARAMETERS,
             Action::Get => &["fields", "consistency", "maxStaleness"],
@@ -156,13 +156,13 @@ impl<'a> Target<'a> {
         }
     }
 
-    fn list(&self) -> Result<Operation, Refusal> {
+    fn list(&self) -> Result<Operation, HttpError> {
         let mut builder = self.reader()?;
         let selection = self.page(self.collection, &mut builder)?;
         Ok(builder.finish("query", "result", &self.collection.plural, &selection))
     }
 
-    fn list_related(&self) -> Result<Operation, Refusal> {
+    fn list_related(&self) -> Result<Operation, HttpError> {
         let ((field, target), mut builder) = (self.relation()?, self.reader()?);
         let page = self.page(target, &mut builder)?;
         let arguments = parenthesized(std::mem::take(&mut builder.arguments));
@@ -171,19 +171,19 @@ impl<'a> Target<'a> {
         Ok(builder.finish("query", "result", &self.collection.singular, &selection))
     }
 
-    fn relation(&self) -> Result<(&'a Field, &'a Collection), Refusal> {
+    fn relation(&self) -> Result<(&'a Field, &'a Collection), HttpError> {
         let name = self.request.relation.as_deref().unwrap_or_default();
         listed_relations(self.catalog, self.collection).find(|(field, _)| field.name == name).ok_or_else(|| {
             let message = format!(
                 "{} has no relation to many named {name}. Choose other fields with ?fields=.",
                 self.collection.name
             );
-            Refusal::of(Code::NotFound, message)
+            HttpError::of(Code::NotFound, message)
         })
     }
 
     /// Adds the arguments of a connection, and returns its selection.
-    fn page(&self, collection: &Collection, builder: &mut Builder) -> Result<String, Refusal> {
+    fn page(&self, collection: &Collection, builder: &mut Builder) -> Result<String, HttpError> {
         let parameters = &self.request.parameters;
         if let Some(filter) = Filter::of(self.catalog, collection, parameters)? {
             builder.filter(collection, filter);
@@ -208,14 +208,14 @@ impl<'a> Target<'a> {
         Ok(format!("nodes {{ {record} }} {PAGE_INFO}{count}"))
     }
 
-    fn get(&self) -> Result<Operation, Refusal> {
+    fn get(&self) -> Result<Operation, HttpError> {
         let mut builder = self.reader()?;
         let selection = format!("{VERSION_SELECTION} {}", self.selection()?);
         self.by(&mut builder)?;
         Ok(builder.finish("query", "result", &self.collection.singular, &selection))
     }
 
-    fn create(&self) -> Result<Operation, Refusal> {
+    fn create(&self) -> Result<Operation, HttpError> {
         self.request.precondition()?;
         let mut body: Value = parse(&self.request.body)?;
         self.converter().create(&mut body)?;
@@ -228,20 +228,20 @@ impl<'a> Target<'a> {
         Ok(builder.finish("mutation", "created", &collection.create_many_field(), &payload))
     }
 
-    fn insert(&self) -> Result<Operation, Refusal> {
+    fn insert(&self) -> Result<Operation, HttpError> {
         let mut data = self.whole(Write::Create)?;
         let (name, value) = self.key()?;
         data.insert(name.to_owned(), value);
         self.create_one(data.into())
     }
 
-    fn create_one(&self, data: Value) -> Result<Operation, Refusal> {
+    fn create_one(&self, data: Value) -> Result<Operation, HttpError> {
         let mut builder = Builder::default();
         builder.argument("data", &format!("{}!", self.collection.create_type()), data);
         Ok(builder.finish("mutation", "created", &self.collection.create_field(), &self.record_payload()?))
     }
 
-    fn write_one(&self, action: Action) -> Result<Operation, Refusal> {
+    fn write_one(&self, action: Action) -> Result<Operation, HttpError> {
         let (collection, mut builder) = (self.collection, Builder::default());
         if let Precondition::Version(version) = self.request.precondition()? {
             builder.argument("ifVersion", "CommitVersion", format!("{:016}", version.0).into());
@@ -258,11 +258,11 @@ impl<'a> Target<'a> {
         Ok(builder.finish("mutation", "result", &collection.update_field(), &self.record_payload()?))
     }
 
-    fn write_many(&self, action: Action) -> Result<Operation, Refusal> {
+    fn write_many(&self, action: Action) -> Result<Operation, HttpError> {
         let (collection, parameters, mut builder) = (self.collection, &self.request.parameters, Builder::default());
         self.request.precondition()?;
         let filter = Filter::of(self.catalog, collection, parameters)?.ok_or_else(|| {
-            Refusal::bad_request("A write of many records needs a filter. For all of them, send id.isNull=false.")
+            HttpError::bad_request("A write of many records needs a filter. For all of them, send id.isNull=false.")
         })?;
         builder.filter(collection, filter);
         if let Some(text) = parameters.get("maxAffected") {
@@ -277,7 +277,7 @@ impl<'a> Target<'a> {
         Ok(builder.finish("mutation", "result", &field, "affectedCount"))
     }
 
-    fn patch(&self, builder: &mut Builder) -> Result<(), Refusal> {
+    fn patch(&self, builder: &mut Builder) -> Result<(), HttpError> {
         let (data, merge) = self.converter().patch(self.object()?)?;
         if !data.is_empty() {
             builder.argument("data", &self.collection.update_type(), data.into());
@@ -289,7 +289,7 @@ impl<'a> Target<'a> {
     }
 
     /// The beginning of a query, with its `@consistency`.
-    fn reader(&self) -> Result<Builder, Refusal> {
+    fn reader(&self) -> Result<Builder, HttpError> {
         let (parameters, mut builder) = (&self.request.parameters, Builder::default());
         let directive = match (parameters.get("consistency").unwrap_or("strong"), parameters.get("maxStaleness")) {
             ("strong", None) => "",
@@ -306,7 +306,7 @@ impl<'a> Target<'a> {
         Ok(builder)
     }
 
-    fn by(&self, builder: &mut Builder) -> Result<(), Refusal> {
+    fn by(&self, builder: &mut Builder) -> Result<(), HttpError> {
         let (name, value) = self.key()?;
         builder.argument("by", &format!("{}!", self.collection.key_type()), json!({ name: value }));
         Ok(())
@@ -322,7 +322,7 @@ impl<'a> Target<'a> {
     }
 
     /// What the path names the record by: `id` or the key's field, and its value.
-    fn key(&self) -> Result<(&'a str, Value), Refusal> {
+    fn key(&self) -> Result<(&'a str, Value), HttpError> {
         let (name, text) = (&self.collection.name, self.request.id.as_deref().unwrap_or_default());
         match self.path_field() {
             Some(field) => key::parse(self.catalog, field, text)
@@ -338,7 +338,7 @@ impl<'a> Target<'a> {
     }
 
     /// The body, without the id that the path has already.
-    fn object(&self) -> Result<Map<String, Value>, Refusal> {
+    fn object(&self) -> Result<Map<String, Value>, HttpError> {
         let mut body: Map<String, Value> = parse_object(&self.request.body)?;
         match (&self.request.id, body.shift_remove("id")) {
             (_, None) => Ok(body),
@@ -350,7 +350,7 @@ impl<'a> Target<'a> {
     }
 
     /// The body of a `PUT` as an input, without the key that the path has already.
-    fn whole(&self, write: Write) -> Result<Map<String, Value>, Refusal> {
+    fn whole(&self, write: Write) -> Result<Map<String, Value>, HttpError> {
         let mut body = self.object()?;
         let Some(field) = self.path_field() else { return self.converter().whole(body, write) };
         let (name, value) = self.key()?;
@@ -363,17 +363,17 @@ impl<'a> Target<'a> {
         Ok(data)
     }
 
-    fn record_payload(&self) -> Result<String, Refusal> {
+    fn record_payload(&self) -> Result<String, HttpError> {
         self.payload(|selection| format!("record: {} {{ {VERSION_SELECTION} {selection} }}", self.collection.singular))
     }
 
-    fn payload(&self, records: impl FnOnce(String) -> String) -> Result<String, Refusal> {
+    fn payload(&self, records: impl FnOnce(String) -> String) -> Result<String, HttpError> {
         let selection = self.selection()?;
         let is_minimal = self.request.prefers_minimal || !self.offers.reads();
         Ok(if is_minimal { "commit { version }".to_owned() } else { records(selection) })
     }
 
-    fn selection(&self) -> Result<String, Refusal> {
+    fn selection(&self) -> Result<String, HttpError> {
         selection::of(self.catalog, self.collection, self.request.parameters.get("fields"))
     }
 
@@ -411,8 +411,8 @@ impl Builder {
 }
 
 /// 404 for a record. `type` tells it from that of a collection or a database.
-pub fn missing_record(type_name: &str, message: String) -> Refusal {
-    let mut refusal = Refusal::of(Code::NotFound, message);
+pub fn missing_record(type_name: &str, message: String) -> HttpError {
+    let mut refusal = HttpError::of(Code::NotFound, message);
     refusal.extra.insert("type", type_name.into());
     refusal
 }

@@ -1,7 +1,7 @@
 //! The query string of a request. Invariant: a parameter is used or refused, never ignored.
 
 use crate::http::credential::percent_decode;
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use poem::http::StatusCode;
 use std::fmt::Write;
 use vivarium_schema::{Code, did_you_mean};
@@ -38,10 +38,10 @@ impl Parameters {
     ///
     /// # Errors
     /// 400 or 414.
-    pub fn parse(query: &str) -> Result<Parameters, Refusal> {
+    pub fn parse(query: &str) -> Result<Parameters, HttpError> {
         if query.len() > BYTES_MAX {
             let message = format!("The query string is longer than {BYTES_MAX} bytes. Ask for less, or use GraphQL.");
-            return Err(Refusal::new(StatusCode::URI_TOO_LONG, Code::BadUserInput, message));
+            return Err(HttpError::new(StatusCode::URI_TOO_LONG, Code::BadUserInput, message));
         }
         let mut parameters = Parameters::default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
@@ -49,12 +49,12 @@ impl Parameters {
             let [name, value] = [name, value].map(|text| percent_decode(&text.replace('+', " ")));
             let (name, value) = name
                 .zip(value)
-                .ok_or_else(|| Refusal::bad_request("The query string must be percent-encoded UTF-8."))?;
+                .ok_or_else(|| HttpError::bad_request("The query string must be percent-encoded UTF-8."))?;
             if parameters.get(&name).is_some() {
                 return Err(invalid(&name, "is given twice. Separate the values of a list with commas."));
             }
             if parameters.0.len() == PARAMETERS_MAX {
-                return Err(Refusal::bad_request(format!("There are more than {PARAMETERS_MAX} parameters.")));
+                return Err(HttpError::bad_request(format!("There are more than {PARAMETERS_MAX} parameters.")));
             }
             parameters.0.push((name, value));
         }
@@ -78,7 +78,7 @@ impl Parameters {
     ///
     /// # Errors
     /// 400, with the first other parameter.
-    pub fn allow_only(&self, allowed: &[&str]) -> Result<(), Refusal> {
+    pub fn allow_only(&self, allowed: &[&str]) -> Result<(), HttpError> {
         let is_allowed = |name: &str| allowed.contains(&if RESERVED.contains(&name) { name } else { "where" });
         let Some((name, _)) = self.iter().find(|(name, _)| !is_allowed(name)) else { return Ok(()) };
         let taken = if allowed.is_empty() { "none".to_owned() } else { allowed.join(", ") };
@@ -109,7 +109,7 @@ pub fn encode<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> Strin
 ///
 /// # Errors
 /// 400 for an empty step, or too many.
-pub fn steps<'a>(parameter: &str, path: &'a str) -> Result<Vec<&'a str>, Refusal> {
+pub fn steps<'a>(parameter: &str, path: &'a str) -> Result<Vec<&'a str>, HttpError> {
     let steps: Vec<&str> = path.split('.').take(STEPS_MAX + 1).collect();
     if steps.len() > STEPS_MAX {
         return Err(invalid(parameter, &format!("has a path of more than {STEPS_MAX} steps.")));
@@ -121,8 +121,8 @@ pub fn steps<'a>(parameter: &str, path: &'a str) -> Result<Vec<&'a str>, Refusal
 }
 
 /// 400 for a parameter. `predicate` ends the sentence that begins with its name.
-pub fn invalid(name: &str, predicate: &str) -> Refusal {
-    let mut refusal = Refusal::bad_request(format!("The parameter {name} {predicate}"));
+pub fn invalid(name: &str, predicate: &str) -> HttpError {
+    let mut refusal = HttpError::bad_request(format!("The parameter {name} {predicate}"));
     refusal.extra.insert("parameter", name.into());
     refusal
 }

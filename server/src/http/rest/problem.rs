@@ -3,7 +3,7 @@
 use super::filter::Origin;
 use super::input::pointer_step;
 use crate::http::accept::ResponseMediaType;
-use crate::http::response::{self, Refusal};
+use crate::http::response::{self, HttpError};
 use poem::Response;
 use poem::http::{HeaderValue, StatusCode, header};
 use serde::Deserialize;
@@ -30,7 +30,7 @@ struct Error {
 }
 
 /// A refusal as a response.
-pub fn refuse(refusal: Refusal, request_id: &str) -> Response {
+pub fn refuse(refusal: HttpError, request_id: &str) -> Response {
     let mut response = Problem::parse(refusal.status, &refusal.body(request_id)).into_response(request_id);
     response.headers_mut().extend(refusal.header.map(|header| *header));
     response
@@ -47,7 +47,7 @@ impl Problem {
             }
             Code::NotFound | Code::CheckViolation => StatusCode::UNPROCESSABLE_ENTITY,
             Code::PreconditionFailed if problem.is_at(&["ifVersion"]) => StatusCode::PRECONDITION_FAILED,
-            code => Refusal::of(code, "").status,
+            code => HttpError::of(code, "").status,
         };
         Some(problem)
     }

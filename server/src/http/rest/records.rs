@@ -10,7 +10,7 @@ use super::request::{Precondition, RestRequest};
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
 use crate::http::execution;
-use crate::http::response::{self, Refusal, TIMING, VERSION};
+use crate::http::response::{self, HttpError, TIMING, VERSION};
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use std::sync::Arc;
@@ -39,13 +39,17 @@ struct Outcome {
 /// Why there is no outcome.
 enum Stop {
     /// The request does not fit the catalog.
-    Untranslatable(Refusal),
+    Untranslatable(HttpError),
     /// Admission control turned it away.
-    Busy(Refusal),
+    Busy(HttpError),
 }
 
 /// Answers a request for a collection or a record.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, mut request: Request) -> Result<Response, Refusal> {
+pub async fn handle(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    mut request: Request,
+) -> Result<Response, HttpError> {
     let request = RestRequest::read(context, &mut request).await?;
     let exchange = Exchange { context, caller, database: context.service.database(caller)?, request };
     let outcome = exchange.outcome().await?;
@@ -53,7 +57,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, mut request: 
 }
 
 impl Exchange<'_> {
-    async fn outcome(&self) -> Result<Outcome, Refusal> {
+    async fn outcome(&self) -> Result<Outcome, HttpError> {
         let catalog = |consistency| self.database.catalog_for(&self.caller.session, consistency);
         // A replacement that missed a new field would succeed, and leave that field as it is.
         let local = if self.request.method == Method::PUT { None } else { catalog(Consistency::Stale).await.ok() };
@@ -123,11 +127,11 @@ impl Exchange<'_> {
         })
     }
 
-    fn respond(&self, outcome: Outcome) -> Result<Response, Refusal> {
+    fn respond(&self, outcome: Outcome) -> Result<Response, HttpError> {
         let (request, request_id) = (&self.request, self.context.request_id);
         if outcome.is_key_taken() && request.precondition() == Ok(Precondition::Absent) {
             let message = format!("There is a record with this {} already.", outcome.key);
-            return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
+            return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
         }
         let Outcome { action, type_name, answer, problem, origins, .. } = outcome;
         let reservation = self.context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
@@ -167,8 +171,8 @@ impl Outcome {
     }
 }
 
-impl From<Stop> for Refusal {
-    fn from((Stop::Untranslatable(refusal) | Stop::Busy(refusal)): Stop) -> Refusal {
+impl From<Stop> for HttpError {
+    fn from((Stop::Untranslatable(refusal) | Stop::Busy(refusal)): Stop) -> HttpError {
         refusal
     }
 }

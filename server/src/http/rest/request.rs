@@ -6,7 +6,7 @@ use crate::http::context::RequestContext;
 use crate::http::credential::percent_decode;
 use crate::http::encoding::Encoding;
 use crate::http::graphql::{body_refusal, idempotency_key, is_get, prefer_version, require_json};
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use bytes::Bytes;
 use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
@@ -55,14 +55,14 @@ impl RestRequest {
     ///
     /// # Errors
     /// 404 for a path of another form; 400, 408, 413, 414 and 415.
-    pub async fn read(context: &RequestContext<'_>, request: &mut Request) -> Result<RestRequest, Refusal> {
+    pub async fn read(context: &RequestContext<'_>, request: &mut Request) -> Result<RestRequest, HttpError> {
         let (base, below) = context.route.split(request.uri().path());
         let mut segments = below.split('/');
         let (plural, id, relation) = (segments.next().unwrap_or_default(), segments.next(), segments.next());
         // `/rest/orders/` with an id that went missing must not become a request for all orders.
         if below.split('/').any(str::is_empty) || segments.next().is_some() {
             let message = "There is no such path below /rest. /openapi.json lists them.";
-            return Err(Refusal::of(Code::NotFound, message));
+            return Err(HttpError::of(Code::NotFound, message));
         }
         let headers = request.headers();
         let mut read = RestRequest {
@@ -91,7 +91,7 @@ impl RestRequest {
     ///
     /// # Errors
     /// 400 for one that the write cannot check, because ignoring it could overwrite too much.
-    pub fn precondition(&self) -> Result<Precondition, Refusal> {
+    pub fn precondition(&self) -> Result<Precondition, HttpError> {
         let is_of_record = self.id.is_some();
         let precondition = match (&self.if_match[..], &self.if_none_match[..]) {
             ([], []) => Some(Precondition::None),
@@ -101,7 +101,7 @@ impl RestRequest {
             _ => None,
         };
         precondition.ok_or_else(|| {
-            Refusal::bad_request("Only a write of one record takes a condition: If-Match with one ETag or *, or If-None-Match: * on PUT.")
+            HttpError::bad_request("Only a write of one record takes a condition: If-Match with one ETag or *, or If-None-Match: * on PUT.")
         })
     }
 
@@ -119,7 +119,7 @@ impl RestRequest {
 ///
 /// # Errors
 /// 400, 408, 413 and 415.
-pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> Result<Bytes, Refusal> {
+pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> Result<Bytes, HttpError> {
     let takes_body = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
     let content_type = request.content_type().unwrap_or_default();
     if let Some(rest) = content_type.strip_prefix("application/merge-patch+json")
@@ -135,7 +135,7 @@ pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> R
     let body = body::read(request, limits.body_bytes_max, limits.arrival_max()).await;
     let body = body.map_err(|error| body_refusal(error, limits.body_bytes_max))?;
     if request.method() == Method::DELETE && !body.is_empty() {
-        return Err(Refusal::bad_request("DELETE takes no body. Filters go into the query string."));
+        return Err(HttpError::bad_request("DELETE takes no body. Filters go into the query string."));
     }
     Ok(body)
 }
@@ -144,28 +144,28 @@ pub async fn read_body(context: &RequestContext<'_>, request: &mut Request) -> R
 ///
 /// # Errors
 /// 400.
-pub fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Refusal> {
-    serde_json::from_slice(body).map_err(|error| Refusal::bad_request(format!("The body cannot be read: {error}.")))
+pub fn parse<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, HttpError> {
+    serde_json::from_slice(body).map_err(|error| HttpError::bad_request(format!("The body cannot be read: {error}.")))
 }
 
 /// Parses a body that must be an object. serde alone would fill a struct from a list too.
 ///
 /// # Errors
 /// 400.
-pub fn parse_object<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, Refusal> {
+pub fn parse_object<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, HttpError> {
     if !body.trim_ascii_start().starts_with(b"{") {
-        return Err(Refusal::bad_request("The body must be a JSON object."));
+        return Err(HttpError::bad_request("The body must be a JSON object."));
     }
     parse(body)
 }
 
 /// 405.
-pub fn wrong_method(allowed: &str) -> Refusal {
+pub fn wrong_method(allowed: &str) -> HttpError {
     let message = match allowed {
         "" => "This path takes no method from this caller.".to_owned(),
         allowed => format!("This path takes only {allowed} from this caller."),
     };
-    Refusal::new(StatusCode::METHOD_NOT_ALLOWED, Code::OperationNotAllowed, message)
+    HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::OperationNotAllowed, message)
         .with_header(header::ALLOW, HeaderValue::from_str(allowed).expect("methods are ASCII"))
 }
 

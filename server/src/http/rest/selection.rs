@@ -4,7 +4,7 @@
 
 use super::parameters::{invalid, steps};
 use super::shape::{Shape, is_usual};
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use std::collections::BTreeMap;
 use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::{Catalog, did_you_mean};
@@ -38,7 +38,7 @@ struct Writer<'a> {
 ///
 /// # Errors
 /// 400 for a field that the caller cannot read, and beyond the limits.
-pub fn of(catalog: &Catalog, collection: &Collection, fields: Option<&str>) -> Result<String, Refusal> {
+pub fn of(catalog: &Catalog, collection: &Collection, fields: Option<&str>) -> Result<String, HttpError> {
     let mut paths = Paths::default();
     for (position, path) in fields.unwrap_or("*").split(',').enumerate() {
         if position == PATHS_MAX {
@@ -54,7 +54,7 @@ pub fn of(catalog: &Catalog, collection: &Collection, fields: Option<&str>) -> R
 
 impl Paths<'_> {
     /// Refuses the names that `owner` does not have, and paths that go on below a value.
-    fn check<'n>(&self, owner: &str, known: impl Iterator<Item = &'n str> + Clone) -> Result<(), Refusal> {
+    fn check<'n>(&self, owner: &str, known: impl Iterator<Item = &'n str> + Clone) -> Result<(), HttpError> {
         match self.below.keys().find(|name| **name != "*" && !known.clone().any(|known| known == **name)) {
             Some(name) => Err(invalid(
                 "fields",
@@ -64,7 +64,7 @@ impl Paths<'_> {
         }
     }
 
-    fn check_ends(&self, name: &str) -> Result<(), Refusal> {
+    fn check_ends(&self, name: &str) -> Result<(), HttpError> {
         match self.below.get(name) {
             Some(paths) if !paths.below.is_empty() => {
                 Err(invalid("fields", &format!("goes on below {name}, which has no fields.")))
@@ -79,7 +79,7 @@ impl Paths<'_> {
 }
 
 impl Writer<'_> {
-    fn record(&mut self, collection: &Collection, paths: &Paths<'_>) -> Result<(), Refusal> {
+    fn record(&mut self, collection: &Collection, paths: &Paths<'_>) -> Result<(), HttpError> {
         paths.check(&collection.name, readable(&collection.fields).chain(["id", "_meta"]))?;
         paths.check_ends("id")?;
         self.text.push_str("id");
@@ -96,7 +96,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn fields(&mut self, fields: &[Field], paths: &Paths<'_>, with_usual: bool) -> Result<(), Refusal> {
+    fn fields(&mut self, fields: &[Field], paths: &Paths<'_>, with_usual: bool) -> Result<(), HttpError> {
         for field in fields.iter().filter(|field| !field.hidden) {
             let (named, as_usual) = (paths.below.get(field.name.as_str()), with_usual && is_usual(field));
             if named.is_none() && !as_usual {
@@ -127,7 +127,7 @@ impl Writer<'_> {
         target: &Collection,
         paths: &Paths<'_>,
         is_named: bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), HttpError> {
         if is_named && self.relations == RELATIONS_MAX {
             return Err(invalid("fields", &format!("follows more than {RELATIONS_MAX} relations in a row.")));
         }

@@ -7,7 +7,7 @@ mod session;
 mod transport;
 
 use super::context::RequestContext;
-use super::response::{REQUEST_ID, Refusal};
+use super::response::{HttpError, REQUEST_ID};
 use super::service::HttpService;
 use super::{credential, guard};
 use futures_util::FutureExt;
@@ -33,7 +33,7 @@ pub fn is_upgrade(request: &Request) -> bool {
 ///
 /// # Errors
 /// 403 for a page whose origin is not allowed; 400 for a malformed upgrade or a token in the URL.
-pub fn upgrade(context: &RequestContext<'_>, request: Request) -> Result<Response, Refusal> {
+pub fn upgrade(context: &RequestContext<'_>, request: Request) -> Result<Response, HttpError> {
     context.check_origin(&request)?;
     credential::read(&request)?;
     let headers = request.headers();
@@ -43,7 +43,7 @@ pub fn upgrade(context: &RequestContext<'_>, request: Request) -> Result<Respons
     else {
         let message = "A WebSocket needs HTTP/1.1 with Connection: upgrade, Sec-WebSocket-Version: 13 and a \
                        Sec-WebSocket-Key. A proxy must pass these headers on.";
-        return Err(Refusal::bad_request(message).with_header(header::SEC_WEBSOCKET_VERSION, HeaderValue::from(13)));
+        return Err(HttpError::bad_request(message).with_header(header::SEC_WEBSOCKET_VERSION, HeaderValue::from(13)));
     };
     let mut response = Response::builder()
         .status(StatusCode::SWITCHING_PROTOCOLS)
@@ -126,7 +126,7 @@ async fn receive_init(transport: &mut Transport) -> Result<HeaderMap, Close> {
     }
 }
 
-fn refuse(service: &HttpService, refusal: &Refusal) -> Close {
+fn refuse(service: &HttpService, refusal: &HttpError) -> Close {
     service.counters().refused(refusal.code);
     let code = match refusal.code {
         Code::Unavailable | Code::DeadlineExceeded | Code::RateLimited => CloseCode::TryAgainLater,

@@ -2,7 +2,7 @@
 
 use crate::http::credential::VIEW_AS;
 use crate::http::operation::Operation;
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use poem::http::{HeaderMap, HeaderValue, header};
 use serde::Deserialize;
 use serde_json::Value;
@@ -30,7 +30,7 @@ pub enum ClientMessage {
     /// The operation is an error if it is well-formed but unsupported.
     Subscribe {
         id: Id,
-        operation: Result<Operation, Refusal>,
+        operation: Result<Operation, HttpError>,
     },
     Complete(Id),
     Ping,
@@ -108,7 +108,7 @@ impl Close {
     }
 
     pub fn stopping() -> Close {
-        Close::new(CloseCode::ServiceRestart, Refusal::stopping().message)
+        Close::new(CloseCode::ServiceRestart, HttpError::stopping().message)
     }
 
     pub fn internal() -> Close {

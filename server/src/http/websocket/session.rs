@@ -8,7 +8,7 @@ use super::transport::Transport;
 use crate::auth::Caller;
 use crate::http::context::RequestContext;
 use crate::http::execution::{self, AdmittedSubscription};
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use crate::http::service::HttpService;
 use crate::http::{guard, response_memory};
 use bytes::Bytes;
@@ -129,13 +129,13 @@ impl<'a> SocketSession<'a> {
         Ok(())
     }
 
-    fn start(&mut self, id: Id, request: Request) -> Result<(), Refusal> {
+    fn start(&mut self, id: Id, request: Request) -> Result<(), HttpError> {
         let (context, caller) = (self.context, self.caller);
         let limit = context.service.options().http.socket_operations_max;
         if self.operations.len() >= limit {
             let message =
                 format!("This socket has {limit} operations (http.socket_operations_max). Complete one first.");
-            return Err(Refusal::of(Code::RateLimited, message));
+            return Err(HttpError::of(Code::RateLimited, message));
         }
         guard::charge(context, caller, self.database)?;
         if request.is_subscription() {
@@ -195,7 +195,7 @@ impl<'a> SocketSession<'a> {
 }
 
 /// An outage is reported as an error here: after a close, the client would repeat a mutation whose outcome is unknown.
-async fn execute(context: &RequestContext<'_>, caller: &Caller, id: Id, request: Request) -> Result<Step, Refusal> {
+async fn execute(context: &RequestContext<'_>, caller: &Caller, id: Id, request: Request) -> Result<Step, HttpError> {
     let answer = Box::pin(execution::execute(context, caller, request)).await?;
     if let Some(code) = answer.refused {
         return Ok(refused(caller, code, answer.body));
@@ -240,7 +240,7 @@ fn refused(caller: &Caller, code: Code, response: Vec<u8>) -> Step {
 }
 
 /// Counts a refusal in the metrics, and returns it as a response.
-fn record_refusal(context: &RequestContext<'_>, refusal: &Refusal) -> Vec<u8> {
+fn record_refusal(context: &RequestContext<'_>, refusal: &HttpError) -> Vec<u8> {
     context.service.counters().refused(refusal.code);
     refusal.body(context.request_id)
 }

@@ -1,6 +1,6 @@
 //! The SDL for surveyed files. A name that the importer would not find by itself is kept in `@table` or `@column`.
 
-use super::survey::Survey;
+use super::survey::FileSurvey;
 use super::values::{Form, Values};
 use crate::import::read::cell::normalize_name;
 use serde_json::json;
@@ -33,7 +33,7 @@ pub fn texts(titles: &[String]) -> Catalog {
 ///
 /// # Errors
 /// What is wrong with the last names that were tried.
-pub fn declare(survey: &Survey, earlier: &str) -> Result<String, String> {
+pub fn declare(survey: &FileSurvey, earlier: &str) -> Result<String, String> {
     let mut reason = String::new();
     for suffix in SUFFIXES {
         let types = collection(survey, suffix);
@@ -45,7 +45,7 @@ pub fn declare(survey: &Survey, earlier: &str) -> Result<String, String> {
     Err(reason)
 }
 
-fn collection(survey: &Survey, suffix: &str) -> String {
+fn collection(survey: &FileSurvey, suffix: &str) -> String {
     let name = singular(&capitalize(&camel_case(&survey.stem, "row"))) + suffix;
     let (one, many) = sdl::root_fields(&name);
     let mut head = format!("type {name} @collection");

@@ -9,9 +9,9 @@ mod tests;
 mod values;
 
 use super::read::{ReadOptions, RowError, stem};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::path::PathBuf;
-use survey::Survey;
+use survey::FileSurvey;
 use values::Form;
 use vivarium_schema::catalog::Scalar;
 use vivarium_schema::sdl;
@@ -20,25 +20,25 @@ use vivarium_schema::sdl;
 ///
 /// # Errors
 /// When a file cannot be read, or no schema takes it without loss.
-pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions) -> Result<String, Failure> {
-    let mut surveys: Vec<Survey> = Vec::new();
+pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions) -> Result<String, CliError> {
+    let mut surveys: Vec<FileSurvey> = Vec::new();
     for file in files {
         if file.as_os_str() == "-" || file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-            return Err(Failure::new(
+            return Err(CliError::new(
                 Exit::Usage,
                 format!("{} is no file, and it has to be read twice.", file.display()),
             ));
         }
         let name = collection.map_or_else(|| stem(file), str::to_owned);
         let at = surveys.iter().position(|survey| survey.stem == name).unwrap_or_else(|| {
-            surveys.push(Survey::new(name));
+            surveys.push(FileSurvey::new(name));
             surveys.len() - 1
         });
         surveys[at].add(file, options)?;
     }
     let mut sdl = String::new();
     for mut survey in surveys {
-        let refused = |stem: &str, reason: &str| Failure::new(Exit::Refused, format!("{stem}: {reason}"));
+        let refused = |stem: &str, reason: &str| CliError::new(Exit::Refused, format!("{stem}: {reason}"));
         if let Some((title, _)) = survey.columns.iter().find(|(_, values)| values.is_rounded) {
             let reason = format!("\"{title}\" has a number with more digits than a field keeps. Write it as a string.");
             return Err(refused(&survey.stem, &reason));
@@ -57,7 +57,7 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
 }
 
 /// Reads the files as an import would. A column that it refuses, or asks about, is widened, and the answer is false.
-fn verify(survey: &mut Survey, types: &str, options: &ReadOptions) -> Result<bool, Failure> {
+fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result<bool, CliError> {
     let catalog = sdl::declare(types, None).expect("the types were declared, and need no others");
     for file in &survey.files {
         let mut rows = survey::open(file, &catalog, options)?.map_err(|error| survey::refusal(file, &error))?;

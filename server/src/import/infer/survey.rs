@@ -2,9 +2,9 @@
 
 use super::declaration::{self, is_id};
 use super::values::{Values, member};
-use crate::import::Source;
+use crate::import::ImportSource;
 use crate::import::read::{InputError, ReadOptions, RowError, Rows, tagged};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ const KEY_BYTES_MAX: usize = 1_000;
 
 /// The files of one collection, and what they hold.
 #[derive(Default)]
-pub struct Survey {
+pub struct FileSurvey {
     /// The name that the importer looks for.
     pub stem: String,
     /// The files.
@@ -33,17 +33,17 @@ pub struct Survey {
     ids: BTreeMap<String, Option<BTreeSet<u64>>>,
 }
 
-impl Survey {
+impl FileSurvey {
     /// No files yet.
-    pub fn new(stem: String) -> Survey {
-        Survey { stem, ..Survey::default() }
+    pub fn new(stem: String) -> FileSurvey {
+        FileSurvey { stem, ..FileSurvey::default() }
     }
 
     /// Reads a file.
     ///
     /// # Errors
     /// When it cannot be read under any schema.
-    pub fn add(&mut self, file: &Path, options: &ReadOptions) -> Result<(), Failure> {
+    pub fn add(&mut self, file: &Path, options: &ReadOptions) -> Result<(), CliError> {
         self.files.push(file.to_owned());
         let (titles, options) = match open(file, &declaration::texts(&[]), options)? {
             Ok(Rows::Objects(mut objects)) => {
@@ -89,7 +89,7 @@ impl Survey {
         cells: impl Iterator<Item = (String, Value)>,
         options: &ReadOptions,
         add: impl Fn(&mut Values, Value),
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CliError> {
         self.rows += 1;
         for (title, value) in cells {
             let Some(title) = explicit(title.trim(), options) else { continue };
@@ -106,7 +106,7 @@ impl Survey {
                     "{} has more than {COLUMNS_MAX} columns. Put those whose names are data into one object.",
                     self.stem
                 );
-                return Err(Failure::new(Exit::Refused, message));
+                return Err(CliError::new(Exit::Refused, message));
             }
         }
         Ok(())
@@ -114,7 +114,7 @@ impl Survey {
 }
 
 /// The titles of a table, and the options with which they are its header.
-fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), Failure> {
+fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), CliError> {
     let titles = |skip: Option<u64>| {
         let options = ReadOptions { skip, ..options.clone() };
         let titles: Vec<String> = match open(file, &declaration::texts(&[]), &options)? {
@@ -137,7 +137,7 @@ fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOption
         "{}: Line 1 has one name. If it is a title above the header, say --skip {skip}; if it is the header, --skip 0.",
         file.display()
     );
-    Err(Failure::new(Exit::Refused, message))
+    Err(CliError::new(Exit::Refused, message))
 }
 
 /// The titles as `--columns` leaves them.
@@ -161,14 +161,14 @@ fn explicit(title: &str, options: &ReadOptions) -> Option<String> {
 }
 
 /// Begins to read a file into the first collection of a catalog.
-pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Result<Rows, InputError>, Failure> {
-    let source = Source::open(file, "")?;
+pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Result<Rows, InputError>, CliError> {
+    let source = ImportSource::open(file, "")?;
     let begun = Rows::begin(source.reader, &source.name, (catalog, &catalog.collections[0]), options);
-    begun.map_err(|error| Failure::file("read", file, &error))
+    begun.map_err(|error| CliError::file("read", file, &error))
 }
 
 /// The failure for a file that cannot be read as it is.
-pub fn refusal(file: &Path, error: &InputError) -> Failure {
+pub fn refusal(file: &Path, error: &InputError) -> CliError {
     let exit = if error.option == Some("format") { Exit::Usage } else { Exit::Refused };
     // The reader's own words would name the fields that a survey makes up.
     let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
@@ -180,15 +180,15 @@ pub fn refusal(file: &Path, error: &InputError) -> Failure {
         }
         None => error.reason.clone(),
     };
-    Failure::new(exit, format!("{}: {reason}", file.display()))
+    CliError::new(exit, format!("{}: {reason}", file.display()))
 }
 
 /// The failure for a row.
-pub fn failure(file: &Path, error: RowError) -> Failure {
+pub fn failure(file: &Path, error: RowError) -> CliError {
     match error {
-        RowError::Unreadable(error) => Failure::file("read", file, &error),
+        RowError::Unreadable(error) => CliError::file("read", file, &error),
         RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _) => {
-            Failure::new(Exit::Refused, format!("{}, line {}: {}", file.display(), problem.line, problem.reason))
+            CliError::new(Exit::Refused, format!("{}, line {}: {}", file.display(), problem.line, problem.reason))
         }
     }
 }

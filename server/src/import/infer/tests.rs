@@ -6,7 +6,7 @@ use insta::assert_snapshot;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-fn inferred(files: &[(&str, &str)], options: &ReadOptions) -> Result<String, Failure> {
+fn inferred(files: &[(&str, &str)], options: &ReadOptions) -> Result<String, CliError> {
     let folder = tempfile::tempdir().unwrap();
     let write = |(name, text): &(&str, &str)| {
         std::fs::write(folder.path().join(name), text).unwrap();

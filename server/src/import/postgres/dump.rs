@@ -5,7 +5,7 @@ use super::spool::Spool;
 use super::url::DatabaseUrl;
 use crate::decompress::decompress;
 use crate::import::read::{self, ReadOptions};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use jiff::tz::TimeZone;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
@@ -26,7 +26,7 @@ impl Dump {
     ///
     /// # Errors
     /// When there is no folder for temporary files.
-    pub fn new(zone: TimeZone) -> Result<Dump, Failure> {
+    pub fn new(zone: TimeZone) -> Result<Dump, CliError> {
         Ok(Dump { source: Source::default(), spool: Spool::new()?, zone })
     }
 
@@ -34,7 +34,7 @@ impl Dump {
     ///
     /// # Errors
     /// When pg_dump fails, or writes what cannot be imported.
-    pub fn add_database(&mut self, url: &DatabaseUrl, arguments: &[&str]) -> Result<(), Failure> {
+    pub fn add_database(&mut self, url: &DatabaseUrl, arguments: &[&str]) -> Result<(), CliError> {
         let mut command = Program::connecting("pg_dump", url);
         let (program, output) = Program::start(command.args(["--encoding=UTF8", "--no-owner"]).args(arguments))?;
         program.read(output, |text| self.add_text(&format!("The dump of {}", url.public), text))
@@ -44,16 +44,16 @@ impl Dump {
     ///
     /// # Errors
     /// When it cannot be read, or is no whole dump.
-    pub fn add_file(&mut self, path: &Path, options: &ReadOptions) -> Result<(), Failure> {
+    pub fn add_file(&mut self, path: &Path, options: &ReadOptions) -> Result<(), CliError> {
         let unreadable = |error: io::Error| match error.kind() {
             io::ErrorKind::UnexpectedEof => {
-                Failure::new(Exit::Refused, format!("{} is cut short. Get it whole.", path.display()))
+                CliError::new(Exit::Refused, format!("{} is cut short. Get it whole.", path.display()))
             }
-            _ => Failure::file("read", path, &error),
+            _ => CliError::file("read", path, &error),
         };
         let mut restore = Command::new("pg_restore");
         restore.args(["--no-owner", "--file=-"]);
-        let file = crate::import::Source::open(path, "")?;
+        let file = crate::import::ImportSource::open(path, "")?;
         let mut bytes = None;
         if path.is_dir() {
             restore.arg("--").arg(path).stdin(Stdio::null());
@@ -67,7 +67,7 @@ impl Dump {
         }
         let (mut program, output) = Program::start(&mut restore).map_err(|failure| {
             let advice = "It is needed to convert this dump, which is not in the plain format.";
-            Failure::new(failure.exit, format!("{}: {failure} {advice}", file.name))
+            CliError::new(failure.exit, format!("{}: {failure} {advice}", file.name))
         })?;
         std::thread::scope(|scope| {
             if let Some((mut bytes, mut input)) = bytes.zip(program.input()) {
@@ -83,21 +83,21 @@ impl Dump {
         name: &str,
         bytes: Box<dyn Read + Send>,
         options: &ReadOptions,
-        unreadable: impl Fn(io::Error) -> Failure,
-    ) -> Result<(), Failure> {
+        unreadable: impl Fn(io::Error) -> CliError,
+    ) -> Result<(), CliError> {
         let (sample, bytes) = read::peek(bytes).map_err(&unreadable)?;
         let encoding = options.encoding.clone().or_else(|| declared_encoding(&sample));
         let text = read::text(bytes, &ReadOptions { encoding, ..options.clone() }).map_err(unreadable)?;
         self.add_text(
             name,
-            text.map_err(|error| Failure::new(Exit::Refused, format!("{name}: {}", error.reason)))?.reader,
+            text.map_err(|error| CliError::new(Exit::Refused, format!("{name}: {}", error.reason)))?.reader,
         )
     }
 
-    fn add_text(&mut self, name: &str, text: Box<dyn Read + Send>) -> Result<(), Failure> {
+    fn add_text(&mut self, name: &str, text: Box<dyn Read + Send>) -> Result<(), CliError> {
         let failed = |error: Error| {
             let exit = if matches!(error, Error::Io(_)) { Exit::File } else { Exit::Refused };
-            Failure::new(exit, format!("{name}: {error}\nNothing was imported."))
+            CliError::new(exit, format!("{name}: {error}\nNothing was imported."))
         };
         let input = BufReader::with_capacity(1 << 16, text);
         let mut reader = Reader::new(input, std::mem::take(&mut self.source), self.zone.clone());

@@ -3,15 +3,15 @@
 //! Invariant: the slot is never ahead of the position in the database here, so a follower may die at any moment.
 
 use super::layout::Layout;
-use super::position::{self, Entry, Stage, State};
+use super::position::{self, Entry, FollowStage, FollowState};
 use super::psql::{Psql, unexpected};
 use super::slot::{self, Slot, Transaction};
 use super::url::DatabaseUrl;
-use super::{Settings, Tell};
+use super::{OnSummary, PostgresOptions};
 use crate::atomic_file::defer_signal;
 use crate::client::Client;
 use crate::import::send::{CancelFlag, SendError};
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -36,12 +36,12 @@ const GROUP_CHANGES: usize = 1_000;
 pub struct Follower<'a> {
     pub(super) client: &'a Client,
     pub(super) url: &'a DatabaseUrl,
-    pub(super) settings: &'a Settings,
+    pub(super) settings: &'a PostgresOptions,
     pub(super) psql: Psql,
     /// The name of the source.
     pub(super) database: String,
     pub(super) slot: Slot,
-    pub(super) position: Entry<'a, State>,
+    pub(super) position: Entry<'a, FollowState>,
     pub(super) layout: Entry<'a, Layout>,
     /// The log up to here has nothing that is not applied. It may be ahead of the position.
     seen: Lsn,
@@ -54,26 +54,35 @@ pub struct Follower<'a> {
 ///
 /// # Errors
 /// When the source cannot be followed further, with what to do about it.
-pub fn follow(client: &Client, url: &DatabaseUrl, settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+pub fn follow(
+    client: &Client,
+    url: &DatabaseUrl,
+    settings: &PostgresOptions,
+    tell: OnSummary<'_>,
+) -> Result<(), CliError> {
     let mut follower = Follower::connect(client, url, settings)?;
     let stage = follower.position.value.as_ref().map(|state| state.stage).filter(|_| !settings.restart);
-    if matches!(stage, Some(Stage::Reading | Stage::Copying)) {
+    if matches!(stage, Some(FollowStage::Reading | FollowStage::Copying)) {
         output::print_info("An earlier copy was interrupted. Its records are deleted, and all rows are copied again.");
     }
-    let copied = if stage == Some(Stage::Following) { None } else { Some(follower.copy(tell)?) };
+    let copied = if stage == Some(FollowStage::Following) { None } else { Some(follower.copy(tell)?) };
     let advice = follower.slot.advice(url);
     let ended = copied.map_or_else(|| follower.resume(), Ok).and_then(|mapping| follower.run(&mapping));
     match ended {
         Ok(()) => output::print_info(&format!(
             "Stopped. All that was committed before is in; the same command goes on from here.\n{advice}"
         )),
-        Err(failure) => return Err(Failure::new(failure.exit, format!("{failure}\n{advice}"))),
+        Err(failure) => return Err(CliError::new(failure.exit, format!("{failure}\n{advice}"))),
     }
     Ok(())
 }
 
 impl<'a> Follower<'a> {
-    fn connect(client: &'a Client, url: &'a DatabaseUrl, settings: &'a Settings) -> Result<Follower<'a>, Failure> {
+    fn connect(
+        client: &'a Client,
+        url: &'a DatabaseUrl,
+        settings: &'a PostgresOptions,
+    ) -> Result<Follower<'a>, CliError> {
         let mut psql = Psql::connect(url)?;
         let [database, level] = psql.row("SELECT current_database(), current_setting('wal_level')")?;
         if level != "logical" {
@@ -81,12 +90,12 @@ impl<'a> Follower<'a> {
                 "--follow needs wal_level = logical, and the source has {level}. Run ALTER SYSTEM SET wal_level = logical there, and \
                  restart PostgreSQL."
             );
-            return Err(Failure::new(Exit::Refused, message));
+            return Err(CliError::new(Exit::Refused, message));
         }
         let stored = position::read(client, &database)?.0.value.map(|state| state.slot);
         let slot = Slot::named(&stored.clone().unwrap_or_else(Slot::random_name))?;
         let (began, pause) = (Instant::now(), CancelFlag::default());
-        let busy = || Failure::new(Exit::Refused, format!("Another command follows {database} into this database."));
+        let busy = || CliError::new(Exit::Refused, format!("Another command follows {database} into this database."));
         while !slot.lock(&mut psql)? {
             if began.elapsed() > LOCK_WAIT {
                 return Err(busy());
@@ -102,11 +111,11 @@ impl<'a> Follower<'a> {
         Ok(Follower { client, url, settings, psql, database, slot, position, layout, seen, reported_at, applied: 0 })
     }
 
-    fn resume(&mut self) -> Result<Arc<Mapping>, Failure> {
-        let State { time_zone, lsn, .. } = self.position.state();
+    fn resume(&mut self) -> Result<Arc<Mapping>, CliError> {
+        let FollowState { time_zone, lsn, .. } = self.position.state();
         if time_zone != self.settings.read.time_zone {
             let option = time_zone.map_or("without --time-zone".to_owned(), |zone| format!("with --time-zone {zone}"));
-            return Err(Failure::new(
+            return Err(CliError::new(
                 Exit::Usage,
                 format!("The rows were copied {option}. Follow in the same way, or add --restart."),
             ));
@@ -114,11 +123,11 @@ impl<'a> Follower<'a> {
         self.slot.advance(&mut self.psql, lsn)?;
         self.check_layout()?;
         let gone =
-            || Failure::new(Exit::Refused, "The imported tables are gone here. --follow --restart copies them again.");
+            || CliError::new(Exit::Refused, "The imported tables are gone here. --follow --restart copies them again.");
         self.existing()?.map(Arc::new).ok_or_else(gone)
     }
 
-    fn run(&mut self, mapping: &Mapping) -> Result<(), Failure> {
+    fn run(&mut self, mapping: &Mapping) -> Result<(), CliError> {
         let signal = defer_signal(GRACE)?;
         output::print_info(&format!("Following {} from {}. Ctrl-C stops.", self.url.public, self.position.state().lsn));
         let mut failure = match self.until(&signal, mapping) {
@@ -131,8 +140,12 @@ impl<'a> Follower<'a> {
             self.psql.close();
             failure = match Follower::connect(self.client, self.url, self.settings) {
                 // PostgreSQL keeps the lock of a session until it notices that its connection is lost.
-                Err(failure) => Failure::new(Exit::Unreachable, failure.message),
-                Ok(again) if again.position.value.as_ref().is_none_or(|state| state.stage != Stage::Following) => break,
+                Err(failure) => CliError::new(Exit::Unreachable, failure.message),
+                Ok(again)
+                    if again.position.value.as_ref().is_none_or(|state| state.stage != FollowStage::Following) =>
+                {
+                    break;
+                }
                 Ok(again) => {
                     *self = again;
                     output::print_info("Connected again.");
@@ -146,7 +159,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Follows until a signal comes, and then to the end that the log has at that moment.
-    fn until(&mut self, signal: &Receiver<()>, mapping: &Mapping) -> Result<(), Failure> {
+    fn until(&mut self, signal: &Receiver<()>, mapping: &Mapping) -> Result<(), CliError> {
         let mut is_last = false;
         loop {
             let [end] = self.psql.row("SELECT pg_current_wal_flush_lsn()")?;
@@ -165,7 +178,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Applies the next transactions that end up to `end`.
-    fn round(&mut self, mapping: &Mapping, end: Lsn) -> Result<(), Failure> {
+    fn round(&mut self, mapping: &Mapping, end: Lsn) -> Result<(), CliError> {
         let applied = self.position.state().lsn;
         self.slot.advance(&mut self.psql, applied)?;
         let (mut transactions, is_all) = self.slot.peek(&mut self.psql, end)?;
@@ -198,32 +211,37 @@ impl<'a> Follower<'a> {
         mapping: &Mapping,
         group: &[Transaction],
         ignored: &BTreeSet<Name>,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, CliError> {
         let steps = |plan: Plan<'_>| (0..plan.count()).map(|number| plan.step(number).ok()).collect::<Option<Vec<_>>>();
         let Some((steps, last)) = plan(mapping, group, ignored).ok().and_then(steps).zip(group.last()) else {
             return Ok(false);
         };
-        match self.position.commit(steps, Some(State { lsn: last.lsn, ..self.position.state() })) {
+        match self.position.commit(steps, Some(FollowState { lsn: last.lsn, ..self.position.state() })) {
             Err(SendError::Fatal(failure)) if failure.exit != Exit::Refused => Err(failure),
             committed => Ok(committed.is_ok()),
         }
     }
 
-    fn apply(&mut self, mapping: &Mapping, transaction: &Transaction, ignored: &BTreeSet<Name>) -> Result<(), Failure> {
-        let end = State { lsn: transaction.lsn, steps: None, ..self.position.state() };
+    fn apply(
+        &mut self,
+        mapping: &Mapping,
+        transaction: &Transaction,
+        ignored: &BTreeSet<Name>,
+    ) -> Result<(), CliError> {
+        let end = FollowState { lsn: transaction.lsn, steps: None, ..self.position.state() };
         let applied =
             plan(mapping, std::slice::from_ref(transaction), ignored).and_then(|plan| self.position.apply(&plan, &end));
         applied.map_err(|failure| match failure.exit {
             Exit::Refused => {
                 let advice = "All before it is in. If a change of the schema here lets it fit, run the command again; else add --restart.";
-                Failure::new(Exit::Refused, format!("The transaction that ends at {} cannot be applied. {failure}\n{advice}", end.lsn))
+                CliError::new(Exit::Refused, format!("The transaction that ends at {} cannot be applied. {failure}\n{advice}", end.lsn))
             }
             _ => failure,
         })
     }
 
     /// Returns the tables whose changes do not count.
-    fn check_layout(&mut self) -> Result<BTreeSet<Name>, Failure> {
+    fn check_layout(&mut self) -> Result<BTreeSet<Name>, CliError> {
         let (now, ignored) = Layout::read(&mut self.psql)?;
         self.layout.value.as_ref().unwrap_or(&Layout::default()).admit(&now)?;
         if self.layout.value.as_ref() != Some(&now) {
@@ -233,9 +251,9 @@ impl<'a> Follower<'a> {
     }
 
     /// Says what was applied, and moves position and slot past a log that had nothing.
-    fn report(&mut self) -> Result<(), Failure> {
+    fn report(&mut self) -> Result<(), CliError> {
         if self.seen > self.position.state().lsn {
-            self.position.set(Some(State { lsn: self.seen, ..self.position.state() }))?;
+            self.position.set(Some(FollowState { lsn: self.seen, ..self.position.state() }))?;
         }
         let lsn = self.position.state().lsn;
         self.slot.advance(&mut self.psql, lsn)?;
@@ -247,7 +265,11 @@ impl<'a> Follower<'a> {
     }
 }
 
-fn plan<'m>(mapping: &'m Mapping, transactions: &[Transaction], ignored: &BTreeSet<Name>) -> Result<Plan<'m>, Failure> {
+fn plan<'m>(
+    mapping: &'m Mapping,
+    transactions: &[Transaction],
+    ignored: &BTreeSet<Name>,
+) -> Result<Plan<'m>, CliError> {
     let mut changes = NetChanges::new(mapping);
     for text in transactions.iter().flat_map(|transaction| &transaction.messages) {
         let mut message = Message::parse(text).ok_or_else(|| unexpected("a change cannot be read."))?;
@@ -260,7 +282,7 @@ fn plan<'m>(mapping: &'m Mapping, transactions: &[Transaction], ignored: &BTreeS
             }
             _ => {}
         }
-        changes.add(message).map_err(|reason| Failure::new(Exit::Refused, reason))?;
+        changes.add(message).map_err(|reason| CliError::new(Exit::Refused, reason))?;
     }
     Ok(Plan::of(changes))
 }

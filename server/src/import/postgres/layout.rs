@@ -1,7 +1,7 @@
 //! The shape of the source's tables. The log has rows and no DDL, so a follower compares this after each read of the log.
 
 use super::psql::Psql;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_sql::dump::Name;
@@ -56,7 +56,7 @@ impl Layout {
     ///
     /// # Errors
     /// When the log does not say enough about the changes of a table; those of psql.
-    pub fn read(psql: &mut Psql) -> Result<(Layout, BTreeSet<Name>), Failure> {
+    pub fn read(psql: &mut Psql) -> Result<(Layout, BTreeSet<Name>), CliError> {
         let (mut layout, mut ignored, mut obstacles) = (Layout::default(), BTreeSet::new(), Vec::new());
         for [schema, name, written, kind, shape, file, columns] in psql.query(TABLES)? {
             obstacles.extend(match kind.as_str() {
@@ -81,14 +81,14 @@ impl Layout {
             "PostgreSQL's log does not say which rows change in some tables. Run there:\n{}",
             obstacles.join("\n")
         );
-        Err(Failure::new(Exit::Refused, message))
+        Err(CliError::new(Exit::Refused, message))
     }
 
     /// Checks that rows of the tables as they are `now` still mean the same.
     ///
     /// # Errors
     /// With the tables that were changed, created or dropped.
-    pub fn admit(&self, now: &Layout) -> Result<(), Failure> {
+    pub fn admit(&self, now: &Layout) -> Result<(), CliError> {
         let is_changed = |name: &&String| match (self.0.get(*name), now.0.get(*name)) {
             (Some(old), Some(new)) => old.shape != new.shape || (old.file != new.file && old.columns != new.columns),
             _ => true,
@@ -102,6 +102,6 @@ impl Layout {
             "The schema of the source has changed: {names}. No later change was applied.\nChange the schema here to match (--dry-run \
              writes one), then copy all rows again with --follow --restart."
         );
-        Err(Failure::new(Exit::Refused, message))
+        Err(CliError::new(Exit::Refused, message))
     }
 }

@@ -1,12 +1,14 @@
 //! Writes the rows of a dump: records through the importer, and then the links between them. Idempotent.
 
 use super::spool::{self, Frames, Spool};
-use super::{Settings, Tell, position};
+use super::{OnSummary, PostgresOptions, position};
 use crate::client::Client;
-use crate::import::read::{Next, Problem, Row, RowError};
+use crate::import::read::{NextRow, Row, RowError, RowProblem};
 use crate::import::send::SendError;
-use crate::import::{Destination, ImportError, Job, Options, Rejects, Source, SourceIdentity, Summary, import};
-use crate::terminal::{Exit, Failure};
+use crate::import::{
+    Destination, ImportError, ImportOptions, ImportSource, Job, Rejects, SourceIdentity, Summary, import,
+};
+use crate::terminal::{CliError, Exit};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::PathBuf;
@@ -26,9 +28,9 @@ pub fn load(
     client: &Client,
     (mapping, mut spool): (&Arc<Mapping>, Spool),
     name: &str,
-    settings: &Settings,
-    tell: Tell<'_>,
-) -> Result<(), Failure> {
+    settings: &PostgresOptions,
+    tell: OnSummary<'_>,
+) -> Result<(), CliError> {
     let rejects = |at: usize| {
         let file = format!("{name}.{}.rejects.jsonl", mapping.tables[at].name).replace('/', "_");
         settings.keep_going.then(|| Rejects::to(PathBuf::from(file))).transpose()
@@ -39,7 +41,7 @@ pub fn load(
     for at in records {
         let (table, own) = (&mapping.tables[at], Arc::clone(mapping));
         let frames = spool.take(table.source)?;
-        let source = Source {
+        let source = ImportSource {
             name: format!("{name}, table {}", table.name),
             identity: SourceIdentity::of(""),
             bytes: Some(frames.length()),
@@ -48,7 +50,7 @@ pub fn load(
         let parser = Box::new(move |frames| self::records(own, at, frames));
         jobs.push(Job { collection: table.collection_id, source, rejects: rejects(at)?, parser: Some(parser) });
     }
-    let options = Options { on_conflict: settings.on_conflict, is_ordered: true, ..Options::default() };
+    let options = ImportOptions { on_conflict: settings.on_conflict, is_ordered: true, ..ImportOptions::default() };
     let destination = Destination::Server(client.clone());
     import(&destination, mapping.catalog(), jobs, &options, |summary, _| tell(summary))
         .map_err(|(ended, records)| ended.failure(records))?;
@@ -67,7 +69,7 @@ fn records(
     mapping: Arc<Mapping>,
     at: usize,
     frames: Box<dyn Read + Send>,
-) -> std::io::Result<Box<dyn Iterator<Item = Next>>> {
+) -> std::io::Result<Box<dyn Iterator<Item = NextRow>>> {
     let mut seen = BTreeMap::new();
     let record = move |row: std::io::Result<(u64, Vec<Datum>)>| {
         let (line, cells) = row.map_err(RowError::Unreadable)?;
@@ -78,7 +80,7 @@ fn records(
         }
         let invalid = |(field, reason)| {
             let values = Vec::from_iter(cells.iter().map(|cell| cell.text().unwrap_or("\\N")));
-            RowError::Invalid(Problem { line, field, reason }, values.join("\t"))
+            RowError::Invalid(RowProblem { line, field, reason }, values.join("\t"))
         };
         let mut record = mapping.fields(at, &cells).map_err(invalid)?;
         record.insert("id".to_owned(), id.to_string().into());
@@ -95,7 +97,7 @@ struct Linker<'a> {
 }
 
 impl Linker<'_> {
-    fn all(mut self, mapping: &Mapping, at: usize, frames: Frames) -> Result<Summary, Failure> {
+    fn all(mut self, mapping: &Mapping, at: usize, frames: Frames) -> Result<Summary, CliError> {
         let began = Instant::now();
         let mut rows = spool::rows(Box::new(frames)).map_err(spool::failed)?.peekable();
         while rows.peek().is_some() {
@@ -115,7 +117,7 @@ impl Linker<'_> {
     }
 
     /// Bisects a batch that is refused, down to the links that do not fit.
-    fn send(&mut self, links: &[(u64, Step)]) -> Result<(), Failure> {
+    fn send(&mut self, links: &[(u64, Step)]) -> Result<(), CliError> {
         let batch = ChangeBatch { position: None, steps: links.iter().map(|(_, step)| step.clone()).collect() };
         let reason = match position::send(self.client, &batch) {
             Ok(_) => {
@@ -129,14 +131,14 @@ impl Linker<'_> {
             Err(SendError::Fatal(failure)) => return Err(failure),
         };
         match links {
-            [] => Err(Failure::new(Exit::Refused, reason)),
+            [] => Err(CliError::new(Exit::Refused, reason)),
             [(line, step)] => self.reject(*line, reason, &serde_json::json!(step).to_string()),
             _ => links.chunks(links.len().div_ceil(2)).try_for_each(|half| self.send(half)),
         }
     }
 
-    fn reject(&mut self, line: u64, reason: String, row: &str) -> Result<(), Failure> {
-        let problem = Problem::of_line(line, reason);
+    fn reject(&mut self, line: u64, reason: String, row: &str) -> Result<(), CliError> {
+        let problem = RowProblem::of_line(line, reason);
         let Some(rejects) = &mut self.rejects else {
             return Err(ImportError::Row(problem, self.summary.source.clone(), None).failure(0));
         };

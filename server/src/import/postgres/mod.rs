@@ -15,9 +15,9 @@ mod snapshot;
 mod spool;
 mod url;
 
-use super::{ReadOptions, Tell, read};
+use super::{OnSummary, ReadOptions, read};
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use dump::Dump;
 use jiff::tz::TimeZone;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ use url::DatabaseUrl;
 use vivarium_schema::database::bulk::OnConflict;
 
 /// How a database is imported.
-pub struct Settings {
+pub struct PostgresOptions {
     /// Of these, the encoding and the time zone count.
     pub read: ReadOptions,
     /// How to treat existing records with different values.
@@ -47,7 +47,12 @@ pub struct Settings {
 ///
 /// # Errors
 /// A dump, the server, or a row that does not fit.
-pub fn import_files(client: &Client, files: &[PathBuf], settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+pub fn import_files(
+    client: &Client,
+    files: &[PathBuf],
+    settings: &PostgresOptions,
+    tell: OnSummary<'_>,
+) -> Result<(), CliError> {
     let mut dump = Dump::new(settings.zone()?)?;
     files.iter().try_for_each(|file| dump.add_file(file, &settings.read))?;
     let stem = files.first().and_then(|file| file.file_prefix()).filter(|stem| *stem != "-");
@@ -58,7 +63,12 @@ pub fn import_files(client: &Client, files: &[PathBuf], settings: &Settings, tel
 ///
 /// # Errors
 /// Either database, or a row that does not fit.
-pub fn import_database(client: &Client, url: &str, settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+pub fn import_database(
+    client: &Client,
+    url: &str,
+    settings: &PostgresOptions,
+    tell: OnSummary<'_>,
+) -> Result<(), CliError> {
     let (url, zone) = (DatabaseUrl::parse(url)?, settings.zone()?);
     if url.password.is_some() {
         output::print_info(
@@ -77,7 +87,13 @@ pub fn import_database(client: &Client, url: &str, settings: &Settings, tell: Te
     import(client, dump, &url.database().unwrap_or_else(|| "dump".to_owned()), settings, tell)
 }
 
-fn import(client: &Client, dump: Dump, name: &str, settings: &Settings, tell: Tell<'_>) -> Result<(), Failure> {
+fn import(
+    client: &Client,
+    dump: Dump,
+    name: &str,
+    settings: &PostgresOptions,
+    tell: OnSummary<'_>,
+) -> Result<(), CliError> {
     if settings.dry_run {
         return schema::propose(&dump.source, name, settings);
     }
@@ -85,10 +101,10 @@ fn import(client: &Client, dump: Dump, name: &str, settings: &Settings, tell: Te
     load::load(client, (&mapping, dump.spool), name, settings, tell)
 }
 
-impl Settings {
+impl PostgresOptions {
     /// The zone of timestamps that have none.
-    fn zone(&self) -> Result<TimeZone, Failure> {
+    fn zone(&self) -> Result<TimeZone, CliError> {
         let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::datetime::zone);
-        zone.map_err(|error| Failure::new(Exit::Usage, error.reason))
+        zone.map_err(|error| CliError::new(Exit::Usage, error.reason))
     }
 }

@@ -5,7 +5,7 @@
 use super::layout::Layout;
 use crate::client::Client;
 use crate::import::send::{CancelFlag, SendError, with_retries};
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -19,11 +19,11 @@ const BATCH_BYTES: usize = 8 << 20;
 /// What a follower has done.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct State {
+pub struct FollowState {
     /// The name of its replication slot.
     pub slot: String,
     /// What it is doing.
-    pub stage: Stage,
+    pub stage: FollowStage,
     /// Its `--time-zone`.
     pub time_zone: Option<String>,
     /// Every transaction that ends here or before is applied.
@@ -35,7 +35,7 @@ pub struct State {
 /// The stages, in their order. One that is interrupted before the last begins anew, because its snapshot is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Stage {
+pub enum FollowStage {
     /// It reads a snapshot, and deletes the records of an earlier one.
     Reading,
     /// It writes the snapshot's rows.
@@ -53,22 +53,22 @@ pub struct Entry<'c, T> {
 }
 
 /// The entries of one source.
-pub type Entries<'c> = (Entry<'c, State>, Entry<'c, Layout>);
+pub type Entries<'c> = (Entry<'c, FollowState>, Entry<'c, Layout>);
 
 /// Reads the entries of a source, by the name of its database.
 ///
 /// # Errors
 /// Those of the server.
-pub fn read<'c>(client: &'c Client, database: &str) -> Result<Entries<'c>, Failure> {
+pub fn read<'c>(client: &'c Client, database: &str) -> Result<Entries<'c>, CliError> {
     Ok((Entry::read(client, format!("position/{database}"))?, Entry::read(client, format!("tables/{database}"))?))
 }
 
 impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
-    fn read(client: &'c Client, key: String) -> Result<Entry<'c, T>, Failure> {
+    fn read(client: &'c Client, key: String) -> Result<Entry<'c, T>, CliError> {
         let position = Some(Position { key: key.clone(), expected: Value::Null, next: Value::Null });
         let found = send(client, &ChangeBatch { position, steps: Vec::new() }).map_err(failure)?.position;
         let value = serde_json::from_value(found).map_err(|error| {
-            Failure::new(
+            CliError::new(
                 Exit::Refused,
                 format!("The entry {key} of the bucket vivarium.import cannot be read: {error}."),
             )
@@ -80,7 +80,7 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
     ///
     /// # Errors
     /// When another process has changed it; those of the server.
-    pub fn set(&mut self, next: Option<T>) -> Result<(), Failure> {
+    pub fn set(&mut self, next: Option<T>) -> Result<(), CliError> {
         self.commit(Vec::new(), next).map_err(failure)
     }
 
@@ -99,13 +99,13 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
             return Ok(written);
         }
         let message = "The follower's position was changed by another one, or by a restore. Run the command again.";
-        Err(SendError::Fatal(Failure::new(Exit::Refused, message)))
+        Err(SendError::Fatal(CliError::new(Exit::Refused, message)))
     }
 }
 
-impl Entry<'_, State> {
+impl Entry<'_, FollowState> {
     /// The state, once there is one.
-    pub fn state(&self) -> State {
+    pub fn state(&self) -> FollowState {
         self.value.clone().expect("a follower has written its state")
     }
 
@@ -113,8 +113,8 @@ impl Entry<'_, State> {
     ///
     /// # Errors
     /// A step that does not fit; those of the server.
-    pub fn apply(&mut self, plan: &Plan<'_>, end: &State) -> Result<(), Failure> {
-        let refused = |message: String| Failure::new(Exit::Refused, message);
+    pub fn apply(&mut self, plan: &Plan<'_>, end: &FollowState) -> Result<(), CliError> {
+        let refused = |message: String| CliError::new(Exit::Refused, message);
         let (mut done, count) = self.state().steps.unwrap_or((0, plan.count()));
         if count != plan.count() {
             return Err(refused(
@@ -128,7 +128,7 @@ impl Entry<'_, State> {
             let next = if done + taken == count {
                 end.clone()
             } else {
-                State { steps: Some((done + taken, count)), ..self.state() }
+                FollowState { steps: Some((done + taken, count)), ..self.state() }
             };
             match (self.commit(steps, Some(next.clone())), first) {
                 (Ok(()), _) => limit = BATCH_STEPS.min(2 * limit),
@@ -150,7 +150,7 @@ impl Entry<'_, State> {
     }
 
     /// Clears a collection part by part. That can be repeated, so the position stays meanwhile.
-    fn clear(&self, mut step: Step) -> Result<(), Failure> {
+    fn clear(&self, mut step: Step) -> Result<(), CliError> {
         loop {
             let sent = self.send(vec![step.clone()], json!(self.value));
             let Action::Clear { after, first, .. } = &mut step.action else { return Ok(()) };
@@ -184,9 +184,9 @@ pub fn send(client: &Client, batch: &ChangeBatch) -> Result<ChangesWritten, Send
     with_retries(client, &CancelFlag::default(), || client.import_changes(&body))
 }
 
-fn failure(error: SendError) -> Failure {
+fn failure(error: SendError) -> CliError {
     match error {
-        SendError::TooLarge(reason) => Failure::new(Exit::Refused, reason),
+        SendError::TooLarge(reason) => CliError::new(Exit::Refused, reason),
         SendError::Fatal(failure) => failure,
     }
 }

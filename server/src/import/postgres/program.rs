@@ -1,7 +1,7 @@
 //! Runs one of PostgreSQL's client programs, and reads what it writes. The program ends when its handle is dropped.
 
 use super::url::DatabaseUrl;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
@@ -42,12 +42,12 @@ impl Program {
     ///
     /// # Errors
     /// When it is not installed.
-    pub fn start(command: &mut Command) -> Result<(Program, ChildStdout), Failure> {
+    pub fn start(command: &mut Command) -> Result<(Program, ChildStdout), CliError> {
         let name = command.get_program().display().to_string();
         let failed = |error: io::Error| {
             let advice =
                 if error.kind() == ErrorKind::NotFound { " Install PostgreSQL's client programs." } else { "" };
-            Failure::new(Exit::File, format!("Cannot run {name}: {error}.{advice}"))
+            CliError::new(Exit::File, format!("Cannot run {name}: {error}.{advice}"))
         };
         let messages = tempfile::tempfile().map_err(super::spool::failed)?;
         let mut child =
@@ -71,8 +71,9 @@ impl Program {
     ///
     /// # Errors
     /// What it said, if it failed. [`Exit::Unreachable`] if a connection failed.
-    pub fn wait(&mut self) -> Result<(), Failure> {
-        let status = self.child.wait().map_err(|error| Failure::new(Exit::File, format!("{}: {error}.", self.name)))?;
+    pub fn wait(&mut self) -> Result<(), CliError> {
+        let status =
+            self.child.wait().map_err(|error| CliError::new(Exit::File, format!("{}: {error}.", self.name)))?;
         if status.success() {
             return Ok(());
         }
@@ -82,7 +83,7 @@ impl Program {
         let said = said.map_or_else(|error| error.to_string(), |()| String::from_utf8_lossy(&last).trim().to_owned());
         // psql has a status for it; pg_dump has only its words.
         let is_lost = (self.name == "psql" && status.code() != Some(3)) || said.contains("connection to server");
-        Err(Failure::new(
+        Err(CliError::new(
             if is_lost { Exit::Unreachable } else { Exit::Refused },
             format!("{} failed ({status}):\n{said}", self.name),
         ))
@@ -95,8 +96,8 @@ impl Program {
     pub fn read<T>(
         mut self,
         output: ChildStdout,
-        read: impl FnOnce(Box<dyn Read + Send>) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+        read: impl FnOnce(Box<dyn Read + Send>) -> Result<T, CliError>,
+    ) -> Result<T, CliError> {
         let has_ended = Arc::new(AtomicBool::new(false));
         let result = read(Box::new(output.chain(EndMark(Arc::clone(&has_ended)))));
         if has_ended.load(Ordering::Relaxed) { self.wait().and(result) } else { result }

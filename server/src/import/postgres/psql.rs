@@ -2,7 +2,7 @@
 
 use super::program::Program;
 use super::url::DatabaseUrl;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
@@ -21,16 +21,16 @@ impl Psql {
     ///
     /// # Errors
     /// When psql cannot be run. A connection fails at the first statement.
-    pub fn connect(url: &DatabaseUrl) -> Result<Psql, Failure> {
+    pub fn connect(url: &DatabaseUrl) -> Result<Psql, CliError> {
         Psql::start(Program::connecting("psql", url).process_group(0))
     }
 
     /// As [`Psql::connect`], for the replication protocol. Ctrl-C cancels its command.
-    pub fn replicate(url: &DatabaseUrl) -> Result<Psql, Failure> {
+    pub fn replicate(url: &DatabaseUrl) -> Result<Psql, CliError> {
         Psql::start(&mut Program::connecting("psql", &url.for_replication()))
     }
 
-    fn start(command: &mut Command) -> Result<Psql, Failure> {
+    fn start(command: &mut Command) -> Result<Psql, CliError> {
         command.args([
             "--no-psqlrc",
             "--quiet",
@@ -48,17 +48,17 @@ impl Psql {
     ///
     /// # Errors
     /// What psql said.
-    pub fn query<const COLUMNS: usize>(&mut self, query: &str) -> Result<Vec<[String; COLUMNS]>, Failure> {
+    pub fn query<const COLUMNS: usize>(&mut self, query: &str) -> Result<Vec<[String; COLUMNS]>, CliError> {
         self.command(&format!("COPY ({query}) TO STDOUT"))
     }
 
     /// The one row of a query.
-    pub fn row<const COLUMNS: usize>(&mut self, query: &str) -> Result<[String; COLUMNS], Failure> {
+    pub fn row<const COLUMNS: usize>(&mut self, query: &str) -> Result<[String; COLUMNS], CliError> {
         self.query(query)?.pop().ok_or_else(|| unexpected("no row"))
     }
 
     /// Runs a statement whose values have no tabs, line ends or backslashes, unless it is a `COPY`.
-    pub fn command<const COLUMNS: usize>(&mut self, statement: &str) -> Result<Vec<[String; COLUMNS]>, Failure> {
+    pub fn command<const COLUMNS: usize>(&mut self, statement: &str) -> Result<Vec<[String; COLUMNS]>, CliError> {
         let mut rows = Vec::new();
         self.each(statement, |row| {
             rows.push(row);
@@ -71,8 +71,8 @@ impl Psql {
     pub fn each<const COLUMNS: usize>(
         &mut self,
         statement: &str,
-        mut take: impl FnMut([String; COLUMNS]) -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
+        mut take: impl FnMut([String; COLUMNS]) -> Result<(), CliError>,
+    ) -> Result<(), CliError> {
         // `COPY` never writes the line that ends its data.
         if self.input.write_all(format!("{statement};\n\\echo '\\\\.'\n").as_bytes()).is_err() {
             return Err(self.ended());
@@ -85,7 +85,7 @@ impl Psql {
                 Some(b"\\.") => return Ok(()),
                 Some(row) => copy::read(row).map_err(unexpected)?,
                 None if read.is_ok_and(|bytes| bytes == ITEM_BYTES_MAX) => {
-                    return Err(Failure::new(
+                    return Err(CliError::new(
                         Exit::Refused,
                         format!("A row has more than {} MiB.", ITEM_BYTES_MAX >> 20),
                     ));
@@ -102,12 +102,12 @@ impl Psql {
         self.program.end();
     }
 
-    fn ended(&mut self) -> Failure {
-        self.program.wait().err().unwrap_or_else(|| Failure::new(Exit::Unreachable, "psql has ended."))
+    fn ended(&mut self) -> CliError {
+        self.program.wait().err().unwrap_or_else(|| CliError::new(Exit::Unreachable, "psql has ended."))
     }
 }
 
 /// The failure for an answer that cannot be read.
-pub fn unexpected(what: &str) -> Failure {
-    Failure::new(Exit::Refused, format!("PostgreSQL's answer is not the expected one: {what}"))
+pub fn unexpected(what: &str) -> CliError {
+    CliError::new(Exit::Refused, format!("PostgreSQL's answer is not the expected one: {what}"))
 }

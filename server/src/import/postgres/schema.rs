@@ -1,8 +1,8 @@
 //! The schema of an import: the server's own if it has the source's tables, or else that with their translation added.
 
-use super::Settings;
+use super::PostgresOptions;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -28,13 +28,13 @@ struct Declared {
 ///
 /// # Errors
 /// When the file has other content, which may be the user's edits; those of [`prepare`].
-pub fn propose(source: &Source, name: &str, settings: &Settings) -> Result<(), Failure> {
+pub fn propose(source: &Source, name: &str, settings: &PostgresOptions) -> Result<(), CliError> {
     let translation = translated(source, &Catalog::default(), settings)?;
     let file = format!("{}.graphql", name.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "_"));
     let path = Path::new(&file);
     if std::fs::read(path).ok().as_deref() != Some(translation.sdl.as_bytes()) {
         let written = std::fs::File::create_new(path).and_then(|mut new| new.write_all(translation.sdl.as_bytes()));
-        written.map_err(|error| Failure::file("create", path, &error))?;
+        written.map_err(|error| CliError::file("create", path, &error))?;
     }
     output::print_info(&format!(
         "The schema is in {file}. Nothing was imported. To change it first: edit it, then `vivarium schema apply {file}`."
@@ -46,7 +46,7 @@ pub fn propose(source: &Source, name: &str, settings: &Settings) -> Result<(), F
 ///
 /// # Errors
 /// With `--strict`, when something is not carried over. When the server's tables do not fit the source's.
-pub fn prepare(client: &Client, source: &Source, settings: &Settings) -> Result<Mapping, Failure> {
+pub fn prepare(client: &Client, source: &Source, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     let (catalog, version) = fetch(client)?;
     if Mapping::overlaps(source, &catalog) {
         translated(source, &Catalog::default(), settings)?;
@@ -59,7 +59,7 @@ pub fn prepare(client: &Client, source: &Source, settings: &Settings) -> Result<
         let reason = applied["reason"].as_str().or(applied["errors"][0]["message"].as_str());
         let message =
             format!("The server does not take the schema: {}", reason.unwrap_or("Another client has changed it."));
-        return Err(Failure::new(Exit::Refused, message));
+        return Err(CliError::new(Exit::Refused, message));
     }
     map(source, &fetch(client)?.0, settings)
 }
@@ -68,38 +68,38 @@ pub fn prepare(client: &Client, source: &Source, settings: &Settings) -> Result<
 ///
 /// # Errors
 /// When it has some that do not fit.
-pub fn existing(client: &Client, source: &Source, settings: &Settings) -> Result<Option<Mapping>, Failure> {
+pub fn existing(client: &Client, source: &Source, settings: &PostgresOptions) -> Result<Option<Mapping>, CliError> {
     let (catalog, _) = fetch(client)?;
     Mapping::overlaps(source, &catalog).then(|| map(source, &catalog, settings)).transpose()
 }
 
-fn map(source: &Source, catalog: &Catalog, settings: &Settings) -> Result<Mapping, Failure> {
+fn map(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
         let advice = "Import into an empty database, or apply a schema that fits: --dry-run writes one.";
-        Failure::new(
+        CliError::new(
             Exit::Refused,
             format!("The database has tables of the source, but its schema does not fit. {reason}\n{advice}"),
         )
     })
 }
 
-fn fetch(client: &Client) -> Result<(Catalog, u32), Failure> {
+fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
     let Declared { sdl, version } = client.admin_field("{ schema { sdl version } }", &json!({}))?;
     let catalog = if sdl.trim().is_empty() { Ok(Catalog::default()) } else { sdl::declare(&sdl, None) };
-    let unknown = |_| Failure::new(Exit::Refused, "The server's schema has words that this release does not know.");
+    let unknown = |_| CliError::new(Exit::Refused, "The server's schema has words that this release does not know.");
     Ok((catalog.map_err(unknown)?, version))
 }
 
 /// Translates, and says what is not carried over.
-fn translated(source: &Source, catalog: &Catalog, settings: &Settings) -> Result<Translation, Failure> {
+fn translated(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
     let timestamps = if settings.read.time_zone.is_some() { Timestamps::Zoned } else { Timestamps::Unzoned };
-    let translation = translate(source, catalog, timestamps).map_err(|reason| Failure::new(Exit::Refused, reason))?;
+    let translation = translate(source, catalog, timestamps).map_err(|reason| CliError::new(Exit::Refused, reason))?;
     if translation.remarks.is_empty() {
         return Ok(translation);
     }
     output::print_info(&report(&translation.remarks));
     if settings.strict {
-        return Err(Failure::new(
+        return Err(CliError::new(
             Exit::Refused,
             "--strict refuses what is not carried over as it is. Nothing was imported.",
         ));

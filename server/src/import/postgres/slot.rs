@@ -2,7 +2,7 @@
 
 use super::psql::{Psql, unexpected};
 use super::url::DatabaseUrl;
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use vivarium_sql::dump::Lsn;
 
 /// PostgreSQL ends a read at the first commit behind this many messages.
@@ -34,11 +34,11 @@ impl Slot {
     ///
     /// # Errors
     /// When it is not one that PostgreSQL takes.
-    pub fn named(name: &str) -> Result<Slot, Failure> {
+    pub fn named(name: &str) -> Result<Slot, CliError> {
         let is_valid = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
         is_valid
             .then(|| Slot(name.to_owned()))
-            .ok_or_else(|| Failure::new(Exit::Refused, "The stored name of the slot is none."))
+            .ok_or_else(|| CliError::new(Exit::Refused, "The stored name of the slot is none."))
     }
 
     /// Its name.
@@ -47,12 +47,12 @@ impl Slot {
     }
 
     /// Takes the lock that keeps other followers of this slot away for as long as the session lasts.
-    pub fn lock(&self, psql: &mut Psql) -> Result<bool, Failure> {
+    pub fn lock(&self, psql: &mut Psql) -> Result<bool, CliError> {
         Ok(psql.row(&format!("SELECT pg_try_advisory_lock(hashtextextended('{}', 0))", self.0))? == ["t"])
     }
 
     /// Creates it. Returns where it begins, and the name of the snapshot there, which lasts as long as the session.
-    pub fn create(&self, url: &DatabaseUrl) -> Result<(Lsn, String, Psql), Failure> {
+    pub fn create(&self, url: &DatabaseUrl) -> Result<(Lsn, String, Psql), CliError> {
         let mut psql = Psql::replicate(url)?;
         let created =
             psql.command(&format!("CREATE_REPLICATION_SLOT {} LOGICAL test_decoding EXPORT_SNAPSHOT", self.0))?.pop();
@@ -64,7 +64,7 @@ impl Slot {
     }
 
     /// Drops it, if it exists.
-    pub fn drop(&self, psql: &mut Psql) -> Result<(), Failure> {
+    pub fn drop(&self, psql: &mut Psql) -> Result<(), CliError> {
         psql.query::<1>(&format!("SELECT pg_drop_replication_slot(slot_name) FROM {}", self.row())).map(drop)
     }
 
@@ -72,7 +72,7 @@ impl Slot {
     ///
     /// # Errors
     /// When changes are lost; those of psql.
-    pub fn advance(&self, psql: &mut Psql, applied: Lsn) -> Result<(), Failure> {
+    pub fn advance(&self, psql: &mut Psql, applied: Lsn) -> Result<(), CliError> {
         let found =
             psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
         let reason = match found.first() {
@@ -90,14 +90,14 @@ impl Slot {
         };
         let advice =
             "Changes are missing here. --follow --restart deletes the imported records and copies all rows again.";
-        Err(Failure::new(Exit::Refused, format!("The replication slot {} {reason}.\n{advice}", self.0)))
+        Err(CliError::new(Exit::Refused, format!("The replication slot {} {reason}.\n{advice}", self.0)))
     }
 
     /// The first transactions in it, and whether they are all that end up to `end`.
     ///
     /// # Errors
     /// When one is too long; those of psql.
-    pub fn peek(&self, psql: &mut Psql, end: Lsn) -> Result<(Vec<Transaction>, bool), Failure> {
+    pub fn peek(&self, psql: &mut Psql, end: Lsn) -> Result<(Vec<Transaction>, bool), CliError> {
         let mut limit = MESSAGES_FIRST;
         loop {
             // A custom message may hold any bytes.
@@ -144,7 +144,7 @@ struct Read {
 }
 
 impl Read {
-    fn add(&mut self, at: &str, message: String) -> Result<(), Failure> {
+    fn add(&mut self, at: &str, message: String) -> Result<(), CliError> {
         self.rows += 1;
         if self.bytes > READ_BYTES {
             self.is_cut = true;
@@ -162,11 +162,11 @@ impl Read {
         let message = format!(
             "A transaction of the source has more than {size} MiB of changes. Copy all rows again with --follow --restart."
         );
-        Err(Failure::new(Exit::Refused, message))
+        Err(CliError::new(Exit::Refused, message))
     }
 }
 
 /// Reads a position in the log.
-pub fn lsn(text: &str) -> Result<Lsn, Failure> {
+pub fn lsn(text: &str) -> Result<Lsn, CliError> {
     Lsn::parse(text).ok_or_else(|| unexpected(text))
 }

@@ -4,10 +4,10 @@ use super::dump::Dump;
 use super::follow::Follower;
 use super::layout::Layout;
 use super::load::load;
-use super::position::{Stage, State};
+use super::position::{FollowStage, FollowState};
 use super::psql::Psql;
-use super::{Tell, schema};
-use crate::terminal::{Exit, Failure, output};
+use super::{OnSummary, schema};
+use crate::terminal::{CliError, Exit, output};
 use std::io::Read;
 use std::sync::Arc;
 use vivarium_sql::dump::{Mapping, Plan};
@@ -17,7 +17,7 @@ impl Follower<'_> {
     ///
     /// # Errors
     /// When the source cannot be followed, or the collections have records of another origin; those of an import.
-    pub fn copy(&mut self, tell: Tell<'_>) -> Result<Arc<Mapping>, Failure> {
+    pub fn copy(&mut self, tell: OnSummary<'_>) -> Result<Arc<Mapping>, CliError> {
         Layout::read(&mut self.psql)?;
         let existing = self.existing()?;
         let is_first = self.position.value.is_none();
@@ -25,32 +25,33 @@ impl Follower<'_> {
             self.refuse_records(&mapping)?;
         }
         let (slot, time_zone) = (self.slot.name().to_owned(), self.settings.read.time_zone.clone());
-        self.position.set(Some(State {
+        self.position.set(Some(FollowState {
             slot,
-            stage: Stage::Reading,
+            stage: FollowStage::Reading,
             time_zone,
             lsn: Default::default(),
             steps: None,
         }))?;
         self.copy_snapshot(tell).map_err(|failure| {
-            let is_untouched = self.position.state().stage == Stage::Reading && self.position.state().steps.is_none();
+            let is_untouched =
+                self.position.state().stage == FollowStage::Reading && self.position.state().steps.is_none();
             let dropped = Psql::connect(self.url).and_then(|mut psql| self.slot.drop(&mut psql));
             // Without a position, the next follower does not take records for those of an interrupted copy.
             let undone = dropped.and_then(|()| if is_first && is_untouched { self.position.set(None) } else { Ok(()) });
             let slot =
                 undone.map_or_else(|_| self.slot.advice(self.url), |()| "No replication slot is left.".to_owned());
-            Failure::new(failure.exit, format!("{failure}\n{slot}"))
+            CliError::new(failure.exit, format!("{failure}\n{slot}"))
         })
     }
 
     /// Maps today's tables of the source to those of the server, if it has them.
-    pub fn existing(&self) -> Result<Option<Mapping>, Failure> {
+    pub fn existing(&self) -> Result<Option<Mapping>, CliError> {
         let mut dump = Dump::new(self.settings.zone()?)?;
         dump.add_database(self.url, &["--schema-only"])?;
         schema::existing(self.client, &dump.source, self.settings)
     }
 
-    fn copy_snapshot(&mut self, tell: Tell<'_>) -> Result<Arc<Mapping>, Failure> {
+    fn copy_snapshot(&mut self, tell: OnSummary<'_>) -> Result<Arc<Mapping>, CliError> {
         self.slot.drop(&mut self.psql)?;
         output::print_info(&format!(
             "{}\nThe copy begins when the transactions that are open there have ended.",
@@ -68,14 +69,14 @@ impl Follower<'_> {
         layout.admit(&Layout::read(&mut self.psql)?.0)?;
         let mapping = Arc::new(schema::prepare(self.client, &dump.source, self.settings)?);
         self.layout.set(Some(layout))?;
-        let copying = State { stage: Stage::Copying, ..self.position.state() };
+        let copying = FollowState { stage: FollowStage::Copying, ..self.position.state() };
         self.position.apply(&Plan::clearing(&mapping), &copying)?;
         load(self.client, (&mapping, dump.spool), &self.database, self.settings, tell)?;
-        self.position.set(Some(State { stage: Stage::Following, lsn, ..copying }))?;
+        self.position.set(Some(FollowState { stage: FollowStage::Following, lsn, ..copying }))?;
         Ok(mapping)
     }
 
-    fn refuse_records(&self, mapping: &Mapping) -> Result<(), Failure> {
+    fn refuse_records(&self, mapping: &Mapping) -> Result<(), CliError> {
         for table in &mapping.tables {
             let mut records = self.client.download(&format!("/admin/export?collection={}", table.collection))?;
             let read = records.read(&mut [0]).map_err(|_| self.client.silent("Run the command again."))?;
@@ -85,7 +86,7 @@ impl Follower<'_> {
                      which deletes all records of the source's tables here.",
                     table.collection
                 );
-                return Err(Failure::new(Exit::Refused, message));
+                return Err(CliError::new(Exit::Refused, message));
             }
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! The rows of a dump, compressed in a temporary file, so that tables can be written in the order of their references.
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -36,7 +36,7 @@ impl Spool {
     ///
     /// # Errors
     /// When there is no folder for temporary files.
-    pub fn new() -> Result<Spool, Failure> {
+    pub fn new() -> Result<Spool, CliError> {
         let file = Arc::new(tempfile::tempfile().map_err(failed)?);
         Ok(Spool { file, length: 0, frames: BTreeMap::new(), table: 0, pending: Vec::new() })
     }
@@ -45,7 +45,7 @@ impl Spool {
     ///
     /// # Errors
     /// When the file cannot be written.
-    pub fn add(&mut self, mut row: Row) -> Result<(), Failure> {
+    pub fn add(&mut self, mut row: Row) -> Result<(), CliError> {
         if row.table != self.table || self.pending.len() >= FRAME_BYTES {
             self.flush()?;
         }
@@ -59,12 +59,12 @@ impl Spool {
     ///
     /// # Errors
     /// As [`Spool::add`].
-    pub fn take(&mut self, table: usize) -> Result<Frames, Failure> {
+    pub fn take(&mut self, table: usize) -> Result<Frames, CliError> {
         self.flush()?;
         Ok(Frames { file: Arc::clone(&self.file), frames: self.frames.remove(&table).unwrap_or_default() })
     }
 
-    fn flush(&mut self) -> Result<(), Failure> {
+    fn flush(&mut self) -> Result<(), CliError> {
         if self.pending.is_empty() {
             return Ok(());
         }
@@ -108,9 +108,9 @@ pub fn rows(frames: Box<dyn Read + Send>) -> io::Result<impl Iterator<Item = io:
 }
 
 /// The failure of a temporary file.
-pub fn failed(error: io::Error) -> Failure {
+pub fn failed(error: io::Error) -> CliError {
     let folder = std::env::temp_dir();
-    Failure::new(
+    CliError::new(
         Exit::File,
         format!("Cannot use a temporary file in {}: {error}. TMPDIR names another folder.", folder.display()),
     )

@@ -2,7 +2,7 @@
 //!
 //! Invariant: its password reaches programs through their environment only, and no message quotes a URL as it was given.
 
-use crate::terminal::{Exit, Failure};
+use crate::terminal::{CliError, Exit};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
@@ -20,8 +20,8 @@ impl DatabaseUrl {
     ///
     /// # Errors
     /// When it is no such URL, or it is not clear where the password ends.
-    pub fn parse(url: &str) -> Result<DatabaseUrl, Failure> {
-        let usage = |message: &str| Failure::new(Exit::Usage, message);
+    pub fn parse(url: &str) -> Result<DatabaseUrl, CliError> {
+        let usage = |message: &str| CliError::new(Exit::Usage, message);
         let parts = url.split_once("://").filter(|(scheme, _)| matches!(*scheme, "postgres" | "postgresql"));
         let (scheme, rest) =
             parts.ok_or_else(|| usage("--from takes a URL such as postgres://user@host:5432/database."))?;

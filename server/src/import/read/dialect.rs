@@ -6,7 +6,7 @@ use super::columns::Targets;
 use super::delimited::{self, Record, Syntax};
 use super::lines::Lines;
 use super::open::SAMPLE_BYTES;
-use super::options::{Format, ReadOptions};
+use super::options::{FileFormat, ReadOptions};
 use std::io::Cursor;
 
 /// Lines that may stand above a header: a title, an empty line, a note.
@@ -31,7 +31,7 @@ pub fn find(sample: &[u8], targets: &Targets, options: &ReadOptions) -> Dialect 
     let first = sample.split(|byte| matches!(byte, b'\n' | b'\r')).next().unwrap_or_default();
     // Some spreadsheets declare the delimiter in a `sep=` line.
     let named = first.strip_prefix(b"sep=").and_then(|rest| rest.first().copied());
-    let escaped = options.format == Some(Format::Copy);
+    let escaped = options.format == Some(FileFormat::Copy);
     let candidates = match explicit.or(named).or(escaped.then_some(b'\t')) {
         Some(delimiter) => vec![delimiter],
         None => vec![b',', b';', b'\t', b'|'],

@@ -20,7 +20,7 @@ mod tests;
 pub use columns::collection;
 pub use open::{format, is_dump, stem};
 pub use open::{peek, text};
-pub use options::{Format, InputError, ReadOptions};
+pub use options::{FileFormat, InputError, ReadOptions};
 pub use table::{Column, ColumnMapping, NULL};
 
 use columns::Targets;
@@ -71,7 +71,7 @@ impl ContentHasher {
 
 /// Why a row does not fit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct RowProblem {
     /// The line, from 1.
     pub line: u64,
     /// The field, dotted; empty when it is the row as a whole.
@@ -80,15 +80,15 @@ pub struct Problem {
     pub reason: String,
 }
 
-impl Problem {
+impl RowProblem {
     /// A problem of a line as a whole.
-    pub fn of_line(line: u64, reason: String) -> Problem {
-        Problem { line, field: String::new(), reason }
+    pub fn of_line(line: u64, reason: String) -> RowProblem {
+        RowProblem { line, field: String::new(), reason }
     }
 }
 
 /// What reading the next row may give.
-pub type Next = Result<Row, RowError>;
+pub type NextRow = Result<Row, RowError>;
 
 /// Why there is no row.
 #[derive(Debug)]
@@ -96,16 +96,16 @@ pub enum RowError {
     /// The file cannot be read further.
     Unreadable(io::Error),
     /// An invalid row and its raw text; reading can continue.
-    Invalid(Problem, String),
+    Invalid(RowProblem, String),
     /// An ambiguity that affects later rows too, and the option that resolves it.
-    Ambiguous(Problem, Option<&'static str>),
+    Ambiguous(RowProblem, Option<&'static str>),
 }
 
 /// Merges several ambiguities into one error, so that the user can resolve them in a single run.
-fn merge_ambiguities(open: Vec<(Problem, Option<&'static str>)>) -> RowError {
+fn merge_ambiguities(open: Vec<(RowProblem, Option<&'static str>)>) -> RowError {
     let mut open = open.into_iter();
     let (mut first, option) = open.next().expect("a question led here");
-    for (Problem { line, field, reason }, _) in open {
+    for (RowProblem { line, field, reason }, _) in open {
         first.reason += &format!(" Also asked, in line {line}, field {field}: {reason}");
     }
     RowError::Ambiguous(first, option)
@@ -146,16 +146,16 @@ impl Rows {
         let options = &options;
         let targets = Targets::of(catalog, collection, options);
         Ok(match format {
-            Format::Csv | Format::Copy => {
+            FileFormat::Csv | FileFormat::Copy => {
                 Table::begin(text, targets, options).map(|table| Rows::Table(Box::new(table)))
             }
-            Format::Dump => Err(InputError::invalid(open::DUMP)),
-            Format::Jsonl => Ok(Rows::Objects(Box::new(Objects::begin(text, targets, options)))),
+            FileFormat::Dump => Err(InputError::invalid(open::DUMP)),
+            FileFormat::Jsonl => Ok(Rows::Objects(Box::new(Objects::begin(text, targets, options)))),
         })
     }
 
     /// The next row; `None` at the end.
-    pub fn next(&mut self) -> Option<Next> {
+    pub fn next(&mut self) -> Option<NextRow> {
         match self {
             Rows::Table(table) => table.next(),
             Rows::Objects(objects) => objects.next(),

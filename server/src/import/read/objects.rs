@@ -4,7 +4,7 @@ use super::columns::{Target, Targets};
 use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
 use super::open::Text;
 use super::options::{InputError, ReadOptions};
-use super::{ContentHasher, Next, Problem, Row, RowError, tagged};
+use super::{ContentHasher, NextRow, Row, RowError, RowProblem, tagged};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ impl Objects {
     }
 
     /// The next object as a row.
-    pub fn next(&mut self) -> Option<Next> {
+    pub fn next(&mut self) -> Option<NextRow> {
         match self.next_raw() {
             Ok(Some((line, text))) => Some(match self.row(line, &text) {
                 Err(RowError::Ambiguous(..)) => Err(self.questions(line, &text)),
@@ -99,7 +99,7 @@ impl Objects {
             match self.byte().map_err(RowError::Unreadable)? {
                 None if self.open > 0 => {
                     let reason = "The array has no end: the file is cut short. Get it whole, and import it again.";
-                    let problem = Problem::of_line(self.lines.line(), reason.to_owned());
+                    let problem = RowProblem::of_line(self.lines.line(), reason.to_owned());
                     return Err(RowError::Ambiguous(problem, None));
                 }
                 None => return Ok(None),
@@ -110,7 +110,7 @@ impl Objects {
                 Some(byte) if byte.is_ascii_whitespace() => {}
                 Some(_) if self.line[self.at - 1..].starts_with(BOM.as_bytes()) => self.at += BOM.len() - 1,
                 Some(_) => {
-                    let problem = Problem::of_line(self.lines.line(), "Here should stand a JSON object.".to_owned());
+                    let problem = RowProblem::of_line(self.lines.line(), "Here should stand a JSON object.".to_owned());
                     return Err(RowError::Ambiguous(problem, None));
                 }
             }
@@ -122,7 +122,7 @@ impl Objects {
             let byte = self.byte().map_err(RowError::Unreadable)?.filter(|_| text.len() < RECORD_BYTES_MAX);
             let Some(byte) = byte else {
                 let reason = "The object that begins here has no end.".to_owned();
-                return Err(RowError::Ambiguous(Problem::of_line(begin, reason), None));
+                return Err(RowError::Ambiguous(RowProblem::of_line(begin, reason), None));
             };
             text.push(byte);
             match byte {
@@ -173,10 +173,10 @@ impl Objects {
             Err(_) if std::str::from_utf8(text).is_err() => self.lines.encoding_error(),
             Err(error) => not_json(line, text, &error),
         };
-        Err(RowError::Invalid(Problem::of_line(line, reason), String::from_utf8_lossy(text).trim().to_owned()))
+        Err(RowError::Invalid(RowProblem::of_line(line, reason), String::from_utf8_lossy(text).trim().to_owned()))
     }
 
-    fn row(&mut self, line: u64, text: &[u8]) -> Next {
+    fn row(&mut self, line: u64, text: &[u8]) -> NextRow {
         let shown = || String::from_utf8_lossy(text).trim().to_owned();
         let members = self.parse(line, text)?;
         let id = tagged::document_id(&members);
@@ -209,20 +209,20 @@ impl Objects {
                 Ok(None) => continue,
                 Err(input_error) => {
                     return Err(RowError::Invalid(
-                        Problem { line, field: name, reason: input_error.reason.clone() },
+                        RowProblem { line, field: name, reason: input_error.reason.clone() },
                         shown(),
                     ));
                 }
             };
             if filled.iter().any(|path| path.starts_with(&target.path) || target.path.starts_with(path)) {
                 let reason = format!("Two members are {}. Leave one out.", target.path.join("."));
-                return Err(RowError::Invalid(Problem { line, field: name, reason }, shown()));
+                return Err(RowError::Invalid(RowProblem { line, field: name, reason }, shown()));
             }
             filled.push(target.path.clone());
             let value = match target.kind.read_json(value, &self.options) {
                 Ok(value) => value,
                 Err(InputError { reason, option, .. }) => {
-                    let problem = Problem { line, field: name, reason };
+                    let problem = RowProblem { line, field: name, reason };
                     return Err(match option {
                         None => RowError::Invalid(problem, shown()),
                         option => RowError::Ambiguous(problem, option),

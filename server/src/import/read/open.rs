@@ -1,6 +1,6 @@
 //! Opens a file as UTF-8 text: decompresses, transcodes, and recognizes unsupported formats.
 
-use super::options::{Format, InputError, ReadOptions};
+use super::options::{FileFormat, InputError, ReadOptions};
 use crate::decompress::decompress;
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::io::{self, Cursor, Read};
@@ -55,13 +55,13 @@ pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Re
 ///
 /// # Errors
 /// When the extension is unknown or unsupported.
-pub fn format(name: &str, options: &ReadOptions) -> Result<Format, InputError> {
+pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputError> {
     if let Some(format) = options.format {
         return Ok(format);
     }
     match ending(name).as_deref() {
-        Some("jsonl" | "ndjson" | "json") => Ok(Format::Jsonl),
-        Some("csv" | "tsv" | "tab") => Ok(Format::Csv),
+        Some("jsonl" | "ndjson" | "json") => Ok(FileFormat::Jsonl),
+        Some("csv" | "tsv" | "tab") => Ok(FileFormat::Csv),
         Some("xlsx" | "xls" | "ods") => Err(InputError::invalid(SPREADSHEET)),
         Some("parquet") => Err(InputError::invalid(PARQUET)),
         Some("sql" | "dump") => Err(InputError::invalid(DUMP)),
@@ -76,7 +76,7 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<Format, InputError> {
 pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
     let by_name =
         || matches!(ending(&path.to_string_lossy()).as_deref(), Some("sql" | "dump" | "pgdump" | "backup" | "tar"));
-    options.format.map_or_else(|| by_name() || path.join("toc.dat").is_file(), |format| format == Format::Dump)
+    options.format.map_or_else(|| by_name() || path.join("toc.dat").is_file(), |format| format == FileFormat::Dump)
 }
 
 /// A file's name up to its first dot, which names its collection: `Artist.csv.gz` holds `Artist`.
@@ -254,8 +254,8 @@ mod tests {
         assert!(input_error.reason.contains("Line 2") && input_error.reason.contains("José"), "{}", input_error.reason);
         assert!(read(b"PK\x03\x04...", None).unwrap_err().reason.contains("CSV UTF-8"));
         let named = |name| format(name, &ReadOptions::default());
-        assert_eq!(named("a/b.csv.gz"), Ok(Format::Csv));
-        assert_eq!(named("b.JSON"), Ok(Format::Jsonl));
+        assert_eq!(named("a/b.csv.gz"), Ok(FileFormat::Csv));
+        assert_eq!(named("b.JSON"), Ok(FileFormat::Jsonl));
         assert!(named("b.parquet").unwrap_err().reason.contains("duckdb"));
         assert_eq!(named("b.txt").unwrap_err().option, Some("format"));
     }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 pub struct ReadOptions {
     /// The file format [default: from the file extension]
     #[arg(long)]
-    pub format: Option<Format>,
+    pub format: Option<FileFormat>,
     /// The cell delimiter: one character, or `tab` [default: detected]
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
     #[serde(deserialize_with = "delimiter_of_text")]
@@ -49,7 +49,7 @@ impl ReadOptions {
             Some("decimal") if self.decimal.is_none() => self.decimal = Some(decimal),
             Some("date-order") if self.date_order.is_none() => self.date_order = Some(DateOrder::Dmy),
             Some("time-zone") if self.time_zone.is_none() => self.time_zone = Some("UTC".to_owned()),
-            Some("format") if self.format.is_none() => self.format = Some(Format::Csv),
+            Some("format") if self.format.is_none() => self.format = Some(FileFormat::Csv),
             _ => return false,
         }
         true
@@ -59,7 +59,7 @@ impl ReadOptions {
 /// How a file is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Format {
+pub enum FileFormat {
     /// JSON objects: one a line, one after the other, or in one array
     #[value(alias = "json")]
     #[serde(alias = "json")]

@@ -7,8 +7,8 @@ use super::dialect::{self, Dialect};
 use super::lines::Lines;
 use super::number::{DecimalSeparator, currency};
 use super::open::Text;
-use super::options::{Format, InputError, ReadOptions};
-use super::{ContentHasher, Next, Problem, Row, RowError};
+use super::options::{FileFormat, InputError, ReadOptions};
+use super::{ContentHasher, NextRow, Row, RowError, RowProblem};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
@@ -99,7 +99,7 @@ impl Table {
             first: found.rows.into_iter().skip(usize::from(!is_named)).collect(),
         };
         let Some(mut input_error) = unknown else { return Ok(table) };
-        if let Some(RowError::Ambiguous(Problem { line, field, reason }, _)) = table.questions(None) {
+        if let Some(RowError::Ambiguous(RowProblem { line, field, reason }, _)) = table.questions(None) {
             input_error.reason += &format!(" Also asked, in line {line}, field {field}: {reason}");
         }
         Err(input_error)
@@ -116,7 +116,7 @@ impl Table {
     }
 
     /// The next record as a row; rows without anything are passed over.
-    pub fn next(&mut self) -> Option<Next> {
+    pub fn next(&mut self) -> Option<NextRow> {
         loop {
             match delimited::next(&mut self.lines, self.syntax) {
                 Ok(None) => return None,
@@ -124,7 +124,7 @@ impl Table {
                 Ok(Some(record)) if self.is_header(&record) => {}
                 Ok(Some(record)) if record.begins_file && self.has_title(&record) => {
                     let reason = "Another file begins in this line, with another header: import the two on their own.";
-                    return Some(Err(RowError::Ambiguous(Problem::of_line(record.line, reason.to_owned()), None)));
+                    return Some(Err(RowError::Ambiguous(RowProblem::of_line(record.line, reason.to_owned()), None)));
                 }
                 Ok(Some(record)) => {
                     return Some(match self.values(&record) {
@@ -135,10 +135,10 @@ impl Table {
                 }
                 Err(CellError::Io(error)) => return Some(Err(RowError::Unreadable(error))),
                 Err(CellError::Invalid(line, reason, text)) => {
-                    return Some(Err(RowError::Invalid(Problem::of_line(line, reason), text)));
+                    return Some(Err(RowError::Invalid(RowProblem::of_line(line, reason), text)));
                 }
                 Err(CellError::Open(line, reason)) => {
-                    return Some(Err(RowError::Ambiguous(Problem::of_line(line, reason), None)));
+                    return Some(Err(RowError::Ambiguous(RowProblem::of_line(line, reason), None)));
                 }
             }
         }
@@ -181,7 +181,7 @@ impl Table {
         let delimiter = self.delimiter();
         let shown = || record.cells().map(|(text, _)| text).collect::<Vec<_>>().join(&delimiter.to_string());
         let wrong = |field: String, reason: String| {
-            Err(RowError::Invalid(Problem { line: record.line, field, reason }, shown()))
+            Err(RowError::Invalid(RowProblem { line: record.line, field, reason }, shown()))
         };
         let has_more = record.cells().skip(self.columns.len()).any(|(text, _)| !text.is_empty());
         if has_more || record.len() < self.columns.len() {
@@ -224,7 +224,7 @@ impl Table {
                 Ok(value) => place(&mut tree, &target.path, value),
                 Err(InputError { reason, option: None, .. }) => return wrong(target.path.join("."), reason),
                 Err(InputError { reason, option, .. }) => {
-                    let problem = Problem { line: record.line, field: target.path.join("."), reason };
+                    let problem = RowProblem { line: record.line, field: target.path.join("."), reason };
                     return Err(RowError::Ambiguous(problem, option));
                 }
             }
@@ -325,7 +325,7 @@ impl Backslashes {
     /// A table that has quotes too.
     fn of(found: &Dialect, options: &ReadOptions) -> Result<Backslashes, InputError> {
         match options.format {
-            Some(Format::Copy) => return Ok(Backslashes::Escape),
+            Some(FileFormat::Copy) => return Ok(Backslashes::Escape),
             None if found.delimiter == b'\t' => {}
             _ => return Ok(Backslashes::Plain),
         }

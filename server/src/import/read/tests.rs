@@ -540,7 +540,7 @@ proptest! {
         let lines: String = records.iter().map(|(need, text)| format!("{need}\t{}\n", cell(text))).collect();
         let explicit = ReadOptions {
             columns: vec!["need".into(), "text".into()],
-            format: says_format.then_some(Format::Copy),
+            format: says_format.then_some(FileFormat::Copy),
             ..ReadOptions::default()
         };
         let outcome = read(Cursor::new(lines), "a.tsv", &explicit, usize::MAX);

@@ -1,7 +1,7 @@
 //! Where the shards are, as the control plane reports it: a table, and what an operator should do about it.
 
 use crate::client::Client;
-use crate::terminal::{self, Failure, or_dash, sentence};
+use crate::terminal::{self, CliError, or_dash, sentence};
 use indicatif::HumanBytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -45,7 +45,7 @@ impl Layout {
     ///
     /// # Errors
     /// When it is unreachable, or of a release without shards.
-    pub fn fetch(client: &Client) -> Result<Layout, Failure> {
+    pub fn fetch(client: &Client) -> Result<Layout, CliError> {
         client.admin_field(SHARDS, &json!({}))
     }
 

@@ -6,12 +6,12 @@ mod pace;
 mod tests;
 
 pub(super) use layout::Layout;
-pub(super) use pace::Pace;
+pub(super) use pace::MoveProgress;
 
 use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use crate::cli::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -56,11 +56,11 @@ impl Shards {
     ///
     /// # Errors
     /// When the server is unreachable or refuses a change.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         if self.replicas == Some(Replicas::One) && !self.force {
             let message = "Nothing was changed. With 1 replica, requests fail while any node is down, and the data of a \
                            lost disk is gone. To do it anyway: --force";
-            return Err(Failure::new(Exit::Refused, message));
+            return Err(CliError::new(Exit::Refused, message));
         }
         let client = self.server.client()?;
         match self.replicas {
@@ -80,7 +80,7 @@ impl Shards {
 }
 
 #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
-fn print_table(client: &Client) -> Result<(), Failure> {
+fn print_table(client: &Client) -> Result<(), CliError> {
     // Nodes report at the start of a request, which may then wait for a silent one.
     let (began, earlier) = (Instant::now(), Layout::fetch(client)?);
     std::thread::sleep(RATE_INTERVAL.saturating_sub(began.elapsed()));
@@ -90,22 +90,22 @@ fn print_table(client: &Client) -> Result<(), Failure> {
     Ok(())
 }
 
-fn change(client: &Client, field: &str) -> Result<(), Failure> {
+fn change(client: &Client, field: &str) -> Result<(), CliError> {
     let mutation = format!("mutation {{ {field} {{ __typename ... on RefusedChange {{ reason }} }} }}");
     let Outcome { reason } = client.admin_field(&mutation, &json!({}))?;
-    reason.map_or(Ok(()), |reason| Err(Failure::new(Exit::Refused, reason)))
+    reason.map_or(Ok(()), |reason| Err(CliError::new(Exit::Refused, reason)))
 }
 
 /// Shows progress until the shards have settled. Outlasts a restart of the server.
 #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
-fn wait(client: &Client) -> Result<Layout, Failure> {
-    let (mut shown, mut pace) = (ProgressDisplay::new(), Pace::default());
+fn wait(client: &Client) -> Result<Layout, CliError> {
+    let (mut shown, mut pace) = (ProgressDisplay::new(), MoveProgress::default());
     let (mut layout, mut heard) = (Layout::fetch(client)?, Instant::now());
     while !layout.settled {
         if layout.paused && layout.nodes.iter().all(|node| node.copying.is_empty() && node.deleting.is_empty()) {
             let message =
                 "Moves are paused, so the shards do not settle. Run `vivarium cluster shards --resume --wait`.";
-            return Err(Failure::new(Exit::Refused, message));
+            return Err(CliError::new(Exit::Refused, message));
         }
         shown.show(pace.describe(&layout, Instant::now()));
         std::thread::sleep(POLL_INTERVAL);

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 /// What has been observed of the moves so far.
 #[derive(Default)]
-pub struct Pace {
+pub struct MoveProgress {
     began: Option<Instant>,
     left: usize,
     /// When the first and the latest copy were seen to complete, with the replicas that were left then.
     completions: Option<[(Instant, usize); 2]>,
 }
 
-impl Pace {
+impl MoveProgress {
     /// Takes an observation, and describes it.
     pub fn describe(&mut self, layout: &Layout, now: Instant) -> String {
         let left = layout.copies_left();

@@ -1,7 +1,7 @@
 //! What `cluster shards` prints.
 
 use super::layout::ShardNode;
-use super::{Layout, Pace};
+use super::{Layout, MoveProgress};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -68,7 +68,7 @@ fn a_node_that_answers_without_serving_its_shards_is_named() {
 
 #[test]
 fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
-    let (mut pace, start) = (Pace::default(), Instant::now());
+    let (mut pace, start) = (MoveProgress::default(), Instant::now());
     let mut at = |seconds, held| {
         let line = pace.describe(&layout(vec![node(1, 0..held, 0..48)]), start + Duration::from_secs(seconds));
         line.split_once("; ").map(|(_, time)| time.to_owned())

@@ -15,7 +15,7 @@ use crate::http::context::RequestContext;
 use crate::http::encoding::Encoding;
 use crate::http::execution::Allowance;
 use crate::http::graphql::is_get;
-use crate::http::response::Refusal;
+use crate::http::response::HttpError;
 use crate::http::schema::matches_tag;
 use poem::http::{StatusCode, header};
 use poem::{Request, Response};
@@ -25,7 +25,7 @@ use vivarium_consensus::Consistency;
 use vivarium_schema::Catalog;
 
 /// Answers with the document, or with 304 when the client has it.
-pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Request) -> Result<Response, Refusal> {
+pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Request) -> Result<Response, HttpError> {
     if !is_get(request) {
         return Err(wrong_method("GET, HEAD"));
     }
