@@ -1,9 +1,9 @@
 //! Monitors free disk space, with a metric and early warnings: a node that cannot write stops.
 
-use crate::metrics::Metrics;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use vivarium_http::Metrics;
 
 /// The polling interval: a few hundred megabytes of writes.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);

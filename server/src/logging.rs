@@ -1,10 +1,10 @@
 //! Sets up tracing to standard error, as text or JSON.
 
-use crate::config::{LogFormat, LogSettings};
-use crate::redact;
 use crate::terminal::{CliError, Exit};
 use std::io::{self, IsTerminal, Write};
 use tracing_subscriber::EnvFilter;
+use vivarium_http::config::{LogFormat, LogSettings};
+use vivarium_http::redact;
 
 /// Levels, as a filter names them.
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];

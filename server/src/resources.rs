@@ -1,8 +1,8 @@
 //! Detects the process's file and memory limits and divides them among the components.
 
-use crate::config::Settings;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::path::Path;
+use vivarium_http::config::Settings;
 
 /// Files for the log, other nodes, imports, exports, and tables that are being written.
 const FILES_RESERVED: u64 = 64;
@@ -150,10 +150,11 @@ fn cgroup_files(groups: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use vivarium_http::config::ServeFlags;
 
     #[test]
     fn files_are_divided_with_the_store_first() {
-        let settings = crate::config::Settings::resolve(crate::config::ServeFlags::default(), "data").unwrap();
+        let settings = Settings::resolve(ServeFlags::default(), "data").unwrap();
         let shares = |files| {
             let shares = Resources { files, memory_bytes: 1 << 30 }.divide(&settings);
             assert!(files < 100 || (shares.store_files + shares.connections) as u64 + FILES_RESERVED <= files);
@@ -171,7 +172,7 @@ mod tests {
 
     #[test]
     fn the_requested_file_limit_allows_all_connections() {
-        let settings = crate::config::Settings::resolve(crate::config::ServeFlags::default(), "data").unwrap();
+        let settings = Settings::resolve(ServeFlags::default(), "data").unwrap();
         let wanted = (settings.http.connections_max as u64 + STORE_FILES_MAX + FILES_RESERVED) * 8 / 7 + 1;
         let shares = Resources { files: wanted, memory_bytes: 0 }.divide(&settings);
         assert_eq!(shares.connections, settings.http.connections_max);

@@ -2,18 +2,14 @@
 //!
 //! Invariant: whatever ends it, nothing acknowledged is lost; the exit code says why it ended.
 
-use crate::admin;
-use crate::auth::Providers;
-use crate::config::Settings;
 use crate::disk_space;
-use crate::http::{self, BindError, HttpService, Listener, ServiceOptions, Tls};
+use crate::import::upload::upload;
 use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
 use crate::schema_file::{self, SchemaFile, StartError};
 use crate::shutdown::ShutdownSignal;
 use crate::sql_port::SqlListener;
 use crate::startup_keys;
-use crate::state::AppState;
 use crate::terminal::{CliError, Exit, output};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -24,6 +20,8 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
+use vivarium_http::config::Settings;
+use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, Providers, ServiceOptions, Tls};
 use vivarium_schema::Database;
 use vivarium_schema::database;
 use vivarium_storage::DataFolder;
@@ -127,8 +125,11 @@ async fn serve(
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
     let metrics = listener.metrics();
-    let admin = admin::schema(state.clone(), Arc::clone(&metrics.operations));
-    let service = HttpService::new(state, admin, metrics, providers, ServiceOptions::of(&settings));
+    let handlers = Handlers {
+        admin: vivarium_admin::handler(state.clone(), Arc::clone(&metrics.operations)),
+        upload: |file| Box::pin(upload(file)),
+    };
+    let service = HttpService::new(state, handlers, metrics, providers, ServiceOptions::of(&settings));
     let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
     let ended = serve_node(&settings, schema, after_start, listener, service.clone(), signals).await;
     // Serving may have failed before a stop was requested.
@@ -157,10 +158,10 @@ async fn serve_node(
     tasks.spawn(service.clone().maintain());
     tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
     tasks.spawn(supervise(state.node().clone(), signals, stop.clone()));
-    tasks.spawn(admin::audit_members(state.clone()));
+    tasks.spawn(vivarium_admin::audit_members(state.clone()));
     let registration = local_servers::register(address, &settings.data);
-    let shutdown_requested = shutdown_requested(stopping.clone(), service.clone(), registration);
-    let server = tokio::spawn(http::serve(listener, service, shutdown_requested, settings.http.drain_max()));
+    let shutdown_requested = Box::pin(shutdown_requested(stopping.clone(), service.clone(), registration));
+    let server = tokio::spawn(vivarium_http::serve(listener, service, shutdown_requested, settings.http.drain_max()));
 
     // A cluster node announces itself now, even if it still waits for peers. A standalone node first completes the
     // steps that can fail.
@@ -303,7 +304,7 @@ async fn apply(
 }
 
 async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, CliError> {
-    http::bind(address).await.map_err(|BindError { in_use, source }| {
+    vivarium_http::bind(address).await.map_err(|BindError { in_use, source }| {
         let message = if in_use {
             format!(
                 "Port {} on {} is in use. Stop the program that listens there, or choose another port with {option} {}:0, \

@@ -2,8 +2,6 @@
 //!
 //! Invariant: a statement never runs on a thread of the runtime, so it delays neither HTTP nor Raft beyond its share of the cores.
 
-use crate::config::Settings;
-use crate::http::{HttpService, SqlGuard, Tls};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,6 +10,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
+use vivarium_http::config::Settings;
+use vivarium_http::{HttpService, SqlGuard, Tls};
 use vivarium_sql::port::{Options, Port};
 
 /// The backoff after `accept` fails, for example for lack of file descriptors.

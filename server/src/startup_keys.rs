@@ -2,12 +2,12 @@
 //!
 //! Invariant: this finishes before the database answers its first request.
 
-use crate::admin_key;
-use crate::config::Settings;
 use crate::schema_file::StartError;
 use crate::terminal::{CliError, Exit};
 use std::fs;
 use std::path::Path;
+use vivarium_http::admin_key;
+use vivarium_http::config::Settings;
 use vivarium_schema::Abort;
 use vivarium_schema::auth::{Installed, Secret, Token, TokenKind};
 use vivarium_schema::database::Databases;
@@ -34,7 +34,7 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
     }
     let is_closed = databases.is_closed().map_err(start_error)?;
     if !is_closed && (settings.is_exposed() || settings.sql.is_exposed()) {
-        return Err(StartError::Fatal(settings.missing_admin_key()));
+        return Err(StartError::Fatal(settings.missing_admin_key().into()));
     }
     if settings.auth.dev {
         tracing::info!("development mode: programs on this machine are admins without a key");

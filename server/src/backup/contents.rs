@@ -1,11 +1,11 @@
 //! Summarizes a backup by reading all of it.
 
-use super::{DecodeError, Header};
 use crate::terminal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
+use vivarium_http::backup::{DecodeError, Header};
 use vivarium_schema::auth::KeyInfo;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
 use vivarium_storage::engine::{Chunk, Chunks, Position, catalog_key};

@@ -1,8 +1,6 @@
 //! Encrypts and decrypts backups in the age format. Only the command line does so: a server never sees an identity.
 
-use super::DecodeError;
 use crate::terminal::{CliError, Exit};
-use crate::text_file;
 use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, EncryptError, Encryptor, Identity, IdentityFile, Recipient};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -10,6 +8,8 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Cursor, Read, Write};
 use std::path::PathBuf;
+use vivarium_http::backup::DecodeError;
+use vivarium_http::text_file;
 
 const MAGIC: &[u8] = b"age-encryption.org/";
 

@@ -1,22 +1,12 @@
-//! Backups: a snapshot of a store as a file and, in a continuous backup, the commits after it.
+//! Backup files on the command line's side: writing, encrypting and verifying them, and the folder of a continuous backup.
 //!
-//! The server streams backups; the command line verifies, saves and restores them.
+//! Their formats and the server's side are in [`vivarium_http::backup`].
 
 pub mod archive;
 mod contents;
 mod encryption;
-mod file;
-mod frame;
-mod log_request;
-mod send;
-mod stream;
 mod writer;
 
 pub use contents::Contents;
 pub use encryption::{Identities, Recipients};
-pub use file::{DecodeError, Decoder, Header};
-pub use frame::Frame;
-pub use log_request::LogRequest;
-pub use send::{BackupRefusal, send};
-pub use stream::{BackupSource, BackupStream, snapshot};
 pub use writer::BackupWriter;

@@ -3,7 +3,6 @@
 //! Opening a folder repairs it, so `check` opens a shadow copy that links immutable files. The original is not
 //! modified.
 
-use crate::config::{ServeFlags, Settings};
 use crate::serve::{database_failure, folder_failure};
 use crate::terminal::{CliError, Exit, output, sentence};
 use clap::Args;
@@ -11,6 +10,7 @@ use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Error, Node, NodeOptions, inspect};
+use vivarium_http::config::{ServeFlags, Settings};
 use vivarium_schema::database::{self, Databases, MAIN, VerifyReport};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::engine::{Shard, Verification};

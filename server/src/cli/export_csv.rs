@@ -1,8 +1,8 @@
 //! Converts exported JSON lines to CSV in the form that `import` reads.
 
-use crate::import::read::NULL;
 use serde_json::{Map, Value};
 use std::io::{self, BufRead, BufReader, Read, Write};
+use vivarium_import::read::NULL;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
 use vivarium_schema::database::bulk::natural_key;
@@ -109,11 +109,11 @@ fn cell(kind: ColumnKind, value: &Value, row: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::ReadOptions;
-    use crate::import::read::Rows;
     use proptest::prelude::*;
     use serde_json::json;
     use std::io::Cursor;
+    use vivarium_import::read::ReadOptions;
+    use vivarium_import::read::Rows;
 
     #[test]
     fn records_become_rows_under_the_names_that_import_knows() {

@@ -2,15 +2,15 @@
 
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::import::read::{self, is_dump};
 use crate::import::{
-    Destination, ImportOptions, ImportSource, Job, OnSummary, ReadOptions, Rejects, SourceIdentity, Summary, import,
+    Destination, ImportOptions, ImportSource, Job, OnSummary, Rejects, SourceIdentity, Summary, import,
 };
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use vivarium_import::read::{self, ReadOptions, is_dump};
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::{OnConflict, in_import_order};
 use vivarium_schema::{Catalog, sdl};

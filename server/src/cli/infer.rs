@@ -1,10 +1,10 @@
 //! `vivarium schema infer`.
 
-use crate::import::ReadOptions;
-use crate::import::infer::infer;
 use crate::terminal::{CliError, output};
 use clap::Args;
 use std::path::PathBuf;
+use vivarium_import::infer;
+use vivarium_import::read::ReadOptions;
 
 /// Propose a schema for CSV and JSON files.
 #[derive(Args)]

@@ -3,7 +3,6 @@
 use super::quantity::{self, Limit};
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::admin_key;
 use crate::client::Client;
 use crate::serve::folder_failure;
 use crate::terminal::{CliError, Exit, or_dash, output, table};
@@ -12,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
+use vivarium_http::admin_key;
 use vivarium_schema::access::{ADMIN, MONITOR};
 use vivarium_schema::auth::{Token, TokenKind, check_key_name};
 use vivarium_storage::runtime::Runtime;

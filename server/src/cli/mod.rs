@@ -28,10 +28,10 @@ mod status;
 mod user;
 mod watch;
 
-use crate::redact;
 use crate::terminal::{Exit, output};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::process::ExitCode;
+use vivarium_http::redact;
 
 /// A GraphQL-first database.
 #[derive(Parser)]

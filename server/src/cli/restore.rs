@@ -3,12 +3,13 @@
 use super::backup::recovery_point::{self, LATEST};
 use super::backup::{BackupInput, offline_settings, open, runtime, unusable};
 use crate::backup::archive::Commits;
-use crate::backup::{Contents, DecodeError, Decoder, Header, Identities};
+use crate::backup::{Contents, Identities};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::iter;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error, LoggedCommit, Node, restore_and_replay};
+use vivarium_http::backup::{DecodeError, Decoder, Header};
 use vivarium_storage::{Error as Storage, Result as StorageResult, Version};
 
 /// Restore a backup into a new data folder.

@@ -1,10 +1,10 @@
 //! `vivarium serve`.
 
-use crate::config::{ServeFlags, Settings};
 use crate::schema_file::SchemaFile;
 use crate::serve;
 use crate::terminal::CliError;
 use clap::Args;
+use vivarium_http::config::{ServeFlags, Settings};
 
 /// The default data folder.
 pub(super) const DATA_DEFAULT: &str = "./vivarium-data";

@@ -1,9 +1,10 @@
 //! The key that a command sends, and the advice for a request that was refused because of it.
 
+use crate::local_servers;
 use crate::terminal::{CliError, Exit};
-use crate::{admin_key, local_servers};
 use std::net::SocketAddr;
 use std::path::Path;
+use vivarium_http::admin_key;
 use vivarium_schema::auth::Secret;
 
 /// The environment variable with a key. There is no such option, because process lists show options.

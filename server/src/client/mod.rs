@@ -8,8 +8,8 @@ mod target;
 pub use backup::FetchError;
 pub use credential::Credential;
 
+use crate::local_servers;
 use crate::terminal::{CliError, Exit, output};
-use crate::{admin_key, https, local_servers};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -22,6 +22,7 @@ use target::Target;
 use tokio_rustls::rustls;
 use ureq::RequestBuilder;
 use ureq::config::IpFamily;
+use vivarium_http::{admin_key, https};
 use vivarium_schema::auth::invalid_token;
 
 /// The connect timeout.
@@ -198,14 +199,20 @@ impl Client {
         advice: &str,
     ) -> Result<T, CliError> {
         let body = serde_json::to_vec(&Envelope { query, variables }).expect("variables of ours have a JSON form");
-        let answer = self.send("/admin/graphql", &body, None, answer_max).map_err(|error| self.lost(&error, advice))?;
+        let (status, data) = self.admin_data(&body, answer_max, advice)?;
+        serde_json::from_str(&data).map_err(|_| self.not_vivarium(status))
+    }
+
+    /// The status and the JSON of `data`. Not generic, so that it is compiled once.
+    fn admin_data(&self, body: &[u8], answer_max: Option<Duration>, advice: &str) -> Result<(u16, String), CliError> {
+        let answer = self.send("/admin/graphql", body, None, answer_max).map_err(|error| self.lost(&error, advice))?;
         let decoded: AdminResponse<'_> =
             serde_json::from_slice(&answer.body).map_err(|_| self.not_vivarium(answer.status))?;
         if let Some(error) = decoded.errors.first() {
             return Err(self.refused(error));
         }
         let data = decoded.data.ok_or_else(|| self.not_vivarium(answer.status))?;
-        serde_json::from_str(data.get()).map_err(|_| self.not_vivarium(answer.status))
+        Ok((answer.status, data.get().to_owned()))
     }
 
     /// Sends a body to the data plane.

@@ -1,6 +1,5 @@
 //! Prepares rows for batches: assigns source keys and splits rows with many links.
 
-use super::read::Row;
 use super::source::SourceIdentity;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -8,6 +7,7 @@ use sha2::{Digest, Sha256};
 use std::collections::HashMap;
 use std::fmt::Write;
 use std::hash::{BuildHasherDefault, DefaultHasher};
+use vivarium_import::read::Row;
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::has_identity;

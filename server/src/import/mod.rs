@@ -2,18 +2,14 @@
 
 mod batch;
 mod deferred;
-pub mod infer;
 pub mod postgres;
-pub mod preview;
 mod progress;
-pub mod read;
 mod rejects;
 mod run;
 mod send;
 mod source;
 pub mod upload;
 
-pub use read::ReadOptions;
 pub use rejects::Rejects;
 pub use run::{ImportError, ImportOptions, Job, OnSummary, Summary, import};
 pub use send::Destination;

@@ -2,12 +2,12 @@
 //!
 //! Each run writes it anew, and removes it when everything fits.
 
-use super::read::RowProblem;
 use crate::terminal::CliError;
 use serde::Serialize;
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
+use vivarium_import::read::RowProblem;
 
 /// The most rejects kept in memory: users fix the file before they need more.
 const KEPT_MAX: usize = 1_000;

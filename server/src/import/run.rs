@@ -3,7 +3,6 @@
 use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
 use super::deferred::DeferredRows;
 use super::progress::{Progress, ProgressOutput};
-use super::read::{InputError, NextRow, ReadOptions, RowError, RowProblem, Rows};
 use super::rejects::Rejects;
 use super::send::{BatchResult, CancelFlag, Destination, RowRefusal, SendError, Sender};
 use super::source::ImportSource;
@@ -14,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+use vivarium_import::read::{InputError, NextRow, ReadOptions, RowError, RowProblem, Rows};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::database::bulk::{OnConflict, Stage};
@@ -82,6 +82,9 @@ pub struct Summary {
 
 /// Takes the summary of each file or table.
 pub type OnSummary<'a> = &'a mut dyn FnMut(&Summary) -> Result<(), CliError>;
+
+/// Receives the summary and the rejected rows of each file.
+type OnFile<'a> = &'a mut dyn FnMut(&Summary, Option<&Rejects>) -> Result<(), CliError>;
 
 /// The state of a file during the import.
 struct File {
@@ -174,11 +177,7 @@ pub fn import(
 }
 
 impl Run<'_> {
-    fn all(
-        &self,
-        jobs: Vec<Job>,
-        tell: &mut impl FnMut(&Summary, Option<&Rejects>) -> Result<(), CliError>,
-    ) -> Result<(), ImportError> {
+    fn all(&self, jobs: Vec<Job>, tell: OnFile<'_>) -> Result<(), ImportError> {
         let mut reported = 0;
         let last = jobs.len().saturating_sub(1);
         for (at, job) in jobs.into_iter().enumerate() {
@@ -214,8 +213,7 @@ impl Run<'_> {
         let progress = Progress::begin(&source.name, source.bytes, self.options.show);
         let position = source.count();
         let (name, identity) = (source.name, source.identity);
-        let boxed =
-            |mut rows: Rows| Box::new(std::iter::from_fn(move || rows.next())) as Box<dyn Iterator<Item = NextRow>>;
+        let boxed = |rows: Rows| Box::new(rows) as Box<dyn Iterator<Item = NextRow>>;
         let begun = match parser {
             Some(parser) => parser(source.reader).map(Ok),
             None => Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read)

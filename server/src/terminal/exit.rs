@@ -3,6 +3,8 @@
 use std::fmt;
 use std::path::Path;
 use std::process::ExitCode;
+use vivarium_http::config::SettingsError;
+use vivarium_import::InferError;
 
 /// Exit codes. A retired number is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,28 +54,27 @@ impl CliError {
     }
 }
 
-/// Turns a lowercase message fragment into a sentence.
-pub fn sentence(fragment: &str) -> String {
-    let mut letters = fragment.trim().chars();
-    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
-    let end = if fragment.ends_with(['.', '!', '?']) { "" } else { "." };
-    first.into_iter().chain(letters).chain(end.chars()).collect()
-}
-
 impl fmt::Display for CliError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl From<SettingsError> for CliError {
+    fn from(error: SettingsError) -> CliError {
+        match error {
+            SettingsError::Invalid(message) => CliError::new(Exit::Usage, message),
+            SettingsError::Unreadable(message) => CliError::new(Exit::File, message),
+        }
+    }
+}
 
-    #[test]
-    fn a_fragment_becomes_a_sentence() {
-        assert_eq!(sentence("the cluster has no node 9"), "The cluster has no node 9.");
-        assert_eq!(sentence("No."), "No.");
-        assert_eq!(sentence(""), ".");
+impl From<InferError> for CliError {
+    fn from(error: InferError) -> CliError {
+        match error {
+            InferError::Usage(message) => CliError::new(Exit::Usage, message),
+            InferError::Refused(message) => CliError::new(Exit::Refused, message),
+            InferError::Unreadable(message) => CliError::new(Exit::File, message),
+        }
     }
 }

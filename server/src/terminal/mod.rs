@@ -6,5 +6,6 @@ mod exit;
 pub mod output;
 mod table;
 
-pub use exit::{CliError, Exit, sentence};
+pub use exit::{CliError, Exit};
 pub use table::{or_dash, table};
+pub use vivarium_http::sentence;

@@ -62,7 +62,9 @@ mod tests {
     fn each_mark_is_listed_once() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         let mut marks = BTreeSet::new();
-        for part in ["consensus", "schema", "server", "simtests", "storage"] {
+        for part in
+            ["consensus", "schema", "server", "server/admin", "server/http", "server/import", "simtests", "storage"]
+        {
             made(&root.join(part).join("src"), &mut marks);
         }
         let groups = groups();

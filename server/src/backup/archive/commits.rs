@@ -1,9 +1,10 @@
 //! The commits in the log of a generation, decrypted one frame at a time.
 
 use super::LogReader;
-use crate::backup::{DecodeError, Identities, frame};
+use crate::backup::Identities;
 use std::io::Cursor;
 use vivarium_consensus::LoggedCommit;
+use vivarium_http::backup::{DecodeError, frame};
 use vivarium_storage::Version;
 
 /// An iterator over commits. It reads no frame beyond those that it needs, so later damage does not affect it.

@@ -4,12 +4,13 @@
 
 use super::log_reader::{LogReader, MAGIC, Manifest};
 use crate::atomic_file::AtomicFile;
-use crate::backup::frame::{Frame, FrameHeader};
-use crate::backup::{LogRequest, Recipients};
+use crate::backup::Recipients;
 use crate::terminal::{CliError, Exit};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use vivarium_http::backup::LogRequest;
+use vivarium_http::backup::frame::{Frame, FrameHeader};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 

@@ -1,9 +1,10 @@
 //! The bytes of a log, and how torn writes differ from damage.
 
 use super::*;
-use crate::backup::frame::{self, Frame, FrameHeader};
-use crate::backup::{DecodeError, Identities, Recipients};
+use crate::backup::{Identities, Recipients};
 use vivarium_consensus::LoggedCommit;
+use vivarium_http::backup::DecodeError;
+use vivarium_http::backup::frame::{self, Frame, FrameHeader};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 

@@ -6,11 +6,12 @@ use super::recovery_point::{LATEST, timestamp, warn_of_missing_logs};
 use super::{save, unusable};
 use crate::atomic_file::defer_signal;
 use crate::backup::archive::{self, Generation, LogReader, LogWriter, Manifest};
-use crate::backup::{BackupRefusal, BackupWriter, DecodeError, Frame, Recipients};
+use crate::backup::{BackupWriter, Recipients};
 use crate::client::{Client, FetchError};
 use crate::terminal::{CliError, Exit, output};
 use std::path::PathBuf;
 use std::time::Duration;
+use vivarium_http::backup::{BackupRefusal, DecodeError, frame::Frame};
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::{self, Instant, Runtime};
 

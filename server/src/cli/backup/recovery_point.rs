@@ -1,11 +1,12 @@
 //! The moment that a continuous backup is restored to, and the generation that covers it.
 
 use super::unusable;
+use crate::backup::Contents;
 use crate::backup::archive::{Generation, LogReader};
-use crate::backup::{Contents, DecodeError};
 use crate::terminal::{CliError, Exit, output};
 use jiff::Timestamp;
 use std::path::Path;
+use vivarium_http::backup::DecodeError;
 use vivarium_storage::{Version, runtime};
 
 /// Later than every commit.

@@ -3,13 +3,13 @@
 use super::failure;
 use super::node_commands::{HOST_PORT, NodeCommands};
 use crate::cli::server_args::ServerArgs;
-use crate::config::{PeerTlsFiles, check_zone};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{NODES_MAX, VOTERS_MAX};
+use vivarium_http::config::{PeerTlsFiles, check_zone};
 
 /// Print the join token and the commands that add a node to a server's cluster.
 #[derive(Args)]

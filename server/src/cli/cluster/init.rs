@@ -2,11 +2,11 @@
 
 use super::failure;
 use super::node_commands::{HOST_PORT, NodeCommands};
-use crate::config::PeerTlsFiles;
 use crate::terminal::{CliError, output};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::initialise;
+use vivarium_http::config::PeerTlsFiles;
 use vivarium_storage::runtime::Runtime;
 
 /// The first node's default cluster address.

@@ -2,12 +2,12 @@
 
 use super::failure;
 use super::node_commands::NodeCommands;
-use crate::config;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{VOTERS_MAX, join};
+use vivarium_http::config;
 use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::{Runtime, now};
 

@@ -1,7 +1,7 @@
 //! Builds matching, ready-to-paste `join` and `serve` commands for a node.
 
-use crate::config::PeerTlsFiles;
 use std::path::Path;
+use vivarium_http::config::PeerTlsFiles;
 
 /// The placeholder for an address that was not given.
 pub const HOST_PORT: &str = "HOST:PORT";

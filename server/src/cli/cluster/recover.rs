@@ -1,11 +1,11 @@
 //! `vivarium cluster recover`: for a majority that is lost, and for a log that is damaged where no other node can help.
 
 use super::failure;
-use crate::config::{ServeFlags, Settings};
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use vivarium_consensus::{RecoveryReport, recover};
+use vivarium_http::config::{ServeFlags, Settings};
 
 /// Recover from permanent quorum loss by making one surviving node the only voter. Also recovers a standalone node
 /// with a corrupt log.

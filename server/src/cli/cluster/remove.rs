@@ -1,6 +1,6 @@
 //! `vivarium cluster remove`.
 
-use super::shards::{Layout, Pace};
+use super::shards::{Layout, MoveProgress};
 use crate::cli::progress;
 use crate::cli::server_args::ServerArgs;
 use crate::client::Client;
@@ -47,7 +47,7 @@ impl Remove {
         let node = self.node;
         let client = self.server.client()?;
         let ask = move |client: &Client| client.change(REMOVE, &json!({ "node": node.to_string() }), ADVICE);
-        let (mut pace, mut is_announced) = (Pace::default(), false);
+        let (mut pace, mut is_announced) = (MoveProgress::default(), false);
         let describe = || {
             let layout = Layout::fetch(&client)?;
             if !layout.is_leaving(node) {

@@ -3,7 +3,6 @@
 use super::process::{Event, NodeSpec, Process};
 use super::{SCHEMA, apply_first_schema, create_todos, load_shop, next_steps};
 use crate::client::Client;
-use crate::config::Settings;
 use crate::shutdown::ShutdownSignal;
 use crate::terminal::{CliError, Exit, output};
 use serde::Deserialize;
@@ -13,6 +12,7 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 use vivarium_consensus::{ClusterOptions, Token, initialise, join};
+use vivarium_http::config::Settings;
 use vivarium_storage::runtime::{Runtime, now};
 
 /// The offset from a node's client port to its cluster port.

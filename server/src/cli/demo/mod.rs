@@ -4,7 +4,6 @@ mod cluster;
 mod process;
 
 use crate::client::Client;
-use crate::config::{ServeFlags, Settings};
 use crate::import::{Destination, ImportError, ImportOptions, ImportSource, Job, SourceIdentity, import};
 use crate::schema_file::SchemaFile;
 use crate::serve;
@@ -14,6 +13,7 @@ use serde_json::{Value, json};
 use std::io::Cursor;
 use std::net::SocketAddr;
 use std::path::Path;
+use vivarium_http::config::{ServeFlags, Settings};
 use vivarium_schema::sdl;
 
 /// Differs from the default of `serve`, so that both can run in one directory.

@@ -3,13 +3,13 @@
 use super::program::Program;
 use super::spool::Spool;
 use super::url::DatabaseUrl;
-use crate::decompress::decompress;
-use crate::import::read::{self, ReadOptions};
 use crate::terminal::{CliError, Exit};
 use jiff::tz::TimeZone;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use vivarium_import::decompress;
+use vivarium_import::read::{self, ReadOptions};
 use vivarium_sql::dump::{Error, Reader, Source};
 
 /// What dumps of one database declare, and their rows.

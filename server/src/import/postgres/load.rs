@@ -3,7 +3,6 @@
 use super::spool::{self, Frames, Spool};
 use super::{OnSummary, PostgresOptions, position};
 use crate::client::Client;
-use crate::import::read::{NextRow, Row, RowError, RowProblem};
 use crate::import::send::SendError;
 use crate::import::{
     Destination, ImportError, ImportOptions, ImportSource, Job, Rejects, SourceIdentity, Summary, import,
@@ -14,6 +13,7 @@ use std::io::Read;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
+use vivarium_import::read::{NextRow, Row, RowError, RowProblem};
 use vivarium_schema::database::bulk::{ChangeBatch, Step, duplicate};
 use vivarium_sql::dump::{Datum, Mapping, Shape};
 

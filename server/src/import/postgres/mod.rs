@@ -15,7 +15,7 @@ mod snapshot;
 mod spool;
 mod url;
 
-use super::{OnSummary, ReadOptions, read};
+use super::OnSummary;
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use dump::Dump;
@@ -23,6 +23,7 @@ use jiff::tz::TimeZone;
 use std::path::PathBuf;
 use std::sync::Arc;
 use url::DatabaseUrl;
+use vivarium_import::read::{self, ReadOptions};
 use vivarium_schema::database::bulk::OnConflict;
 
 /// How a database is imported.
@@ -104,7 +105,7 @@ fn import(
 impl PostgresOptions {
     /// The zone of timestamps that have none.
     fn zone(&self) -> Result<TimeZone, CliError> {
-        let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::datetime::zone);
+        let zone = self.read.time_zone.as_deref().map_or(Ok(TimeZone::UTC), read::zone);
         zone.map_err(|error| CliError::new(Exit::Usage, error.reason))
     }
 }

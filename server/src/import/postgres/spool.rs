@@ -104,7 +104,7 @@ pub fn rows(frames: Box<dyn Read + Send>) -> io::Result<impl Iterator<Item = io:
         let number = cells.pop().flatten().and_then(|number| number.parse().ok()).ok_or(io::ErrorKind::InvalidData)?;
         Ok((number, cells.into_iter().map(Datum::from).collect()))
     };
-    Ok(BufReader::new(crate::decompress::decompress(frames)?).split(b'\n').map(row))
+    Ok(BufReader::new(vivarium_import::decompress(frames)?).split(b'\n').map(row))
 }
 
 /// The failure of a temporary file.

@@ -74,7 +74,7 @@ fn only_allowed_origins_are_upgraded() {
 
 #[test]
 fn credentials_select_the_callers_api_and_are_never_logged() {
-    let app = start(r#"log.filter = "info,tungstenite=trace,vivarium::http=trace""#);
+    let app = start(r#"log.filter = "info,tungstenite=trace,vivarium_http=trace""#);
     let bearer = format!("Bearer {}", app.admin);
     let init = |payload| Socket::connect(&app).init(payload);
     let by_header =

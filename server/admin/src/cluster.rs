@@ -1,0 +1,274 @@
+//! Cluster membership in the control plane: status, member removal and leadership transfer.
+//!
+//! Refusals are members of the result unions, so clients can handle them by type.
+
+use super::big_int::BigInt;
+use super::context::{database_of, session_of};
+use super::error::{refused, unexpected_of_node};
+use super::mutation::RefusedChange;
+use super::status::Role;
+use async_graphql::{Context, Enum, SimpleObject, Union};
+use std::time::Duration;
+use vivarium_consensus::shards::ShardMap;
+use vivarium_consensus::{self as consensus, Error as NodeError, Node, REMOVED};
+use vivarium_http::AppState;
+use vivarium_schema::auth::Scope;
+use vivarium_storage::runtime::{BoxFuture, Instant, now, sleep};
+
+/// Timeout of a membership change: enough for several elections and for a learner to catch up.
+const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);
+/// How often a drain is polled for completion.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const REMOVE_ACTION: &str = "member.remove";
+
+/// The cluster, as the node that was asked knows it.
+#[derive(SimpleObject)]
+pub struct Cluster {
+    /// The cluster's id.
+    id: String,
+    /// The node that was asked.
+    node: BigInt,
+    /// The leader that it knows of.
+    leader: Option<BigInt>,
+    /// The Raft term.
+    term: BigInt,
+    /// Whether its nodes keep what they say to each other private by certificates.
+    peer_tls: bool,
+    /// All nodes, in ascending order.
+    members: Vec<Member>,
+}
+
+/// A node of the cluster.
+#[derive(SimpleObject)]
+pub struct Member {
+    /// Its number.
+    node: BigInt,
+    /// Where the others reach it; null for a node that never met another.
+    address: Option<String>,
+    /// What it is in the group.
+    part: Part,
+    /// The node whose place it took by itself, because that one's log was damaged.
+    replaces: Option<BigInt>,
+    /// What it does there; null when the node that was asked does not know.
+    role: Option<Role>,
+    /// The last entry that it is known to have on disk. Only the leader knows that of others.
+    matched_index: Option<BigInt>,
+    /// Entries that it is behind with. Only the leader knows that of others.
+    lag: Option<BigInt>,
+    /// Whether the node that was asked reaches it; null when it does not know.
+    reachable: Option<bool>,
+    /// Since when it is not reached, in microseconds since 1970; null while it is, or when that is not known.
+    unreachable_since: Option<BigInt>,
+}
+
+/// What a node is in the group.
+#[derive(Clone, Copy, PartialEq, Eq, Enum)]
+pub enum Part {
+    /// It was given a number, and has not been taken in yet.
+    Expected,
+    /// It follows the log and does not vote: it catches up, or the cluster has enough voters.
+    Learner,
+    /// It votes.
+    Voter,
+    /// Its removal was requested and has not completed.
+    Leaving,
+}
+
+impl Cluster {
+    /// The cluster as a node knows it now.
+    ///
+    /// # Errors
+    /// When the node is reopening or has stopped.
+    pub fn of(node: &Node) -> async_graphql::Result<Cluster> {
+        let members = node.members().map_err(|error| unexpected_of_node(&error))?;
+        let status = node.status();
+        Ok(Cluster {
+            members: members.into_iter().map(|member| Member::of(member, &status)).collect(),
+            id: status.cluster,
+            node: status.node.into(),
+            leader: status.leader.map(BigInt),
+            term: status.term.into(),
+            peer_tls: node.has_peer_tls(),
+        })
+    }
+}
+
+impl Member {
+    fn of(member: consensus::Member, asked: &consensus::Status) -> Member {
+        let own = member.node == asked.node;
+        let matched = if own { Some(asked.last_index) } else { member.matched_index };
+        let lag = if own {
+            // Only the local apply lag is known here, not the lag behind other nodes.
+            Some(asked.committed_index.saturating_sub(asked.applied_index))
+        } else {
+            matched.map(|matched| asked.last_index.saturating_sub(matched))
+        };
+        let reachable = match member.connection.as_ref() {
+            _ if own => Some(true),
+            connection => member.active.or(connection.map(|connection| connection.connected)),
+        };
+        let lost = member.connection.as_ref().filter(|connection| reachable == Some(false) && !connection.connected);
+        let role = match asked.leader {
+            _ if own => Some(Role::from(asked.role)),
+            // The role of an unreachable node is unknown.
+            _ if reachable == Some(false) => None,
+            Some(leader) if leader == member.node => Some(Role::Leader),
+            Some(_) if member.state != consensus::MemberState::Pending => Some(Role::Follower),
+            _ => None,
+        };
+        Member {
+            node: member.node.into(),
+            address: member.address,
+            part: match member.state {
+                consensus::MemberState::Pending => Part::Expected,
+                consensus::MemberState::Learner => Part::Learner,
+                consensus::MemberState::Voter => Part::Voter,
+                consensus::MemberState::Leaving => Part::Leaving,
+            },
+            replaces: member.replaces.map(BigInt),
+            role,
+            matched_index: matched.map(BigInt),
+            lag: lag.map(BigInt),
+            reachable,
+            unreachable_since: lost.map(|connection| connection.since_micros.into()),
+        }
+    }
+}
+
+/// The result of removing a node.
+#[derive(Union)]
+pub enum RemoveMemberResult {
+    /// The group does without it.
+    Removed(RemovedMember),
+    /// Nothing was changed.
+    Refused(RefusedChange),
+}
+
+/// A node that was removed.
+#[derive(SimpleObject)]
+pub struct RemovedMember {
+    /// Its number, which is never given again.
+    node: BigInt,
+    /// The remaining voters.
+    voters: Vec<BigInt>,
+}
+
+/// The result of a leadership transfer.
+#[derive(Union)]
+pub enum TransferLeadershipResult {
+    /// Another node leads, or the one that was named did already.
+    Transferred(TransferredLeadership),
+    /// The leader is the same as before.
+    Refused(RefusedChange),
+}
+
+/// Leadership that was handed over.
+#[derive(SimpleObject)]
+pub struct TransferredLeadership {
+    /// The current leader; null when this node does not know it yet.
+    leader: Option<BigInt>,
+}
+
+/// Removes a node permanently.
+pub(super) fn remove_member<'a>(
+    context: &'a Context<'_>,
+    number: u64,
+) -> BoxFuture<'a, async_graphql::Result<RemoveMemberResult>> {
+    Box::pin(async move {
+        let node = context.data::<AppState>()?.node();
+        let is_member =
+            node.members().map_err(|error| unexpected_of_node(&error))?.iter().any(|member| member.node == number);
+        // The row comes first: a node that has removed itself cannot commit any more.
+        if is_member {
+            audit(context, REMOVE_ACTION, &format!("requested for node {number}")).await?;
+        }
+        let removed = match node.remove_member(number, deadline()).await {
+            Err(NodeError::DeadlineExceeded | NodeError::Reopened) if is_draining(node, number) => {
+                await_removal(node, number).await
+            }
+            removed => removed,
+        };
+        match removed {
+            Ok(()) => {
+                let voters = node.status().voters.into_iter().map(BigInt).collect();
+                Ok(RemoveMemberResult::Removed(RemovedMember { node: number.into(), voters }))
+            }
+            Err(NodeError::Refused(reason)) if is_member => {
+                Ok(RemoveMemberResult::Refused(audit_refusal(context, REMOVE_ACTION, &reason).await))
+            }
+            Err(NodeError::Refused(reason)) => Ok(RemoveMemberResult::Refused(RefusedChange::new(&reason))),
+            Err(error) => Err(unexpected_of_node(&error)),
+        }
+    })
+}
+
+fn is_draining(node: &Node, number: u64) -> bool {
+    let map = node.store().ok().and_then(|store| ShardMap::read(&store.snapshot()).ok()?);
+    map.is_some_and(|map| map.members.get(&number).is_some_and(|member| member.is_leaving))
+}
+
+/// Waits until the leader has removed a drained node. Like a schema change, that takes as long as the data needs.
+async fn await_removal(node: &Node, number: u64) -> consensus::Result<()> {
+    loop {
+        let status = node.status();
+        if let Some(reason) = status.stopped {
+            let has_left = status.node == number && reason.contains(REMOVED);
+            return if has_left { Ok(()) } else { Err(NodeError::Stopped(reason)) };
+        }
+        // A node that reopens knows no members for a moment.
+        if node.members().is_ok_and(|members| members.iter().all(|member| member.node != number)) {
+            return Ok(());
+        }
+        sleep(DRAIN_POLL_INTERVAL).await;
+    }
+}
+
+/// Records a request in the cluster's audit log. A cluster without keys records nothing.
+pub(super) fn audit<'a>(
+    context: &'a Context<'_>,
+    action: &'a str,
+    detail: &'a str,
+) -> BoxFuture<'a, async_graphql::Result<()>> {
+    Box::pin(async move {
+        if !context.data::<AppState>()?.databases().is_closed().map_err(refused)? {
+            return Ok(());
+        }
+        database_of(context)?.record_audit(session_of(context)?, Scope::Cluster, action, detail).await.map_err(refused)
+    })
+}
+
+/// Records that a request in the audit log was refused. The caller gets the reason even if that cannot be recorded.
+pub(super) fn audit_refusal<'a>(
+    context: &'a Context<'_>,
+    action: &'a str,
+    reason: &'a str,
+) -> BoxFuture<'a, RefusedChange> {
+    Box::pin(async move {
+        if let Err(error) = audit(context, action, &format!("refused: {reason}")).await {
+            tracing::warn!(action, reason, error = error.message, "a refusal is missing from the audit log");
+        }
+        RefusedChange::new(reason)
+    })
+}
+
+/// Transfers leadership to another voter.
+pub(super) fn transfer_leadership<'a>(
+    context: &'a Context<'_>,
+    to: Option<u64>,
+) -> BoxFuture<'a, async_graphql::Result<TransferLeadershipResult>> {
+    Box::pin(async move {
+        let node = context.data::<AppState>()?.node();
+        match node.transfer_leadership(to, deadline()).await {
+            Ok(()) => {
+                let leader = to.or(node.status().leader).map(BigInt);
+                Ok(TransferLeadershipResult::Transferred(TransferredLeadership { leader }))
+            }
+            Err(NodeError::Refused(reason)) => Ok(TransferLeadershipResult::Refused(RefusedChange::new(&reason))),
+            Err(error) => Err(unexpected_of_node(&error)),
+        }
+    })
+}
+
+pub(super) fn deadline() -> Instant {
+    now() + CHANGE_TIME_MAX
+}

@@ -1,0 +1,134 @@
+//! The databases of a cluster and their quotas in the control plane.
+
+use super::big_int::BigInt;
+use super::context::{database_of, session_of};
+use super::error::{coded, refused};
+use async_graphql::{Context, InputObject, MaybeUndefined, Object, Result, SimpleObject};
+use vivarium_http::AppState;
+use vivarium_schema::Code;
+use vivarium_schema::database::{self, Databases};
+
+/// A database.
+#[derive(SimpleObject)]
+pub struct DatabaseInfo {
+    /// Its name in `/db/{name}/graphql`.
+    name: String,
+    /// When it was created, in microseconds since 1970; null for `main`.
+    created_micros: Option<BigInt>,
+    /// When it was dropped; null while it is active.
+    dropped_micros: Option<BigInt>,
+    /// Until when it can be undropped; null while it is active, and once its deletion has begun.
+    purge_micros: Option<BigInt>,
+    /// Its quotas.
+    quotas: Quotas,
+}
+
+/// The limits of a database. Null means no limit.
+#[derive(SimpleObject)]
+pub struct Quotas {
+    /// The size of its records and index entries.
+    bytes: Option<BigInt>,
+    /// Requests per second on each node.
+    requests_per_second: Option<u32>,
+    /// Concurrent operations on each node.
+    concurrency: Option<u32>,
+    /// The cost of one operation.
+    cost: Option<BigInt>,
+}
+
+/// Changes to `Quotas`. An absent quota stays unchanged; null removes it.
+#[derive(Clone, Copy, Default, InputObject)]
+pub struct QuotasInput {
+    bytes: MaybeUndefined<BigInt>,
+    requests_per_second: MaybeUndefined<u32>,
+    concurrency: MaybeUndefined<u32>,
+    cost: MaybeUndefined<BigInt>,
+}
+
+#[derive(Default)]
+pub struct DatabaseQuery;
+
+#[Object]
+impl DatabaseQuery {
+    /// The database that the request's URL selects.
+    async fn database(&self, context: &Context<'_>) -> Result<DatabaseInfo> {
+        let id = database_of(context)?.id();
+        let found = registry(context)?.list_local().map_err(refused)?.into_iter().find(|info| info.id == id);
+        found.map(DatabaseInfo::from).ok_or_else(|| coded("This database was dropped.".into(), Code::NotFound))
+    }
+
+    /// All databases, including dropped ones whose data still exists.
+    async fn databases(&self, context: &Context<'_>) -> Result<Vec<DatabaseInfo>> {
+        let databases = registry(context)?.list(session_of(context)?).await.map_err(refused)?;
+        Ok(databases.into_iter().map(DatabaseInfo::from).collect())
+    }
+}
+
+#[derive(Default)]
+pub struct DatabaseMutation;
+
+#[Object]
+impl DatabaseMutation {
+    /// Creates an empty database.
+    async fn create_database(
+        &self,
+        context: &Context<'_>,
+        name: String,
+        quotas: Option<QuotasInput>,
+    ) -> Result<DatabaseInfo> {
+        let quotas = quotas.unwrap_or_default().apply_to(database::Quotas::default());
+        Ok(registry(context)?.create(session_of(context)?, &name, quotas).await.map_err(refused)?.into())
+    }
+
+    /// Changes the quotas of a database.
+    async fn set_quotas(&self, context: &Context<'_>, name: String, quotas: QuotasInput) -> Result<DatabaseInfo> {
+        let update = |current| quotas.apply_to(current);
+        Ok(registry(context)?.set_quotas(session_of(context)?, &name, update).await.map_err(refused)?.into())
+    }
+
+    /// Takes a database offline. Its data is deleted after 7 days. `main` cannot be dropped.
+    async fn drop_database(&self, context: &Context<'_>, name: String) -> Result<DatabaseInfo> {
+        Ok(registry(context)?.drop_database(session_of(context)?, &name).await.map_err(refused)?.into())
+    }
+
+    /// Brings back a dropped database.
+    async fn undrop_database(&self, context: &Context<'_>, name: String) -> Result<DatabaseInfo> {
+        Ok(registry(context)?.undrop(session_of(context)?, &name).await.map_err(refused)?.into())
+    }
+
+    /// Starts deleting the data of a dropped database now. This cannot be undone.
+    async fn purge_database(&self, context: &Context<'_>, name: String) -> Result<DatabaseInfo> {
+        Ok(registry(context)?.purge(session_of(context)?, &name).await.map_err(refused)?.into())
+    }
+}
+
+impl QuotasInput {
+    fn apply_to(self, mut quotas: database::Quotas) -> database::Quotas {
+        self.bytes.map_value(|bytes| bytes.0).update_to(&mut quotas.bytes);
+        self.requests_per_second.update_to(&mut quotas.requests_per_second);
+        self.concurrency.update_to(&mut quotas.concurrent_operations);
+        self.cost.map_value(|cost| cost.0).update_to(&mut quotas.cost);
+        quotas
+    }
+}
+
+impl From<database::DatabaseInfo> for DatabaseInfo {
+    fn from(info: database::DatabaseInfo) -> DatabaseInfo {
+        DatabaseInfo {
+            created_micros: (info.created_at > 0).then_some(BigInt(info.created_at)),
+            dropped_micros: info.dropped_at.map(BigInt),
+            purge_micros: info.purge_at().filter(|_| !info.purging).map(BigInt),
+            quotas: Quotas {
+                bytes: info.quotas.bytes.map(BigInt),
+                requests_per_second: info.quotas.requests_per_second,
+                concurrency: info.quotas.concurrent_operations,
+                cost: info.quotas.cost.map(BigInt),
+            },
+            name: info.name,
+        }
+    }
+}
+
+fn registry<'a>(context: &Context<'a>) -> Result<&'a Databases> {
+    Ok(context.data::<AppState>()?.databases())
+}

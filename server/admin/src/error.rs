@@ -1,0 +1,55 @@
+//! Errors of the lower layers as GraphQL errors with a code.
+
+use async_graphql::{Error, ErrorExtensions};
+use vivarium_schema::{Abort, Code, database};
+
+pub fn refused(abort: Abort) -> Error {
+    match abort {
+        Abort::Failed(failure) => coded(failure.message, failure.code),
+        Abort::Consensus(error) => unexpected_of_node(&error),
+    }
+}
+
+/// Converts a failure that has no union member: the node is unavailable or corrupt.
+pub fn unexpected(error: &database::Error) -> Error {
+    match error {
+        database::Error::Consensus(below) => unexpected_of_node(below),
+        _ => {
+            tracing::error!(%error, "control plane request failed");
+            coded(error.to_string(), Code::InternalServerError)
+        }
+    }
+}
+
+/// As [`unexpected`], for errors of the node.
+pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
+    use vivarium_consensus::Error as Node;
+    let (code, message) = match error {
+        Node::Unavailable { .. } => (
+            Code::Unavailable,
+            "No leader can be reached now. Look with `vivarium cluster status`, and try again.".into(),
+        ),
+        Node::ShardsUnavailable(shards) => (
+            Code::Unavailable,
+            format!("Too few replicas of {shards} can be reached. Look with `vivarium cluster shards`, and try again."),
+        ),
+        Node::Reopened => (Code::Unavailable, "This node is just being brought up to date. Try again.".into()),
+        Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),
+        Node::DeadlineExceeded => {
+            (Code::DeadlineExceeded, "It was not done in time. Look whether it was, and try again.".into())
+        }
+        Node::Conflict => (Code::TransactionConflict, "Others kept changing the same. Try again.".into()),
+        error => {
+            tracing::error!(%error, "control plane request failed");
+            (Code::InternalServerError, format!("It failed: {error}."))
+        }
+    };
+    coded(message, code)
+}
+
+pub fn coded(message: String, code: Code) -> Error {
+    Error::new(message).extend_with(|_, extensions| {
+        let name = serde_json::to_value(code).ok().and_then(|name| name.as_str().map(str::to_owned));
+        extensions.set("code", name.unwrap_or_default());
+    })
+}

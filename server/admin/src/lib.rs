@@ -1,0 +1,27 @@
+//! The control plane: a static, typed GraphQL schema for administering a database.
+//!
+//! Refused schema and membership changes are union members; other failures are GraphQL errors with a code.
+
+mod audit;
+mod big_int;
+mod cluster;
+mod collections;
+mod context;
+mod cost;
+mod databases;
+mod error;
+mod expiry;
+mod grants;
+mod handler;
+mod keys;
+mod member_audit;
+mod mutation;
+mod privileges;
+mod query;
+mod root;
+mod shards;
+mod status;
+mod users;
+
+pub use handler::handler;
+pub use member_audit::audit_members;

@@ -1,0 +1,64 @@
+//! The root types of the schema, and its limits.
+
+use crate::{audit, databases, expiry, grants, keys, mutation, privileges, query, shards, users};
+use async_graphql::{EmptySubscription, MergedObject, Schema};
+use std::sync::Arc;
+use vivarium_http::{AppState, QueryStats};
+
+/// The introspection query of graphql-js is 15 deep; nothing else that this schema can be asked comes near it.
+const DEPTH_MAX: usize = 20;
+/// Above the complexity of any useful query of this schema.
+const COMPLEXITY_MAX: usize = 1_000;
+const DIRECTIVES_MAX: usize = 20;
+const RECURSION_MAX: usize = 32;
+
+/// Inspects the database and its cluster.
+#[derive(Default, MergedObject)]
+pub struct Query(
+    query::CoreQuery,
+    keys::KeyQuery,
+    users::UserQuery,
+    grants::GrantQuery,
+    audit::AuditQuery,
+    databases::DatabaseQuery,
+    expiry::ExpiryQuery,
+    shards::ShardQuery,
+);
+
+/// Changes the database and its cluster.
+#[derive(Default, MergedObject)]
+pub struct Mutation(
+    mutation::CoreMutation,
+    keys::KeyMutation,
+    users::UserMutation,
+    databases::DatabaseMutation,
+    expiry::ExpiryMutation,
+    shards::ShardMutation,
+);
+
+/// The executable control plane.
+pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
+
+/// Builds the control plane over a server's state and query statistics.
+pub fn schema(state: AppState, operations: Arc<QueryStats>) -> AdminSchema {
+    Schema::build(Query::default(), Mutation::default(), EmptySubscription)
+        .extension(privileges::PrivilegeCheck)
+        .data(state)
+        .data(operations)
+        .limit_depth(DEPTH_MAX)
+        .limit_complexity(COMPLEXITY_MAX)
+        .limit_directives(DIRECTIVES_MAX)
+        .limit_recursive_depth(RECURSION_MAX)
+        .finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_schema_is_as_recorded() {
+        let schema = Schema::build(Query::default(), Mutation::default(), EmptySubscription).finish();
+        insta::assert_snapshot!("admin", schema.sdl());
+    }
+}

@@ -1,0 +1,93 @@
+//! The users of a database in the control plane.
+
+use super::big_int::BigInt;
+use super::context::{PAGE_MAX, database_of, session_of};
+use super::error::{coded, refused};
+use async_graphql::{Context, ID, Object, Result, SimpleObject};
+use vivarium_schema::auth::UserInfo;
+use vivarium_schema::{Code, GlobalId};
+
+/// A record of the `@account` collection.
+#[derive(SimpleObject)]
+pub struct User {
+    /// The record's id.
+    id: ID,
+    /// The name or address that the user signs in with.
+    login: Option<String>,
+    /// The `sub` of the user's JWTs.
+    subject: Option<String>,
+    /// Whether the login is verified; null if the schema does not verify logins.
+    verified: Option<bool>,
+    /// Whether the user has a password.
+    has_password: bool,
+    /// Whether the user is blocked.
+    blocked: bool,
+    /// The number of valid sessions.
+    sessions: usize,
+    /// When the record was created, in microseconds since 1970.
+    created_micros: BigInt,
+}
+
+/// A page of users.
+#[derive(SimpleObject)]
+pub struct UserPage {
+    /// The users, ordered by id.
+    users: Vec<User>,
+    /// The `after` of the next page; null on the last page.
+    next: Option<String>,
+}
+
+#[derive(Default)]
+pub struct UserQuery;
+
+#[Object]
+impl UserQuery {
+    /// The users of this database; 1 to 500 per page.
+    async fn users(
+        &self,
+        context: &Context<'_>,
+        #[graphql(default = 100)] first: usize,
+        after: Option<String>,
+    ) -> Result<UserPage> {
+        let invalid = || coded("`after` is not the id of a user.".into(), Code::BadUserInput);
+        let after = after.map(|id| GlobalId::parse(&id).ok_or_else(invalid)).transpose()?;
+        let first = first.clamp(1, PAGE_MAX);
+        let users = database_of(context)?.users(session_of(context)?, after, first + 1).await.map_err(refused)?;
+        let next = (users.len() > first).then(|| users[first - 1].id.to_string());
+        Ok(UserPage { users: users.into_iter().take(first).map(User::from).collect(), next })
+    }
+}
+
+#[derive(Default)]
+pub struct UserMutation;
+
+#[Object]
+impl UserMutation {
+    /// Ends a user's sessions, refuses further sign-ins, and returns true. `user` is an id, a login or a JWT subject.
+    async fn block_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
+        database_of(context)?.block_user(session_of(context)?, &user).await.map(|()| true).map_err(refused)
+    }
+
+    /// Allows a blocked user to sign in again, and returns true.
+    async fn unblock_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
+        database_of(context)?.unblock_user(session_of(context)?, &user).await.map(|()| true).map_err(refused)
+    }
+
+    /// Ends a user's sessions, refuses the JWTs issued for the user so far, and returns true.
+    async fn sign_out_user(&self, context: &Context<'_>, user: String) -> Result<bool> {
+        database_of(context)?.sign_out_user(session_of(context)?, &user).await.map(|()| true).map_err(refused)
+    }
+
+    /// Refuses the JWTs issued so far for a subject, which needs no record, and returns true.
+    async fn sign_out_subject(&self, context: &Context<'_>, subject: String) -> Result<bool> {
+        database_of(context)?.sign_out_subject(session_of(context)?, &subject).await.map(|()| true).map_err(refused)
+    }
+}
+
+impl From<UserInfo> for User {
+    fn from(info: UserInfo) -> User {
+        let UserInfo { id, login, subject, verified, blocked, has_password, sessions, created_at } = info;
+        let (id, created_micros) = (ID(id.to_string()), created_at.into());
+        User { id, login, subject, verified, has_password, blocked, sessions, created_micros }
+    }
+}

@@ -1,0 +1,215 @@
+//! Cluster settings: peer addresses, the zone, the join token, TLS files and the rate limit of state transfers.
+
+use super::SettingsError;
+use crate::text_file;
+use serde::Deserialize;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use vivarium_consensus::shards::ZONE_BYTES_MAX;
+use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NODES_MAX, PeerTls, Token};
+
+/// The files for TLS between nodes: all three, or none.
+#[derive(Clone, Debug, Default, clap::Args, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct PeerTlsFiles {
+    /// TLS between nodes: this node's certificate (PEM), for the host under which the others reach it
+    #[arg(long = "cluster-certificate", env = "VIVARIUM_CLUSTER_CERTIFICATE", value_name = "FILE")]
+    pub certificate: Option<PathBuf>,
+    /// TLS between nodes: the private key of the certificate (PEM)
+    #[arg(long = "cluster-key", env = "VIVARIUM_CLUSTER_KEY", value_name = "FILE")]
+    pub key: Option<PathBuf>,
+    /// TLS between nodes: the authorities that sign the certificates of all nodes (PEM)
+    #[arg(long = "cluster-authority", env = "VIVARIUM_CLUSTER_AUTHORITY", value_name = "FILE")]
+    pub authority: Option<PathBuf>,
+}
+
+impl PeerTlsFiles {
+    /// Fills missing paths from the configuration file.
+    pub(super) fn or(self, file: PeerTlsFiles) -> PeerTlsFiles {
+        PeerTlsFiles {
+            certificate: self.certificate.or(file.certificate),
+            key: self.key.or(file.key),
+            authority: self.authority.or(file.authority),
+        }
+    }
+
+    /// # Errors
+    /// When only some of the three are given, or one is unreadable.
+    pub fn read(&self) -> Result<Option<PeerTls>, SettingsError> {
+        let read = |path: &PathBuf| {
+            text_file::read(path).map(String::into_bytes).map_err(|error| SettingsError::unreadable(path, &error))
+        };
+        match (&self.certificate, &self.key, &self.authority) {
+            (None, None, None) => Ok(None),
+            (Some(certificate), Some(key), Some(authority)) => {
+                Ok(Some(PeerTls { certificate: read(certificate)?, key: read(key)?, authority: read(authority)? }))
+            }
+            _ => Err(SettingsError::invalid(
+                "TLS between nodes needs three files: --cluster-certificate, --cluster-key and --cluster-authority.",
+            )),
+        }
+    }
+}
+
+/// The join token, or the file that holds it.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct TokenFlags {
+    /// The cluster's join token, as `vivarium cluster token` or `init` prints it
+    #[arg(long, env = "VIVARIUM_TOKEN", value_name = "TOKEN", hide_env_values = true)]
+    pub token: Option<String>,
+    /// A file that holds the join token, which keeps it out of the process list
+    #[arg(long, env = "VIVARIUM_TOKEN_FILE", value_name = "FILE", conflicts_with = "token")]
+    pub token_file: Option<PathBuf>,
+}
+
+impl TokenFlags {
+    /// # Errors
+    /// When the file is unreadable, or the text is no token.
+    pub fn read(&self) -> Result<Option<Token>, SettingsError> {
+        let text = match (&self.token, &self.token_file) {
+            (Some(token), _) => token.clone(),
+            (None, Some(file)) if file.to_str().is_some_and(|text| text.parse::<Token>().is_ok()) => {
+                return Err(SettingsError::invalid(
+                    "--token-file takes a path, not a token. Save the token in a file.",
+                ));
+            }
+            (None, Some(file)) => text_file::read(file).map_err(|error| SettingsError::unreadable(file, &error))?,
+            (None, None) => return Ok(None),
+        };
+        let invalid = |reason: String| SettingsError::invalid(format!("That is not a join token: {reason}."));
+        text.parse().map(Some).map_err(invalid)
+    }
+}
+
+/// The token with which `serve` makes a new folder a node of the cluster at the seed addresses.
+pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -> Result<Option<Token>, SettingsError> {
+    let usage = |message: &str| Err(SettingsError::invalid(message));
+    let Some(cluster) = cluster.filter(|cluster| !cluster.others.is_empty()) else {
+        // VIVARIUM_TOKEN alone is no mistake: it may be set for `cluster join`.
+        return match flags.token_file {
+            Some(_) => usage("--token-file is for joining or founding a cluster: list its nodes with --join."),
+            None => Ok(None),
+        };
+    };
+    let Some(token) = flags.read()? else { return Ok(None) };
+    if cluster.others.len() > NODES_MAX {
+        return usage(&format!("--join lists {} nodes, and a cluster has at most {NODES_MAX}.", cluster.others.len()));
+    }
+    check_fixed_port(cluster)?;
+    Ok(Some(token))
+}
+
+/// A node that joins registers its address before it listens there as a member.
+///
+/// # Errors
+/// When that address has port 0.
+pub fn check_fixed_port(cluster: &ClusterOptions) -> Result<(), SettingsError> {
+    if cluster.advertise.is_none() && cluster.listen.ends_with(":0") {
+        let message = "Port 0 is another one at every start: say with --cluster-listen which one this node will have.";
+        return Err(SettingsError::invalid(message));
+    }
+    Ok(())
+}
+
+/// Builds the cluster options. A wildcard listen address requires an advertised address.
+///
+/// # Errors
+/// When an address is invalid or unusable for peers, or TLS files are missing.
+pub fn cluster(
+    listen: Option<String>,
+    advertise: Option<String>,
+    tls: &PeerTlsFiles,
+) -> Result<Option<ClusterOptions>, SettingsError> {
+    let Some(listen) = listen else {
+        return match advertise {
+            None => Ok(None),
+            Some(_) => Err(SettingsError::invalid(
+                "--advertise says where other nodes reach this one: say with --cluster-listen where it listens for them.",
+            )),
+        };
+    };
+    check_peer_address(&listen)?;
+    match &advertise {
+        Some(advertise) => check_peer_address(advertise)?,
+        None => {
+            let everywhere = listen.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified());
+            if everywhere {
+                let message = format!(
+                    "Listening on {listen} does not say where other nodes reach this one. Say it with --advertise \
+                     HOST:PORT, or in the file as cluster.advertise."
+                );
+                return Err(SettingsError::invalid(message));
+            }
+        }
+    }
+    Ok(Some(ClusterOptions { advertise, tls: tls.read()?, ..ClusterOptions::new(listen) }))
+}
+
+/// Adds the seed addresses of `--join`.
+pub(super) fn with_seeds(
+    cluster: Option<ClusterOptions>,
+    others: Vec<String>,
+) -> Result<Option<ClusterOptions>, SettingsError> {
+    others.iter().try_for_each(|address| check_peer_address(address))?;
+    match cluster {
+        None if !others.is_empty() => Err(SettingsError::invalid(
+            "--join says where other nodes listen: say with --cluster-listen where this one listens for them.",
+        )),
+        cluster => Ok(cluster.map(|cluster| ClusterOptions { others, ..cluster })),
+    }
+}
+
+/// Adds the zone. The empty name is that of nodes without one.
+pub(super) fn with_zone(
+    cluster: Option<ClusterOptions>,
+    zone: Option<String>,
+) -> Result<Option<ClusterOptions>, SettingsError> {
+    let zone = zone.unwrap_or_default();
+    check_zone(&zone)?;
+    match cluster {
+        None if !zone.is_empty() => Err(SettingsError::invalid(
+            "--zone places a node of a cluster: say with --cluster-listen where this one listens for the others.",
+        )),
+        cluster => Ok(cluster.map(|cluster| ClusterOptions { zone, ..cluster })),
+    }
+}
+
+/// # Errors
+/// When the name is too long, or two names that look alike could differ.
+pub fn check_zone(zone: &str) -> Result<(), SettingsError> {
+    if zone.len() <= ZONE_BYTES_MAX && zone.chars().all(|letter| letter.is_ascii_graphic()) {
+        return Ok(());
+    }
+    let message = format!(
+        "{zone:?} is not the name of a zone. Use at most {ZONE_BYTES_MAX} ASCII letters, digits and punctuation marks, \
+         as in eu-west-1a."
+    );
+    Err(SettingsError::invalid(message))
+}
+
+/// Adds the rate limit of state transfers.
+pub(super) fn with_rate_limit(
+    cluster: ClusterOptions,
+    bytes_per_second_max: Option<u64>,
+) -> Result<ClusterOptions, SettingsError> {
+    let bytes = bytes_per_second_max.unwrap_or(cluster.checkpoint_bytes_per_second_max);
+    if bytes < CHECKPOINT_BYTES_PER_SECOND_MIN {
+        let message = format!(
+            "The setting cluster.checkpoint_bytes_per_second_max is {bytes}. It must be at least \
+             {CHECKPOINT_BYTES_PER_SECOND_MIN}: a node that fetches a store does not wait for ever for a part of it."
+        );
+        return Err(SettingsError::invalid(message));
+    }
+    Ok(ClusterOptions { checkpoint_bytes_per_second_max: bytes, ..cluster })
+}
+
+/// Checks the HOST:PORT syntax only; the transport resolves the name.
+fn check_peer_address(text: &str) -> Result<(), SettingsError> {
+    let parts =
+        text.rsplit_once(':').filter(|(host, _)| !host.is_empty() && text.chars().all(|c| c.is_ascii_graphic()));
+    if parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
+        return Ok(());
+    }
+    let message = format!("\"{text}\" is not an address of a node. Write it as HOST:PORT, as in 127.0.0.1:4100.");
+    Err(SettingsError::invalid(message))
+}

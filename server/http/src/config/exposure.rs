@@ -1,0 +1,126 @@
+//! Settings that open the server to other machines and origins, and the conditions for doing so.
+
+use super::{HttpSettings, Settings, SettingsError};
+use serde::Deserialize;
+use std::path::PathBuf;
+
+/// The options that override `[http]`.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ExposureFlags {
+    /// TLS for clients: the certificate chain (PEM); reloaded when it changes
+    #[arg(long, env = "VIVARIUM_TLS_CERTIFICATE", value_name = "FILE")]
+    tls_certificate: Option<PathBuf>,
+    /// TLS for clients: the private key of the certificate (PEM)
+    #[arg(long, env = "VIVARIUM_TLS_KEY", value_name = "FILE")]
+    tls_key: Option<PathBuf>,
+    /// All clients come through a proxy that terminates TLS and appends to X-Forwarded-For
+    #[arg(long, env = "VIVARIUM_BEHIND_PROXY", value_parser = clap::builder::BoolishValueParser::new())]
+    behind_proxy: bool,
+    /// Names besides localhost under which clients reach this server
+    #[arg(long = "host", env = "VIVARIUM_HOSTS", value_name = "NAME,...", value_delimiter = ',')]
+    hosts: Vec<String>,
+    /// Origins whose pages may call this server (CORS)
+    #[arg(long = "origin", env = "VIVARIUM_ORIGINS", value_name = "URL,...", value_delimiter = ',')]
+    origins: Vec<String>,
+}
+
+/// The files for TLS with clients: both, or none.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct TlsFiles {
+    /// The certificate chain, in PEM.
+    pub certificate: Option<PathBuf>,
+    /// Its private key, in PEM.
+    pub key: Option<PathBuf>,
+}
+
+impl ExposureFlags {
+    /// Overrides the file's settings and validates the result.
+    pub(super) fn apply_to(self, file: HttpSettings) -> Result<HttpSettings, SettingsError> {
+        let http = HttpSettings {
+            tls: TlsFiles {
+                certificate: self.tls_certificate.or(file.tls.certificate),
+                key: self.tls_key.or(file.tls.key),
+            },
+            behind_proxy: self.behind_proxy || file.behind_proxy,
+            hosts: if self.hosts.is_empty() { file.hosts } else { self.hosts },
+            origins: if self.origins.is_empty() { file.origins } else { self.origins },
+            ..file
+        };
+        if http.tls.certificate.is_some() != http.tls.key.is_some() {
+            return Err(SettingsError::invalid("TLS for clients needs two files: --tls-certificate and --tls-key."));
+        }
+        if let Some(origin) = http.origins.iter().find(|origin| *origin != "*" && !is_origin(origin)) {
+            let message = format!(
+                "\"{origin}\" in http.origins is not an origin as browsers send it. Write it without a path, a wildcard or \
+                 a default port, as in https://app.example or http://localhost:5173."
+            );
+            return Err(SettingsError::invalid(message));
+        }
+        Ok(http)
+    }
+}
+
+fn is_origin(text: &str) -> bool {
+    let is_name = |part: &str| {
+        !part.is_empty() && part.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.:[]".contains(letter))
+    };
+    text.split_once("://").is_some_and(|(scheme, host)| {
+        let has_default_port =
+            matches!((scheme, host.rsplit(':').next()), ("http", Some("80")) | ("https", Some("443")));
+        is_name(scheme) && is_name(host) && !has_default_port
+    })
+}
+
+impl Settings {
+    /// Whether other machines can reach the server. If so, no caller is trusted for being local.
+    pub fn is_exposed(&self) -> bool {
+        !self.listen.ip().is_loopback() || self.http.behind_proxy
+    }
+
+    /// Checks the conditions of an exposed server that are known before its folder opens.
+    ///
+    /// # Errors
+    /// A list of all that is missing.
+    pub fn check_exposure(&self) -> Result<(), SettingsError> {
+        self.check_sql()?;
+        let conditions = [
+            (
+                self.http.tls.certificate.is_some() || self.http.behind_proxy,
+                "TLS, or a proxy that provides it:\n      --tls-certificate FILE --tls-key FILE\n      --behind-proxy",
+            ),
+            (!self.http.hosts.is_empty(), "the names under which clients reach it:\n      --host db.example.com"),
+            (!self.auth.dev, "production mode, because --dev and the demo ask for no key:\n      vivarium serve"),
+        ];
+        let mut missing: Vec<String> =
+            conditions.iter().filter(|(holds, _)| !holds).map(|(_, advice)| (*advice).to_owned()).collect();
+        if !self.is_exposed() || missing.is_empty() {
+            return Ok(());
+        }
+        if self.auth.admin_key_file.is_none() {
+            missing.push(format!("access keys, if it has none yet:{}", self.key_commands()));
+        }
+        Err(self.refuse_exposure(&missing))
+    }
+
+    /// The failure of an exposed server whose database turns out to have no key.
+    pub fn missing_admin_key(&self) -> SettingsError {
+        self.refuse_exposure(&[format!("an admin key:{}", self.key_commands())])
+    }
+
+    fn key_commands(&self) -> String {
+        format!(
+            "\n      vivarium key create admin --role admin --data {}\n      --admin-key-file FILE",
+            self.data.display()
+        )
+    }
+
+    fn refuse_exposure(&self, missing: &[String]) -> SettingsError {
+        let message = format!(
+            "Refusing to serve other machines on {}. The server needs (one line of each item):\n  - {}",
+            self.sql.listen.clone().filter(|_| !self.is_exposed()).unwrap_or_else(|| self.listen.to_string()),
+            missing.join("\n  - ")
+        );
+        SettingsError::invalid(message)
+    }
+}

@@ -1,0 +1,373 @@
+//! Server settings. Precedence: command line, environment, configuration file, defaults.
+//!
+//! A [`Settings`] that exists is valid.
+
+mod auth;
+mod cluster;
+mod environment;
+mod error;
+mod exposure;
+mod file;
+mod flags;
+mod sql;
+#[cfg(test)]
+mod tests;
+
+pub use auth::{AuthSettings, RateLimitSettings};
+pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_zone, cluster};
+pub use error::SettingsError;
+pub use exposure::{ExposureFlags, TlsFiles};
+pub use flags::ServeFlags;
+pub use sql::SqlSettings;
+
+use crate::redact;
+use cluster::{join_token, with_rate_limit, with_seeds, with_zone};
+use file::ConfigFile;
+use serde::Deserialize;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+use vivarium_consensus::{ClusterOptions, NodeOptions, Token};
+use vivarium_schema::plan::Limits;
+use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{StoreOptions, WalOptions};
+
+/// The default client address.
+const LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4000);
+
+/// Vivarium's own events, and only actionable ones from libraries.
+const LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn";
+
+/// How the log is written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum LogFormat {
+    /// Lines for a person.
+    #[default]
+    Text,
+    /// One JSON object a line.
+    Json,
+}
+
+/// How requests are bounded before they reach the database.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct HttpSettings {
+    /// Bytes of a request's body. 1 MiB holds some thousand records.
+    pub body_bytes_max: usize,
+    /// Connections held open at once: each costs a file and some buffers.
+    pub connections_max: usize,
+    /// Operations that one WebSocket may run at once.
+    pub socket_operations_max: usize,
+    /// Requests executed at once; more wait.
+    pub requests_max: usize,
+    /// Requests that may wait in each admission queue; more get 503.
+    pub requests_waiting_max: usize,
+    /// Long queries executed at once; more wait. Absent: as many as fit in half of the memory.
+    pub long_queries_max: Option<usize>,
+    /// How long a connection may be silent, in milliseconds.
+    pub idle_ms_max: u64,
+    /// How long a request may take to arrive in full, in milliseconds.
+    pub arrival_ms_max: u64,
+    /// How long a stop waits for requests under way, in milliseconds.
+    pub drain_ms_max: u64,
+    /// Requests slower than this are logged as warnings, in milliseconds.
+    pub slow_ms: u64,
+    /// Bytes of buffered responses beyond which large ones are refused. Absent: a quarter of the memory.
+    pub answers_bytes_max: Option<u64>,
+    /// Names besides localhost and loopback addresses that a `Host` header may hold.
+    pub hosts: Vec<String>,
+    /// Origins whose pages may call the server, or `*`.
+    pub origins: Vec<String>,
+    /// All clients come through a proxy that terminates TLS.
+    pub behind_proxy: bool,
+    /// The proxies in a row that append to `X-Forwarded-For`.
+    pub proxy_hops: usize,
+    /// TLS for clients.
+    pub tls: TlsFiles,
+}
+
+impl Default for HttpSettings {
+    fn default() -> HttpSettings {
+        HttpSettings {
+            body_bytes_max: 1024 * 1024,
+            connections_max: 20_000,
+            socket_operations_max: 100,
+            requests_max: 512,
+            requests_waiting_max: 4096,
+            long_queries_max: None,
+            idle_ms_max: 75_000,
+            arrival_ms_max: 30_000,
+            drain_ms_max: 10_000,
+            slow_ms: 1_000,
+            answers_bytes_max: None,
+            hosts: Vec::new(),
+            origins: Vec::new(),
+            behind_proxy: false,
+            proxy_hops: 1,
+            tls: TlsFiles::default(),
+        }
+    }
+}
+
+/// Memory, threads and file sizes of the store and the log.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct StorageSettings {
+    /// Bytes of documents and blocks kept in memory.
+    pub cache_bytes: u64,
+    /// Bytes that a memtable may hold before it is flushed.
+    pub memtable_bytes: u64,
+    /// Threads for flush and compaction.
+    pub workers: usize,
+    /// Bytes of newest log entries kept in memory.
+    pub log_cache_bytes: usize,
+    /// Bytes of a log segment.
+    pub segment_bytes: u64,
+    /// Newest log segments that are kept for nodes that are behind.
+    pub log_segments_kept: u32,
+    /// Table files kept open between reads; derived from the process's file limit.
+    #[serde(skip)]
+    pub files_max: usize,
+}
+
+impl Default for StorageSettings {
+    fn default() -> StorageSettings {
+        StorageSettings {
+            cache_bytes: 256 * 1024 * 1024,
+            memtable_bytes: 32 * 1024 * 1024,
+            workers: 2,
+            log_cache_bytes: 16 * 1024 * 1024,
+            segment_bytes: 64 * 1024 * 1024,
+            log_segments_kept: 2,
+            files_max: StoreOptions::default().files_max,
+        }
+    }
+}
+
+impl StorageSettings {
+    fn store(&self) -> StoreOptions {
+        StoreOptions {
+            workers: self.workers,
+            cache_bytes: self.cache_bytes,
+            memtable_bytes: self.memtable_bytes,
+            files_max: self.files_max,
+        }
+    }
+
+    fn wal(&self) -> WalOptions {
+        WalOptions {
+            segment_bytes: self.segment_bytes,
+            segments_kept: self.log_segments_kept,
+            cache_bytes: self.log_cache_bytes,
+            queue_bytes_max: LOG_QUEUE_BYTES_MAX,
+        }
+    }
+}
+
+/// Four of the largest commits may wait for the disk before the log applies backpressure.
+const LOG_QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// How the log is written and what is in it.
+#[derive(Clone, Debug)]
+pub struct LogSettings {
+    /// Text or JSON.
+    pub format: LogFormat,
+    /// An `EnvFilter`.
+    pub filter: String,
+}
+
+/// Everything that `serve` needs to know.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The data folder.
+    pub data: PathBuf,
+    /// Where to listen for clients.
+    pub listen: SocketAddr,
+    /// Cluster networking; `None` for a standalone node.
+    pub cluster: Option<ClusterOptions>,
+    /// With it, a new folder joins or founds the cluster at the seed addresses.
+    pub join_token: Option<Token>,
+    /// A schema to apply before serving.
+    pub schema: Option<PathBuf>,
+    /// Schema coordinates at which the schema may break clients or lose data. Not in the configuration file: what stays
+    /// there would let later changes pass.
+    pub accept: Vec<String>,
+    /// Apply the schema file again whenever it changes.
+    pub dev: bool,
+    /// Stop when standard input ends.
+    pub until_input_ends: bool,
+    /// Logging.
+    pub log: LogSettings,
+    /// Bounds of requests before they reach the database.
+    pub http: HttpSettings,
+    /// The SQL port.
+    pub sql: SqlSettings,
+    /// Authentication.
+    pub auth: AuthSettings,
+    /// Limits of callers other than admins.
+    pub rate_limits: RateLimitSettings,
+    /// Bounds of operations.
+    pub limits: Limits,
+    /// Storage resources.
+    pub storage: StorageSettings,
+}
+
+impl Settings {
+    /// Puts flags before the file before the defaults. `data_default` differs between `serve` and `demo`.
+    ///
+    /// # Errors
+    /// When the file is unreadable or invalid, or an exposed server lacks a safeguard.
+    pub fn resolve(flags: ServeFlags, data_default: &str) -> Result<Settings, SettingsError> {
+        let file = ConfigFile::load(flags.config.as_deref())?;
+        let listen = match flags.listen.or(file.listen) {
+            None => LISTEN_DEFAULT,
+            Some(text) => parse_address(&text)?,
+        };
+        let dev = flags.dev || file.dev.unwrap_or(false);
+        let auth = AuthSettings {
+            dev: dev || flags.dev_access,
+            admin_key_file: flags.admin_key_file.or(file.auth.admin_key_file.clone()).map(key_path).transpose()?,
+            providers: file.auth.providers().map_err(SettingsError::invalid)?,
+        };
+        let cluster = cluster(
+            flags.cluster_listen.or(file.cluster.listen),
+            flags.advertise.or(file.cluster.advertise),
+            &flags.peer_tls.or(file.cluster.tls),
+        )?;
+        let cluster = with_zone(cluster, flags.zone.or(file.cluster.zone))?;
+        let rate = flags.checkpoint_bytes_per_second_max.or(file.cluster.checkpoint_bytes_per_second_max);
+        let seeds = if flags.join.is_empty() { file.cluster.join } else { flags.join };
+        let cluster = with_seeds(cluster, seeds)?.map(|cluster| with_rate_limit(cluster, rate)).transpose()?;
+        let token = TokenFlags { token_file: flags.token.token_file.or(file.cluster.token_file), ..flags.token };
+        let settings = Settings {
+            data: expand_home(flags.data.or(file.data).unwrap_or_else(|| PathBuf::from(data_default)))?,
+            listen,
+            join_token: join_token(cluster.as_ref(), &token)?,
+            cluster,
+            schema: flags.schema.or(file.schema).map(expand_home).transpose()?,
+            accept: flags.accept,
+            dev,
+            until_input_ends: flags.until_input_ends,
+            log: LogSettings {
+                format: flags.log.or(file.log.format).unwrap_or_default(),
+                filter: flags.log_filter.or(file.log.filter).unwrap_or_else(|| LOG_FILTER_DEFAULT.to_owned()),
+            },
+            http: flags.exposure.apply_to(file.http)?,
+            sql: SqlSettings { listen: flags.sql_listen.or(file.sql.listen), ..file.sql },
+            auth,
+            rate_limits: file.rate_limits,
+            limits: file.limits.apply_to(Limits::default()),
+            storage: file.storage,
+        };
+        settings.check()?;
+        settings.check_exposure()?;
+        Ok(settings)
+    }
+
+    /// How the node is opened.
+    pub fn node(&self) -> NodeOptions {
+        NodeOptions {
+            dir: self.data.clone(),
+            store: self.storage.store(),
+            wal: self.storage.wal(),
+            runtime: Runtime::system(),
+            cluster: self.cluster.clone(),
+        }
+    }
+
+    fn check(&self) -> Result<(), SettingsError> {
+        let positive = [
+            ("http.body_bytes_max", self.http.body_bytes_max),
+            ("http.connections_max", self.http.connections_max),
+            ("http.socket_operations_max", self.http.socket_operations_max),
+            ("http.requests_max", self.http.requests_max),
+            ("http.long_queries_max", self.http.long_queries_max.unwrap_or(1)),
+            ("http.proxy_hops", self.http.proxy_hops),
+            ("rate_limits.hashes_max", self.rate_limits.hashes_max.map_or(1, usize::from)),
+            ("rate_limits.ipv6_prefix_bits", self.rate_limits.ipv6_prefix_bits.into()),
+            ("limits.depth_max", self.limits.depth_max),
+            ("limits.page_max", self.limits.page_max),
+            ("limits.page_default", self.limits.page_default),
+            ("limits.plans_max", self.limits.plans_max),
+            ("sql.connections_max", self.sql.connections_max),
+            ("sql.message_bytes_max", self.sql.message_bytes_max),
+            ("sql.idle_ms_max", self.sql.idle_ms_max),
+            ("sql.idle_in_transaction_ms_max", self.sql.idle_in_transaction_ms_max),
+            ("sql.transaction_ms_max", self.sql.transaction_ms_max),
+            ("storage.workers", self.storage.workers),
+        ];
+        if let Some((name, _)) = positive.iter().find(|(_, value)| *value == 0) {
+            return Err(SettingsError::invalid(format!("The setting {name} is 0. It must be at least 1.")));
+        }
+        if self.limits.page_default > self.limits.page_max {
+            let message = format!(
+                "The setting limits.page_default ({}) is larger than limits.page_max ({}).",
+                self.limits.page_default, self.limits.page_max
+            );
+            return Err(SettingsError::invalid(message));
+        }
+        if !self.accept.is_empty() && self.schema.is_none() {
+            let message = "--accept speaks of a schema file: name it with --schema FILE.";
+            return Err(SettingsError::invalid(message));
+        }
+        if self.dev && self.schema.is_none() {
+            let message = "--dev watches a schema file: name it with --schema FILE.";
+            return Err(SettingsError::invalid(message));
+        }
+        Ok(())
+    }
+}
+
+impl HttpSettings {
+    /// How long a connection may be silent.
+    pub fn idle_max(&self) -> Duration {
+        Duration::from_millis(self.idle_ms_max)
+    }
+    /// Between the pings of a WebSocket. The third interval without a pong ends it.
+    pub fn ping_interval(&self) -> Duration {
+        Duration::from_millis((self.idle_ms_max / 3).clamp(1, 25_000))
+    }
+    /// The longest silence of a streamed response.
+    pub fn keep_alive_interval(&self) -> Duration {
+        Duration::from_millis((self.idle_ms_max / 5).clamp(1, 15_000))
+    }
+    /// How long a request may take to arrive.
+    pub fn arrival_max(&self) -> Duration {
+        Duration::from_millis(self.arrival_ms_max)
+    }
+    /// How long a stop waits.
+    pub fn drain_max(&self) -> Duration {
+        Duration::from_millis(self.drain_ms_max)
+    }
+}
+
+/// Refuses a token in place of the admin key's path: the server would create a file of that name.
+fn key_path(path: PathBuf) -> Result<PathBuf, SettingsError> {
+    if redact::has_secret(&path.to_string_lossy()) {
+        let message = "--admin-key-file (auth.admin_key_file) takes a path, not a token. Save the token in a file.";
+        return Err(SettingsError::invalid(message));
+    }
+    expand_home(path)
+}
+
+/// Expands a leading `~/`: shells do so, configuration files and service managers do not.
+fn expand_home(path: PathBuf) -> Result<PathBuf, SettingsError> {
+    let Ok(below) = path.strip_prefix("~") else { return Ok(path) };
+    match std::env::home_dir() {
+        Some(home) => Ok(home.join(below)),
+        None => {
+            let message =
+                format!("Nothing says where {} is, for HOME is not set. Write the whole path.", path.display());
+            Err(SettingsError::invalid(message))
+        }
+    }
+}
+
+fn parse_address(text: &str) -> Result<SocketAddr, SettingsError> {
+    let numeric = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
+    numeric.as_deref().unwrap_or(text).parse().map_err(|_| {
+        let message = format!("\"{text}\" is not an address to listen on. Write it as 127.0.0.1:4000 or [::1]:4000.");
+        SettingsError::invalid(message)
+    })
+}

@@ -1,0 +1,81 @@
+//! The settings of the SQL port.
+
+use super::{Settings, SettingsError, parse_address};
+use serde::Deserialize;
+use std::net::SocketAddr;
+
+/// `[sql]`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct SqlSettings {
+    /// Where to listen for PostgreSQL's clients. Absent: nowhere.
+    pub listen: Option<String>,
+    /// All clients come through a proxy that terminates TLS.
+    pub behind_proxy: bool,
+    /// Sessions at once: each has a thread.
+    pub connections_max: usize,
+    /// Bytes of one message of a client.
+    pub message_bytes_max: usize,
+    /// How long a session may be silent outside a transaction, in milliseconds.
+    pub idle_ms_max: usize,
+    /// How long it may be silent in one, in milliseconds.
+    pub idle_in_transaction_ms_max: usize,
+    /// How long a transaction may last, in milliseconds. It holds a snapshot, and history is kept for 15 minutes.
+    pub transaction_ms_max: usize,
+}
+
+impl Default for SqlSettings {
+    fn default() -> SqlSettings {
+        SqlSettings {
+            listen: None,
+            behind_proxy: false,
+            connections_max: 100,
+            message_bytes_max: 16 << 20,
+            idle_ms_max: 3_600_000,
+            idle_in_transaction_ms_max: 60_000,
+            transaction_ms_max: 600_000,
+        }
+    }
+}
+
+impl SqlSettings {
+    /// The address of the port, if there is one.
+    ///
+    /// # Errors
+    /// If it is malformed.
+    pub fn address(&self) -> Result<Option<SocketAddr>, SettingsError> {
+        self.listen.as_deref().map(parse_address).transpose()
+    }
+
+    /// Whether other machines can reach the port.
+    pub fn is_exposed(&self) -> bool {
+        matches!(self.address(), Ok(Some(address)) if !address.ip().is_loopback() || self.behind_proxy)
+    }
+
+    /// The sockets that the port may hold: its sessions, and as many that sign in or cancel a statement.
+    pub fn sockets_max(&self) -> usize {
+        if self.listen.is_some() { self.connections_max.saturating_mul(2).max(SOCKETS_MIN) } else { 0 }
+    }
+}
+
+/// Leaves a port with few sessions room for sign-ins.
+const SOCKETS_MIN: usize = 16;
+
+impl Settings {
+    /// Checks the conditions of the SQL port.
+    pub(super) fn check_sql(&self) -> Result<(), SettingsError> {
+        let Some(address) = self.sql.address()? else { return Ok(()) };
+        let is_encrypted = self.http.tls.certificate.is_some() || self.sql.behind_proxy;
+        let message = if self.sql.is_exposed() && self.auth.dev {
+            format!("Refusing to serve SQL to other machines on {address}: --dev and the demo ask for no key.")
+        } else if self.sql.is_exposed() && !is_encrypted {
+            format!(
+                "Refusing to serve SQL to other machines on {address} without TLS. Give --tls-certificate FILE --tls-key FILE, \
+                 or set sql.behind_proxy if a proxy terminates TLS."
+            )
+        } else {
+            return Ok(());
+        };
+        Err(SettingsError::invalid(message))
+    }
+}

@@ -1,0 +1,180 @@
+//! Precedence and validation of settings, and agreement with docs/reference/configuration.md.
+
+use super::*;
+use std::io::Write;
+
+fn with_file(text: &str, flags: ServeFlags) -> Result<Settings, SettingsError> {
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    file.write_all(text.as_bytes()).unwrap();
+    Settings::resolve(ServeFlags { config: Some(file.path().to_owned()), ..flags }, "./data")
+}
+
+#[test]
+fn a_flag_wins_over_the_file_and_the_file_over_the_default() {
+    let settings = with_file(
+        "data = \"/from/file\"\nlisten = \"127.0.0.1:1\"\n[limits]\ndepth_max = 3\n[http]\nhosts = [\"db.test\"]",
+        ServeFlags { listen: Some("[::1]:2".into()), ..ServeFlags::default() },
+    )
+    .unwrap();
+    assert_eq!(settings.data, PathBuf::from("/from/file"));
+    assert_eq!(settings.listen, "[::1]:2".parse().unwrap());
+    assert_eq!(settings.limits.depth_max, 3);
+    assert_eq!(settings.http.hosts, ["db.test"]);
+    assert_eq!(settings.http.body_bytes_max, 1024 * 1024);
+}
+
+#[test]
+fn a_wrong_entry_is_named_with_its_place() {
+    let failure = with_file("[http]\nbody_bytes = 1", ServeFlags::default()).unwrap_err();
+    assert!(matches!(failure, SettingsError::Invalid(_)));
+    assert!(failure.to_string().contains("line 2"), "{failure}");
+    assert!(failure.to_string().contains("body_bytes_max"), "{failure}");
+}
+
+#[test]
+fn the_documented_file_holds_every_setting_and_its_default() {
+    let page = include_str!("../../../../docs/reference/configuration.md");
+    let text = page.split("```toml").nth(1).unwrap().split("```").next().unwrap();
+    let documented = with_file(text, ServeFlags::default()).unwrap();
+    let plain = Settings::resolve(ServeFlags::default(), "./vivarium-data").unwrap();
+    assert_eq!(format!("{documented:?}"), format!("{plain:?}"));
+}
+
+#[test]
+fn cluster_addresses_and_tls_files_are_validated() {
+    let flags = |listen: &str, advertise: Option<&str>| ServeFlags {
+        cluster_listen: Some(listen.into()),
+        advertise: advertise.map(str::to_owned),
+        ..ServeFlags::default()
+    };
+    let settings = with_file("[cluster]\nlisten = \"db-1:4100\"", ServeFlags::default()).unwrap();
+    assert_eq!(settings.cluster.unwrap(), ClusterOptions::new("db-1:4100"));
+    let settings = Settings::resolve(flags("0.0.0.0:4100", Some("db-1:4100")), "./data").unwrap();
+    assert_eq!(settings.node().cluster.unwrap().advertise.as_deref(), Some("db-1:4100"));
+    assert!(Settings::resolve(flags("127.0.0.1:0", None), "./data").unwrap().cluster.is_some());
+    for (listen, advertise) in [("0.0.0.0:4100", None), ("4100", None), (":1", None), ("db-1:4100", Some("db-1"))] {
+        let failure = Settings::resolve(flags(listen, advertise), "./data").unwrap_err();
+        assert!(matches!(failure, SettingsError::Invalid(_)), "{failure}");
+    }
+    let half = PeerTlsFiles { key: Some("key.pem".into()), ..PeerTlsFiles::default() };
+    let failure = Settings::resolve(ServeFlags { peer_tls: half, ..flags("db-1:4100", None) }, "./data").unwrap_err();
+    assert!(failure.to_string().contains("needs three files"), "{failure}");
+    let text = "[cluster]\nlisten = \"db-1:4100\"\n[cluster.tls]\ncertificate = \"/none\"\nkey = \"/none\"\nauthority = \"/none\"";
+    let failure = with_file(text, ServeFlags::default()).unwrap_err();
+    assert!(matches!(failure, SettingsError::Unreadable(_)) && failure.to_string().contains("/none"), "{failure}");
+    let alone = ServeFlags { advertise: Some("db-1:4100".into()), ..ServeFlags::default() };
+    assert!(Settings::resolve(alone, "./data").unwrap_err().to_string().contains("--cluster-listen"));
+    let join = |join: &str, flags| ServeFlags { join: vec!["db-2:4100".into(), join.into()], ..flags };
+    let settings = Settings::resolve(join("db-3:4100", flags("db-1:4100", None)), "./data").unwrap();
+    assert_eq!(settings.node().cluster.unwrap().others, ["db-2:4100", "db-3:4100"]);
+    for wrong in [join("db-3", flags("db-1:4100", None)), join("db-3:4100", ServeFlags::default())] {
+        assert!(matches!(Settings::resolve(wrong, "./data").unwrap_err(), SettingsError::Invalid(_)));
+    }
+}
+
+#[test]
+fn the_state_transfer_rate_has_a_minimum() {
+    let file = |bytes: u64| format!("[cluster]\nlisten = \"db-1:4100\"\ncheckpoint_bytes_per_second_max = {bytes}");
+    let rate = |settings: Settings| settings.node().cluster.unwrap().checkpoint_bytes_per_second_max;
+    assert_eq!(rate(with_file(&file(5 << 20), ServeFlags::default()).unwrap()), 5 << 20);
+    let flags = ServeFlags { checkpoint_bytes_per_second_max: Some(7 << 20), ..ServeFlags::default() };
+    assert_eq!(rate(with_file(&file(5 << 20), flags).unwrap()), 7 << 20);
+    let failure = with_file(&file(1000), ServeFlags::default()).unwrap_err();
+    assert!(
+        matches!(failure, SettingsError::Invalid(_)) && failure.to_string().contains("at least 1048576"),
+        "{failure}"
+    );
+}
+
+#[test]
+fn a_zone_is_a_short_word_and_needs_a_cluster() {
+    let file = "[cluster]\nlisten = \"db-1:4100\"\nzone = \"rack-1\"";
+    let flag = |zone: &str| ServeFlags { zone: Some(zone.into()), ..ServeFlags::default() };
+    let zone = |flags| with_file(file, flags).map(|settings| settings.node().cluster.unwrap().zone);
+    assert_eq!(zone(ServeFlags::default()).unwrap(), "rack-1");
+    assert_eq!(zone(flag(&"z".repeat(64))).unwrap(), "z".repeat(64));
+    for wrong in ["z".repeat(65).as_str(), "rack-1 ", "a\nb", "z\u{fc}rich"] {
+        assert!(matches!(zone(flag(wrong)).unwrap_err(), SettingsError::Invalid(_)), "{wrong}");
+    }
+    assert!(with_file("", flag("a")).unwrap_err().to_string().contains("--cluster-listen"));
+}
+
+#[test]
+fn a_leading_tilde_is_expanded() {
+    let home = std::env::home_dir().unwrap();
+    let settings = with_file("data = \"~/db\"\nschema = \"~/a~b.graphql\"", ServeFlags::default()).unwrap();
+    assert_eq!((settings.data, settings.schema), (home.join("db"), Some(home.join("a~b.graphql"))));
+}
+
+#[test]
+fn beyond_loopback_is_refused() {
+    for listen in ["0.0.0.0:4000", "[::]:4000", "192.0.2.1:4000"] {
+        let failure = Settings::resolve(ServeFlags { listen: Some(listen.into()), ..ServeFlags::default() }, "./data")
+            .unwrap_err();
+        assert!(matches!(failure, SettingsError::Invalid(_)));
+        assert!(failure.to_string().contains("access keys"), "{failure}");
+    }
+    Settings::resolve(ServeFlags { listen: Some("localhost:0".into()), ..ServeFlags::default() }, "./data").unwrap();
+}
+
+#[test]
+fn numbers_that_make_no_sense_are_refused() {
+    for text in
+        ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]
+    {
+        assert!(matches!(with_file(text, ServeFlags::default()).unwrap_err(), SettingsError::Invalid(_)), "{text}");
+    }
+}
+
+#[test]
+fn every_documented_setting_without_an_option_has_a_variable() {
+    let page = include_str!("../../../../docs/reference/configuration.md");
+    let documented: toml::Table =
+        toml::from_str(page.split("```toml").nth(1).unwrap().split("```").next().unwrap()).unwrap();
+    let mut checked = 0;
+    for (section, settings) in documented.iter().filter_map(|(name, value)| Some((name, value.as_table()?))) {
+        for (key, value) in settings.iter().filter(|(_, value)| !value.is_table()) {
+            if page.contains(&format!("| `{section}.{key}` |")) {
+                continue;
+            }
+            let name = format!("VIVARIUM_{section}_{key}").to_uppercase();
+            let mut file = toml::Table::new();
+            environment::overlay(&mut file, [(name.into(), value.to_string().into())].into_iter()).unwrap();
+            assert_eq!(&file[section][key], value);
+            checked += 1;
+        }
+    }
+    assert!(checked > 40, "{checked}");
+}
+
+#[test]
+fn a_join_token_needs_a_list_and_a_fixed_port() {
+    let token = Token::generate(&Runtime::system());
+    let mut file = tempfile::NamedTempFile::new().unwrap();
+    writeln!(file, "{token}").unwrap();
+    let resolve =
+        |rest: &str| with_file(&format!("[cluster]\ntoken_file = {:?}\n{rest}", file.path()), ServeFlags::default());
+    let settings = resolve("listen = \"a:1\"\njoin = [\"a:1\", \"b:1\"]").unwrap();
+    assert_eq!(settings.join_token.unwrap().to_string(), token.to_string());
+    assert_eq!(settings.cluster.unwrap().others, ["a:1", "b:1"]);
+    let seventeen = format!("listen = \"a:1\"\njoin = {:?}", ["a:1"; 17]);
+    for (rest, advice) in
+        [("listen = \"a:1\"", "--join"), ("listen = \"a:0\"\njoin = [\"b:1\"]", "Port 0"), (&seventeen, "at most 16")]
+    {
+        let failure = resolve(rest).unwrap_err();
+        assert!(matches!(failure, SettingsError::Invalid(_)) && failure.to_string().contains(advice), "{failure}");
+    }
+    let for_cluster_join = TokenFlags { token: Some(token.to_string()), token_file: None };
+    let settings =
+        Settings::resolve(ServeFlags { token: for_cluster_join, ..ServeFlags::default() }, "./data").unwrap();
+    assert!(settings.join_token.is_none());
+    let misplaced = TokenFlags { token: None, token_file: Some(token.to_string().into()) };
+    assert!(!misplaced.read().unwrap_err().to_string().contains(&token.to_string()));
+}
+
+#[test]
+fn the_option_for_the_sql_port_overrides_the_file() {
+    let flags = ServeFlags { sql_listen: Some("localhost:5432".into()), ..ServeFlags::default() };
+    let resolved = with_file("sql.listen = \"127.0.0.1:1\"", flags);
+    assert_eq!(resolved.unwrap().sql.address().unwrap(), Some("127.0.0.1:5432".parse().unwrap()));
+}

@@ -1,0 +1,178 @@
+//! `/admin/export` and `/admin/import`: bulk transfer of records for the command line, the playground and other
+//! programs.
+//!
+//! The accepted content types cannot be sent by a cross-site form.
+
+use super::accept::ResponseMediaType;
+use super::context::RequestContext;
+use super::graphql::{body_refusal, require_json};
+use super::handlers::Upload;
+use super::response::{self, HttpError, respond};
+use super::service::HttpService;
+use super::{body, guard};
+use crate::auth::Caller;
+use crate::import_preview::{self, ImportParams};
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use poem::http::{HeaderValue, Method, StatusCode, header};
+use poem::{Request, Response};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch};
+use vivarium_schema::{Code, Database, Failure, Session};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::offload;
+
+/// The largest record that the server stores has 16 MB; JSON may write it in twice as many.
+const BATCH_BYTES_MAX: usize = 40 << 20;
+/// The upload limit; larger files need the command line.
+const FILE_BYTES_MAX: usize = 64 << 20;
+/// Estimated time to parse one byte of a body.
+const PARSE_TIME_PER_BYTE: Duration = Duration::from_nanos(50);
+
+const LINES: &str = "application/x-ndjson";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Export {
+    collection: String,
+    #[serde(default)]
+    with_ids: bool,
+    version: Option<u64>,
+    #[serde(default)]
+    links_once: bool,
+}
+
+/// Answers with all records of a collection, a line of JSON each.
+pub async fn export(
+    database: &Database,
+    session: &Session,
+    request: &Request,
+    request_id: &str,
+) -> Result<Response, HttpError> {
+    let Export { collection, with_ids, version, links_once } =
+        request.params().map_err(|error| HttpError::bad_request(format!("Say which collection: {error}.")))?;
+    let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
+    let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
+    let version = read.version();
+    let mut parts = Box::pin(stream::try_unfold(Some((read, database.clone(), session.clone())), |state| async move {
+        let Some((mut read, database, session)) = state else { return Ok(None) };
+        let mut part = Vec::new();
+        let more = read.next(&mut part).await?;
+        database.recheck_admin(&session).await?;
+        Ok::<_, Failure>(Some((part, more.then_some((read, database, session)))))
+    }));
+    // Once the answer has begun, an error can only abort the connection. Most causes, such as a missing shard, show at once.
+    let first = parts.try_next().await.map_err(refusal)?;
+    let parts = stream::iter(first.map(Ok)).chain(parts.map_err(|failure| std::io::Error::other(failure.message)));
+    let mut response = respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id);
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(LINES));
+    if let Ok(version) = HeaderValue::from_str(&format!("{:016}", version.0)) {
+        response.headers_mut().insert(response::VERSION, version);
+    }
+    response.set_body(super::backup::fallible_body(parts));
+    Ok(response)
+}
+
+/// Writes a batch of records and reports each rejected one.
+pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
+    write(context, caller, request, |database, batch: BulkBatch| async move { database.bulk_write(&batch).await }).await
+}
+
+/// Replays changes of another database, all or none.
+pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
+    write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await })
+        .await
+}
+
+/// Reads a batch, and answers with the result of writing it.
+async fn write<Batch, Written, Work>(
+    context: &RequestContext<'_>,
+    mut caller: Caller,
+    mut request: Request,
+    work: fn(Database, Batch) -> Work,
+) -> Result<Response, HttpError>
+where
+    Batch: DeserializeOwned + Send + 'static,
+    Written: Serialize + Send + 'static,
+    Work: Future<Output = Result<Written, Failure>> + Send + 'static,
+{
+    let service = context.service;
+    only_post(&request)?;
+    require_json(request.headers())?;
+    let _slot = service.admission().admit().await?;
+    let body = body::read(&mut request, BATCH_BYTES_MAX, service.options().http.arrival_max()).await;
+    let body = body.map_err(|error| body_refusal(error, BATCH_BYTES_MAX))?;
+    guard::confirm(context, &mut caller).await?;
+    let database = service.database(&caller)?.clone();
+    let written = offload(
+        parse_time(&body),
+        Box::pin(async move {
+            let batch: Batch = serde_json::from_slice(&body)
+                .map_err(|error| HttpError::bad_request(format!("The body is no batch of records: {error}.")))?;
+            drop(body);
+            work(database, batch).await.map_err(refusal)
+        }),
+    );
+    Ok(response::json(StatusCode::OK, &written.await?, context.request_id))
+}
+
+/// Previews an import: columns, first rows and unresolved ambiguities.
+pub async fn read(context: &RequestContext<'_>, caller: &Caller, request: Request) -> Result<Response, HttpError> {
+    let (file, params) = file(context.service, request).await?;
+    let _slot = context.service.admission().admit().await?;
+    let catalog = context.service.database(caller)?.catalog().await.map_err(refusal)?;
+    let preview = offload(parse_time(&file), Box::pin(async move { import_preview::read(file, &catalog, &params) }))
+        .await
+        .map_err(HttpError::bad_request)?;
+    Ok(response::json(StatusCode::OK, &preview, context.request_id))
+}
+
+/// Imports a file and responds with a summary.
+pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, HttpError> {
+    let (file, params) = file(context.service, request).await?;
+    let _slot = context.service.admission().admit().await?;
+    guard::confirm(context, &mut caller).await?;
+    let database = context.service.database(&caller)?.clone();
+    let catalog = database.catalog().await.map_err(refusal)?;
+    let upload = Upload { file, params, database, session: caller.session.clone(), catalog };
+    let summary = (context.service.handlers().upload)(upload).await;
+    if summary.is_err() {
+        // A revocation stops the import, and is reported with its own status.
+        guard::try_confirm(context, &mut caller).await?;
+    }
+    let summary = summary.map_err(HttpError::bad_request)?;
+    Ok(response::json(StatusCode::OK, &summary, context.request_id))
+}
+
+/// Reads an uploaded file and its parameters.
+async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, ImportParams), HttpError> {
+    only_post(&request)?;
+    let media = request.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
+    if media != Some(b"application/octet-stream") {
+        let message = "The body must be a file. Send it with Content-Type: application/octet-stream.";
+        return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
+    }
+    let params =
+        request.params().map_err(|error| HttpError::bad_request(format!("Say which collection and file: {error}.")))?;
+    let body = body::read(&mut request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
+    Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, params))
+}
+
+fn only_post(request: &Request) -> Result<(), HttpError> {
+    if request.method() == Method::POST {
+        return Ok(());
+    }
+    let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "Records are sent with POST.");
+    Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")))
+}
+
+fn parse_time(body: &[u8]) -> Duration {
+    PARSE_TIME_PER_BYTE * u32::try_from(body.len()).unwrap_or(u32::MAX)
+}
+
+/// Maps a database failure, after which nothing was written, to an HTTP status.
+fn refusal(failure: Failure) -> HttpError {
+    HttpError::new(response::status_of(failure.code, ResponseMediaType::GraphqlResponse), failure.code, failure.message)
+}

@@ -1,0 +1,185 @@
+//! Runs operations for every transport: within the caller's limits, through admission control, and with statistics.
+
+use super::admission::{Lane, Slot, may_mutate};
+use super::context::RequestContext;
+use super::guard;
+use super::occupancy::HolderSlot;
+use super::response::HttpError;
+use super::service::HttpService;
+use crate::auth::Caller;
+use crate::query_stats::Execution;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+use tokio::time::Instant;
+use tracing::Instrument;
+use vivarium_schema::{Code, Database, Message, Request, Response, Subscription, SubscriptionEnd};
+use vivarium_storage::runtime::BoxFuture;
+
+/// What one operation of a caller may use.
+pub struct Allowance {
+    pub timeout: Duration,
+    cost_max: Option<u64>,
+    /// Enforces the database's quota of concurrent operations.
+    quota: Option<Arc<Lane>>,
+}
+
+/// A subscription that counts against its caller's limit.
+pub struct AdmittedSubscription {
+    subscription: Subscription,
+    _slots: Vec<HolderSlot>,
+}
+
+impl Allowance {
+    pub fn of(service: &HttpService, caller: &Caller, database: &Database) -> Allowance {
+        let (options, quotas) = (service.options(), database.quotas());
+        let public = |limit: u64| (limit > 0 && guard::is_public(caller)).then_some(limit);
+        let timeout = public(options.rate_limits.public_timeout_ms).map_or(Duration::MAX, Duration::from_millis);
+        Allowance {
+            timeout: timeout.min(options.operation_max),
+            cost_max: [public(options.rate_limits.public_cost_max), quotas.cost].into_iter().flatten().min(),
+            quota: quotas.concurrent_operations.map(|slots| service.admission().database_lane(database.id(), slots)),
+        }
+    }
+
+    /// Waits for a slot of the database's quota, then for one of the server.
+    ///
+    /// # Errors
+    /// 503 when a queue is full.
+    pub async fn admit<'a>(
+        &'a self,
+        service: &'a HttpService,
+        caller: &Caller,
+    ) -> Result<(Option<SemaphorePermit<'a>>, Slot<'a>), HttpError> {
+        let within_quota = match &self.quota {
+            Some(lane) => Some(lane.enter_within(self.timeout).await?),
+            None => None,
+        };
+        let admission = service.admission();
+        let slot = if guard::is_public(caller) { admission.admit_public().await? } else { admission.admit().await? };
+        Ok((within_quota, slot))
+    }
+}
+
+impl AdmittedSubscription {
+    /// As [`Subscription::next`], counting the errors of its end.
+    pub async fn next(&mut self, service: &HttpService) -> Result<Message, SubscriptionEnd> {
+        self.subscription.next().await.inspect_err(|end| service.counters().failed(&end.response.errors))
+    }
+}
+
+/// Starts a subscription; the inner error is the database's refusal. Only the first message holds an admission slot.
+///
+/// # Errors
+/// 429 when the caller has too many subscriptions; 503 when the server is busy or not ready.
+pub fn subscribe<'a>(
+    context: &'a RequestContext<'_>,
+    caller: &'a Caller,
+    mut request: Request,
+) -> BoxFuture<'a, Result<Result<AdmittedSubscription, Response>, HttpError>> {
+    Box::pin(async move {
+        let (service, database) = (context.service, context.service.database(caller)?);
+        let slots = guard::hold(context, caller, database)?;
+        let allowance = Allowance::of(service, caller, database);
+        let (_within_quota, slot) = allowance.admit(service, caller).await?;
+        (request.timeout, request.cost_max) = (Some(allowance.timeout), allowance.cost_max);
+        context.request_id.clone_into(&mut request.request_id);
+        let start = || Box::pin(database.subscribe(request.clone(), &caller.session));
+        let started = service.admission().run_query(slot, Instant::now() + allowance.timeout, start).await?;
+        if let Err(refused) = &started {
+            service.counters().failed(&refused.errors);
+            audit_errors(context, caller, &refused.errors);
+        }
+        Ok(started.map(|subscription| AdmittedSubscription { subscription, _slots: slots }))
+    })
+}
+
+/// Runs a query or a mutation.
+///
+/// # Errors
+/// 503 when the server is busy or not ready.
+pub async fn execute(
+    context: &RequestContext<'_>,
+    caller: &Caller,
+    mut request: Request,
+) -> Result<Response, HttpError> {
+    let (service, request_id, session) = (context.service, context.request_id, &caller.session);
+    let (database, admission) = (service.database(caller)?, service.admission());
+    let allowance = Allowance::of(service, caller, database);
+    let (_within_quota, slot) = allowance.admit(service, caller).await?;
+    let timeout = request.timeout.map_or(allowance.timeout, |asked| asked.min(allowance.timeout));
+    (request.timeout, request.cost_max) = (Some(timeout), allowance.cost_max);
+    request_id.clone_into(&mut request.request_id);
+    let request = Arc::new(request);
+
+    let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
+    let began = Instant::now();
+    let answer = if request.read_only || !may_mutate(&request.query) {
+        let deadline = began + timeout;
+        let mut first = Some(Arc::clone(&request));
+        let with_time_left = || {
+            let timeout = Some(deadline.saturating_duration_since(Instant::now()));
+            Arc::new(Request { timeout, ..Request::clone(&request) })
+        };
+        let start = || database.execute(first.take().unwrap_or_else(with_time_left), session);
+        pin!(admission.run_query(slot, deadline, start)).instrument(span.clone()).await?
+    } else {
+        // A mutation keeps its slot: cancelling it could leave its outcome unknown.
+        database.execute(Arc::clone(&request), session).instrument(span.clone()).await
+    };
+    let elapsed = began.elapsed();
+    service.counters().answered(answer.mutation, elapsed, &answer.errors);
+    audit_errors(context, caller, &answer.errors);
+    // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
+    if request.explain.is_none() && is_operation(&answer) {
+        let (mutation, failed) = (answer.mutation, !answer.errors.is_empty());
+        let answer_bytes = answer.body.len();
+        service.operations().record(&Execution {
+            database: database.id(),
+            document: &request.query,
+            name: request.operation_name.as_deref(),
+            mutation,
+            failed,
+            elapsed,
+            answer_bytes,
+        });
+    }
+    span.in_scope(|| report(service, &answer, elapsed));
+    Ok(answer)
+}
+
+/// As [`execute`], for all callers but the plain `/graphql` request: they share one compiled copy.
+pub fn execute_boxed<'a>(
+    context: &'a RequestContext<'_>,
+    caller: &'a Caller,
+    request: Request,
+) -> BoxFuture<'a, Result<Response, HttpError>> {
+    Box::pin(execute(context, caller, request))
+}
+
+/// Logs an audit event if the database refused the caller.
+pub fn audit_errors(context: &RequestContext<'_>, caller: &Caller, errors: &[Code]) {
+    if errors.iter().any(|code| matches!(code, Code::Forbidden | Code::Unauthenticated)) {
+        guard::audit_refusal(context, caller);
+    }
+}
+
+/// Whether the document was valid. Invalid documents are unbounded in variety and stay out of the statistics.
+fn is_operation(answer: &Response) -> bool {
+    use Code::{GraphqlParseFailed, GraphqlValidationFailed, OperationResolutionFailure, Unauthenticated};
+    !matches!(
+        answer.refused,
+        Some(GraphqlParseFailed | GraphqlValidationFailed | OperationResolutionFailure | Unauthenticated)
+    )
+}
+
+fn report(service: &HttpService, answer: &Response, elapsed: Duration) {
+    let duration_ms = elapsed.as_secs_f64() * 1e3;
+    let code = answer.errors.first();
+    if elapsed >= Duration::from_millis(service.options().http.slow_ms) {
+        tracing::warn!(duration_ms, ?code, mutation = answer.mutation, "slow request");
+    } else {
+        tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request answered");
+    }
+}

@@ -1,0 +1,213 @@
+//! The state that all handlers share.
+
+use super::admission::Admission;
+use super::connection::TimeoutExemptions;
+use super::cors::Cors;
+use super::handlers::Handlers;
+use super::occupancy::Occupancy;
+use super::persisted::PersistedQueries;
+use super::request_id::RequestIds;
+use super::response::HttpError;
+use super::response_memory::ResponseMemory;
+use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter};
+use crate::config::{HttpSettings, RateLimitSettings, Settings};
+use crate::metrics::{Counters, Metrics};
+use crate::query_stats::QueryStats;
+use crate::state::AppState;
+use poem::Response;
+use poem::http::{HeaderValue, StatusCode, header};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use vivarium_schema::{Code, Database};
+use vivarium_storage::runtime::BoxFuture;
+
+/// How often repeated attempts are logged.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Options of the HTTP service.
+#[derive(Clone, Debug)]
+pub struct ServiceOptions {
+    /// Bounds of requests.
+    pub http: HttpSettings,
+    /// The longest that an operation may run.
+    pub operation_max: Duration,
+    /// Limits of callers other than admins.
+    pub rate_limits: RateLimitSettings,
+    /// The allowed origins.
+    pub cors: Cors,
+    /// Other machines can reach the server.
+    pub exposed: bool,
+    /// Local callers need no key.
+    pub dev: bool,
+}
+
+impl ServiceOptions {
+    /// The part of the settings that concerns HTTP.
+    pub fn of(settings: &Settings) -> ServiceOptions {
+        ServiceOptions {
+            http: settings.http.clone(),
+            operation_max: Duration::from_millis(settings.limits.timeout_ms),
+            rate_limits: settings.rate_limits.clone(),
+            cors: Cors { origins: settings.http.origins.clone(), localhost: settings.auth.dev },
+            exposed: settings.is_exposed(),
+            dev: settings.auth.dev,
+        }
+    }
+}
+
+/// The state of all handlers. Cheap to clone.
+#[derive(Clone)]
+pub struct HttpService {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    state: AppState,
+    handlers: Handlers,
+    metrics: Arc<Metrics>,
+    options: ServiceOptions,
+    request_ids: RequestIds,
+    admission: Admission,
+    response_memory: ResponseMemory,
+    exemptions: Arc<TimeoutExemptions>,
+    occupancy: Occupancy,
+    stopping: watch::Sender<bool>,
+    providers: Providers,
+    passwords: PasswordPool,
+    limiter: RateLimiter,
+    attempts: AttemptLog,
+    persisted_queries: PersistedQueries,
+}
+
+impl HttpService {
+    /// Creates the service for a node's databases and control plane.
+    pub fn new(
+        state: AppState,
+        handlers: Handlers,
+        metrics: Arc<Metrics>,
+        providers: Providers,
+        options: ServiceOptions,
+    ) -> HttpService {
+        let process = (state.node().runtime().random() >> 32) as u32;
+        let limits = &options.rate_limits;
+        let inner = Inner {
+            state,
+            handlers,
+            metrics,
+            request_ids: RequestIds::new(process),
+            admission: Admission::new(&options.http, limits),
+            response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX)),
+            exemptions: Arc::default(),
+            occupancy: Occupancy::new(options.http.connections_max),
+            stopping: watch::Sender::new(false),
+            providers,
+            passwords: PasswordPool::new(limits.hashes_max, limits.hashes_waiting_max),
+            limiter: RateLimiter::default(),
+            attempts: AttemptLog::default(),
+            persisted_queries: PersistedQueries::default(),
+            options,
+        };
+        HttpService { inner: Arc::new(inner) }
+    }
+
+    /// Makes `/health/ready` fail, so that load balancers drain this node, and ends all subscriptions.
+    pub fn stop(&self) {
+        self.inner.stopping.send_replace(true);
+    }
+
+    /// Logs repeated attempts and forgets the statistics of dropped databases, until it is dropped.
+    pub fn maintain(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            loop {
+                tokio::time::sleep(MAINTENANCE_INTERVAL).await;
+                self.attempts().flush();
+                if let Ok(databases) = self.state().databases().list_local() {
+                    self.operations()
+                        .retain(|id| databases.iter().any(|info| info.id == id && info.dropped_at.is_none()));
+                }
+            }
+        })
+    }
+
+    pub(super) fn is_stopping(&self) -> bool {
+        *self.inner.stopping.borrow()
+    }
+    /// Resolves when the server begins to stop.
+    pub async fn stopping(&self) {
+        self.inner.stopping.subscribe().wait_for(|stopping| *stopping).await.expect("the service owns the sender");
+    }
+    pub(super) fn occupancy(&self) -> &Occupancy {
+        &self.inner.occupancy
+    }
+    /// The node and its databases.
+    pub fn state(&self) -> &AppState {
+        &self.inner.state
+    }
+    /// The caller's database, or what to answer while it is not open.
+    pub(super) fn database<'a>(&self, caller: &'a Caller) -> Result<&'a Database, HttpError> {
+        caller.database.as_ref().ok_or_else(|| self.not_ready())
+    }
+    pub(super) fn not_ready(&self) -> HttpError {
+        let reason = self.inner.state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
+        let message = format!(
+            "This node cannot answer yet: {reason}. Nothing was done: ask another node, or this one again later."
+        );
+        HttpError::of(Code::Unavailable, message)
+    }
+    pub(super) fn request_ids(&self) -> &RequestIds {
+        &self.inner.request_ids
+    }
+    pub(super) fn providers(&self) -> &Providers {
+        &self.inner.providers
+    }
+    pub(super) fn passwords(&self) -> &PasswordPool {
+        &self.inner.passwords
+    }
+    pub(super) fn limiter(&self) -> &RateLimiter {
+        &self.inner.limiter
+    }
+    pub(super) fn attempts(&self) -> &AttemptLog {
+        &self.inner.attempts
+    }
+    pub(super) fn persisted_queries(&self) -> &PersistedQueries {
+        &self.inner.persisted_queries
+    }
+    pub(super) fn handlers(&self) -> &Handlers {
+        &self.inner.handlers
+    }
+    pub(super) fn options(&self) -> &ServiceOptions {
+        &self.inner.options
+    }
+    /// The server's metrics.
+    pub fn metrics(&self) -> Arc<Metrics> {
+        Arc::clone(&self.inner.metrics)
+    }
+    pub(super) fn exemptions(&self) -> Arc<TimeoutExemptions> {
+        Arc::clone(&self.inner.exemptions)
+    }
+    pub(super) fn admission(&self) -> &Admission {
+        &self.inner.admission
+    }
+    pub(super) fn response_memory(&self) -> &ResponseMemory {
+        &self.inner.response_memory
+    }
+    pub(super) fn operations(&self) -> &QueryStats {
+        &self.inner.metrics.operations
+    }
+    pub(super) fn counters(&self) -> &Counters {
+        &self.inner.metrics.requests
+    }
+
+    /// A fresh, unpredictable CSP nonce.
+    pub(super) fn nonce(&self) -> u128 {
+        let runtime = self.inner.state.node().runtime();
+        (u128::from(runtime.random()) << 64) | u128::from(runtime.random())
+    }
+}
+
+pub(super) fn text(status: StatusCode, body: impl Into<String>) -> Response {
+    let mut response = Response::builder().status(status).body(body.into());
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+    response
+}

@@ -1,0 +1,246 @@
+//! Multiplexes the operations of an authenticated socket.
+//!
+//! Invariants: a subscription is asked for a message only after its last one was written. Running operations make
+//! progress while the client does not read, so they never pin an admission slot or a snapshot.
+
+use super::protocol::{self, ClientMessage, Close, CloseCode, Id};
+use super::transport::Transport;
+use crate::auth::Caller;
+use crate::http::context::RequestContext;
+use crate::http::execution::{self, AdmittedSubscription};
+use crate::http::response::HttpError;
+use crate::http::service::HttpService;
+use crate::http::{guard, response_memory};
+use bytes::Bytes;
+use futures_util::future::{AbortHandle, Abortable, BoxFuture, abortable};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use std::collections::{BTreeMap, VecDeque};
+use std::pin::pin;
+use vivarium_schema::{Code, Database, EndReason, Request};
+
+/// While this many messages wait for the client to read, its own messages are not read either.
+const QUEUED_MAX: usize = 256;
+
+/// The state of one socket.
+pub struct SocketSession<'a> {
+    context: &'a RequestContext<'a>,
+    caller: &'a Caller,
+    database: &'a Database,
+    operations: BTreeMap<Id, (Kind, AbortHandle)>,
+    running: FuturesUnordered<Abortable<BoxFuture<'a, (Id, Step)>>>,
+    queue: VecDeque<Outgoing>,
+    /// The subscription whose message is being written.
+    sending: Option<(Id, Box<AdmittedSubscription>)>,
+    /// Set while the last queries and mutations finish.
+    closing: Option<Close>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    SingleResult,
+    Subscription,
+}
+
+/// What a running operation yields.
+enum Step {
+    Message(Bytes, Box<AdmittedSubscription>),
+    Result(Bytes),
+    /// A response with errors only.
+    Error(Vec<u8>),
+    Close(Close),
+}
+
+struct Outgoing {
+    id: Option<Id>,
+    text: Bytes,
+    subscription: Option<Box<AdmittedSubscription>>,
+}
+
+impl<'a> SocketSession<'a> {
+    pub fn new(context: &'a RequestContext<'a>, caller: &'a Caller, database: &'a Database) -> SocketSession<'a> {
+        let (operations, running, queue) = Default::default();
+        SocketSession { context, caller, database, operations, running, queue, sending: None, closing: None }
+    }
+
+    /// Acknowledges the connection and serves it until it must close.
+    pub async fn run(&mut self, transport: &mut Transport) -> Close {
+        let mut stopping = pin!(self.context.service.stopping());
+        let mut session_ended = pin!(self.database.session_ended(&self.caller.session));
+        self.enqueue(None, protocol::ACK);
+        loop {
+            if transport.is_idle() {
+                self.send_next(transport);
+            }
+            if let Some(close) = self.closing.take_if(|_| transport.is_idle() && self.operations.is_empty()) {
+                return close;
+            }
+            let may_read = self.queue.len() < QUEUED_MAX;
+            let exchange =
+                async { if may_read { transport.exchange().await } else { transport.flush().await.map(|()| None) } };
+            tokio::select! {
+                received = exchange => {
+                    if let Err(close) = received.and_then(|text| text.map_or(Ok(()), |text| self.on_message(&text))) {
+                        return close;
+                    }
+                }
+                Some(step) = self.running.next() => {
+                    if let Ok((id, step)) = step {
+                        self.on_step(id, step);
+                    }
+                }
+                () = &mut stopping, if self.closing.is_none() => self.begin_close(Close::stopping()),
+                end = &mut session_ended, if self.closing.is_none() => {
+                    self.begin_close(Close::ended(end.reason, &end.response.body));
+                }
+            }
+        }
+    }
+
+    fn send_next(&mut self, transport: &mut Transport) {
+        if let Some((id, subscription)) = self.sending.take() {
+            self.spawn(id.clone(), Kind::Subscription, pull(self.context.service, id, subscription));
+        }
+        if let Some(Outgoing { id, text, subscription }) = self.queue.pop_front() {
+            self.sending = id.zip(subscription);
+            transport.send(text);
+        }
+    }
+
+    fn on_message(&mut self, text: &[u8]) -> Result<(), Close> {
+        match ClientMessage::parse(text)? {
+            ClientMessage::Complete(id) => self.cancel(&id),
+            // The client sends unanswered operations again after it has reconnected.
+            _ if self.closing.is_some() => {}
+            ClientMessage::Init(_) => {
+                return Err(Close::new(CloseCode::TooManyInits, "Send connection_init only once."));
+            }
+            ClientMessage::Subscribe { id, .. } if self.operations.contains_key(&id) => {
+                return Err(Close::new(CloseCode::SubscriberExists, format!("Subscriber for {id} already exists")));
+            }
+            ClientMessage::Subscribe { id, operation } => {
+                if let Err(refusal) = operation.and_then(|operation| self.start(id.clone(), operation.into())) {
+                    self.on_step(id, Step::Error(record_refusal(self.context, &refusal)));
+                }
+            }
+            ClientMessage::Ping => self.enqueue(None, protocol::PONG),
+            ClientMessage::Pong => {}
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, id: Id, request: Request) -> Result<(), HttpError> {
+        let (context, caller) = (self.context, self.caller);
+        let limit = context.service.options().http.socket_operations_max;
+        if self.operations.len() >= limit {
+            let message =
+                format!("This socket has {limit} operations (http.socket_operations_max). Complete one first.");
+            return Err(HttpError::of(Code::RateLimited, message));
+        }
+        guard::charge(context, caller, self.database)?;
+        if request.is_subscription() {
+            self.spawn(id.clone(), Kind::Subscription, subscribe(context, caller, id, request));
+        } else {
+            let step = execute(context, caller, id.clone(), request);
+            let step = step.map(|step| step.unwrap_or_else(|refusal| Step::Error(record_refusal(context, &refusal))));
+            self.spawn(id, Kind::SingleResult, step);
+        }
+        Ok(())
+    }
+
+    fn spawn(&mut self, id: Id, kind: Kind, step: impl Future<Output = Step> + Send + 'a) {
+        let key = id.clone();
+        let (step, abort) = abortable(step.map(|step| (id, step)).boxed());
+        self.operations.insert(key, (kind, abort));
+        self.running.push(step);
+    }
+
+    fn on_step(&mut self, id: Id, step: Step) {
+        if !matches!(step, Step::Message(..)) {
+            self.operations.remove(&id);
+        }
+        match step {
+            Step::Message(text, subscription) => {
+                self.queue.push_back(Outgoing { id: Some(id), text, subscription: Some(subscription) });
+            }
+            Step::Result(text) => {
+                self.enqueue(Some(&id), text);
+                self.enqueue(Some(&id), protocol::complete(&id));
+            }
+            Step::Error(response) => self.enqueue(Some(&id), protocol::error(&id, &response)),
+            Step::Close(close) => self.begin_close(close),
+        }
+    }
+
+    fn enqueue(&mut self, id: Option<&Id>, text: impl Into<Bytes>) {
+        self.queue.push_back(Outgoing { id: id.cloned(), text: text.into(), subscription: None });
+    }
+
+    fn cancel(&mut self, id: &Id) {
+        if let Some((_, abort)) = self.operations.remove(id) {
+            abort.abort();
+        }
+        self.queue.retain(|message| message.id.as_ref() != Some(id));
+        self.sending.take_if(|(sending, _)| sending == id);
+    }
+
+    /// Ends the subscriptions now. Mutations must be answered first, or the client would repeat them on its next socket.
+    fn begin_close(&mut self, close: Close) {
+        self.closing.get_or_insert(close);
+        let subscriptions = self.operations.iter().filter(|(_, (kind, _))| *kind == Kind::Subscription);
+        for id in subscriptions.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.cancel(&id);
+        }
+    }
+}
+
+/// An outage is reported as an error here: after a close, the client would repeat a mutation whose outcome is unknown.
+async fn execute(context: &RequestContext<'_>, caller: &Caller, id: Id, request: Request) -> Result<Step, HttpError> {
+    let answer = execution::execute_boxed(context, caller, request).await?;
+    if let Some(code) = answer.refused {
+        return Ok(refused(caller, code, answer.body));
+    }
+    let memory = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
+    Ok(Step::Result(response_memory::hold(protocol::next(&id, &answer.body), memory)))
+}
+
+async fn subscribe(context: &RequestContext<'_>, caller: &Caller, id: Id, request: Request) -> Step {
+    let (code, response) = match execution::subscribe(context, caller, request).await {
+        Ok(Ok(subscription)) => return pull(context.service, id, Box::new(subscription)).await,
+        Ok(Err(answer)) => (answer.refused.unwrap_or(Code::InternalServerError), answer.body),
+        Err(refusal) => (refusal.code, record_refusal(context, &refusal)),
+    };
+    // Clients subscribe again after a close, but never after an error.
+    let is_cut_off = || code == Code::DeadlineExceeded && context.service.state().not_ready_reason().is_some();
+    if code == Code::Unavailable || is_cut_off() {
+        return Step::Close(Close::ended(EndReason::Unavailable, &response));
+    }
+    refused(caller, code, response)
+}
+
+async fn pull(service: &HttpService, id: Id, mut subscription: Box<AdmittedSubscription>) -> Step {
+    match subscription.next(service).await {
+        Ok(message) => match service.response_memory().reserve_message(message.body.len()) {
+            Ok(memory) => {
+                Step::Message(response_memory::hold(protocol::next(&id, &message.body), memory), subscription)
+            }
+            Err(refusal) => Step::Close(Close::new(CloseCode::TryAgainLater, refusal.message)),
+        },
+        Err(end) if end.reason == EndReason::Failed => Step::Error(end.response.body),
+        Err(end) => Step::Close(Close::ended(end.reason, &end.response.body)),
+    }
+}
+
+fn refused(caller: &Caller, code: Code, response: Vec<u8>) -> Step {
+    if code == Code::Unauthenticated && caller.session.is_revocable() {
+        Step::Close(Close::ended(EndReason::Unauthenticated, &response))
+    } else {
+        Step::Error(response)
+    }
+}
+
+/// Counts a refusal in the metrics, and returns it as a response.
+fn record_refusal(context: &RequestContext<'_>, refusal: &HttpError) -> Vec<u8> {
+    context.service.counters().refused(refusal.code);
+    refusal.body(context.request_id)
+}

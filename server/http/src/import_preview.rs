@@ -1,0 +1,186 @@
+//! Previews an import for the playground, which shows the rows and asks about ambiguities.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::io::Cursor;
+use vivarium_import::read::{Column, ColumnMapping, InputError, ReadOptions, Row, RowError, Rows};
+use vivarium_schema::Catalog;
+use vivarium_schema::catalog::Collection;
+use vivarium_schema::database::bulk::OnConflict;
+
+/// The default number of rows in a preview.
+const ROWS_SHOWN: usize = 100;
+/// The most rows in one response; the playground pages through the rest.
+const ROWS_MAX: usize = 5_000;
+
+/// The query parameters of a preview or upload.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ImportParams {
+    /// The collection's type name.
+    pub collection: String,
+    /// The file name, whose extension selects the format.
+    pub file: String,
+    /// The user's [`ReadOptions`], as JSON.
+    pub options: Option<String>,
+    /// How an upload treats existing records with different values.
+    #[serde(default)]
+    pub on_conflict: OnConflict,
+    /// Rows to pass over.
+    #[serde(default)]
+    pub after: usize,
+    /// Rows to answer with.
+    pub first: Option<usize>,
+}
+
+impl ImportParams {
+    /// Parses the read options.
+    ///
+    /// # Errors
+    /// When they are invalid.
+    pub fn options(&self) -> Result<ReadOptions, String> {
+        match &self.options {
+            Some(text) => serde_json::from_str(text).map_err(|error| format!("The options cannot be read: {error}.")),
+            None => Ok(ReadOptions::default()),
+        }
+    }
+
+    /// Resolves the target collection.
+    ///
+    /// # Errors
+    /// When it does not exist.
+    pub fn collection<'c>(&self, catalog: &'c Catalog) -> Result<&'c Collection, String> {
+        catalog.collection_named(&self.collection).ok_or_else(|| format!("There is no collection {}.", self.collection))
+    }
+}
+
+/// A file as an import reads it.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Preview {
+    /// The columns of a table, in the order of the file.
+    pub columns: Vec<ColumnPreview>,
+    /// The rows that were asked for.
+    pub rows: Vec<RowPreview>,
+    /// Whether more follow.
+    pub more: bool,
+    /// An ambiguity that must be resolved before the import.
+    pub question: Option<Question>,
+}
+
+/// A column.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ColumnPreview {
+    /// Its name in the file.
+    pub title: String,
+    /// The field that it fills, dotted; null for one that is left out.
+    pub field: Option<String>,
+}
+
+/// A parsed row, or its error.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RowPreview {
+    /// The line that it begins on, from 1.
+    pub line: u64,
+    /// Its fields, as `/admin/import` takes them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub record: Option<Map<String, Value>>,
+    /// The field that does not fit, dotted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub field: Option<String>,
+    /// What is wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// Why the file cannot be imported as it is.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Question {
+    /// The option that answers it, named as in `options`; null when the file has to be changed.
+    pub option: Option<String>,
+    /// The error or ambiguity.
+    pub message: String,
+    /// The line, where it is about one.
+    pub line: Option<u64>,
+    /// The title of the column, where it is about one.
+    pub column: Option<String>,
+}
+
+impl Question {
+    /// Converts a file-level error.
+    pub fn of(input_error: InputError) -> Question {
+        let InputError { reason, option, column, .. } = input_error;
+        Question { option: option.map(camel), message: reason, line: None, column }
+    }
+}
+
+/// Reads a file.
+///
+/// # Errors
+/// When the collection is unknown or the options are invalid.
+pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Result<Preview, String> {
+    let (collection, options) = (params.collection(catalog)?, params.options()?);
+    let mut preview = Preview::default();
+    let begun = Rows::begin(Box::new(Cursor::new(file)), &params.file, (catalog, collection), &options);
+    let mut rows = match begun.map_err(|error| format!("The file cannot be unpacked: {error}."))? {
+        Ok(rows) => rows,
+        Err(input_error) => {
+            let seen = |(title, field): &(String, Option<String>)| ColumnPreview {
+                title: title.clone(),
+                field: field.clone(),
+            };
+            preview.columns = input_error.header.iter().map(seen).collect();
+            preview.question = Some(Question::of(input_error));
+            return Ok(preview);
+        }
+    };
+    if let Rows::Table(table) = &rows {
+        let seen = |column: &Column| ColumnPreview {
+            title: column.title.clone(),
+            field: if let ColumnMapping::Field(target) = &column.to { Some(target.path.join(".")) } else { None },
+        };
+        preview.columns = table.columns().iter().map(seen).collect();
+    }
+    let first = params.first.unwrap_or(ROWS_SHOWN).min(ROWS_MAX);
+    for at in 0.. {
+        let Some(next) = rows.next() else { break };
+        if preview.rows.len() == first {
+            preview.more = true;
+            break;
+        }
+        let seen = match next {
+            Ok(Row { line, record, .. }) => RowPreview { line, record: Some(record), field: None, reason: None },
+            Err(RowError::Invalid(problem, _)) => RowPreview {
+                line: problem.line,
+                record: None,
+                field: Some(problem.field),
+                reason: Some(problem.reason),
+            },
+            Err(RowError::Ambiguous(problem, option)) => {
+                let (line, option) = (Some(problem.line), option.map(camel));
+                preview.question = Some(Question { option, message: problem.reason, line, column: None });
+                break;
+            }
+            Err(RowError::Unreadable(error)) => {
+                preview.question =
+                    Some(Question { option: None, message: format!("{error}."), line: None, column: None });
+                break;
+            }
+        };
+        if at >= params.after {
+            preview.rows.push(seen);
+        }
+    }
+    Ok(preview)
+}
+
+/// `time-zone` to `timeZone`.
+pub fn camel(option: &str) -> String {
+    let mut words = option.split('-');
+    let first = words.next().unwrap_or_default().to_owned();
+    words.fold(first, |name, word| name + &vivarium_schema::catalog::capitalize(word))
+}

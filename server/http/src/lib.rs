@@ -1,0 +1,28 @@
+//! The HTTP server of a node: its routes, authentication, settings and metrics.
+//!
+//! The admin API and the importer of uploads are in other crates, and are passed in as [`Handlers`].
+
+pub mod admin_key;
+mod auth;
+pub mod backup;
+pub mod config;
+mod http;
+pub mod https;
+pub mod import_preview;
+mod metrics;
+mod query_stats;
+pub mod redact;
+mod sentence;
+mod state;
+pub mod text_file;
+
+pub use auth::{Caller, Privilege, Providers};
+pub use http::handlers::{
+    AdminError, AdminHandler, AdminOperation, AdminResponse, Handlers, Upload, UploadHandler, UploadReject,
+    UploadSummary,
+};
+pub use http::{BindError, HttpService, Listener, ServiceOptions, SqlGuard, Tls, bind, serve};
+pub use metrics::Metrics;
+pub use query_stats::{OperationStats, QueryStats};
+pub use sentence::sentence;
+pub use state::AppState;

@@ -1,0 +1,341 @@
+//! Prometheus metrics, plus the per-operation statistics. Recording a request for Prometheus takes no lock shared
+//! between queries and mutations.
+
+mod live;
+mod shards;
+
+use crate::query_stats::QueryStats;
+use live::LiveGauges;
+use prometheus_client::encoding::EncodeLabelSet;
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+use shards::ShardGauges;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use vivarium_consensus::{Node, Role};
+use vivarium_schema::Code;
+
+/// From 50 µs, doubling, to about 26 s: beyond the longest operation that is allowed by default.
+const DURATION_SECONDS_FIRST: f64 = 50e-6;
+const DURATION_BUCKETS: u16 = 20;
+
+/// Everything that is counted.
+pub struct Metrics {
+    registry: Registry,
+    /// Requests to the data plane.
+    pub requests: Counters,
+    /// Connections that are open.
+    pub connections: Gauge,
+    /// What the disk of the data folder has left.
+    pub disk_free_bytes: Gauge,
+    /// Per-operation statistics; too high in cardinality for Prometheus labels.
+    pub operations: Arc<QueryStats>,
+    /// Subscriptions.
+    pub live: LiveGauges,
+    /// The SQL port.
+    pub sql: SqlMetrics,
+    node: NodeGauges,
+    raft: RaftGauges,
+    shards: ShardGauges,
+}
+
+/// The metrics with the prefix `vivarium_sql`.
+pub struct SqlMetrics {
+    /// Connections that are open.
+    pub connections: Gauge,
+    /// Seconds of statements.
+    pub statements: Histogram,
+    /// Errors by SQLSTATE.
+    pub errors: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+impl SqlMetrics {
+    fn registered(registry: &mut Registry) -> SqlMetrics {
+        let statements = Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS));
+        let sql = SqlMetrics { connections: Gauge::default(), statements, errors: Family::default() };
+        registry.register("connections", "Connections of the SQL port that are open", sql.connections.clone());
+        registry.register("statement_duration_seconds", "Time to execute statements", sql.statements.clone());
+        registry.register("errors", "Errors of the SQL port, by SQLSTATE", sql.errors.clone());
+        sql
+    }
+}
+
+/// Counts of the data plane.
+#[derive(Clone)]
+pub struct Counters {
+    queries: Histogram,
+    mutations: Histogram,
+    errors: Family<ErrorLabels, Counter>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ErrorLabels {
+    code: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OperationLabels {
+    operation: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct BuildLabels {
+    version: &'static str,
+}
+
+/// Copied from the node's status at each scrape.
+#[derive(Default)]
+struct NodeGauges {
+    leader: Gauge,
+    term: Gauge,
+    last_index: Gauge,
+    committed_index: Gauge,
+    applied_index: Gauge,
+    version: Gauge,
+    version_ahead_seconds: Gauge,
+    log_bytes: Gauge,
+    log_fsyncs: Counter,
+    store_bytes: Gauge,
+    journal_bytes: Gauge,
+    documents: Gauge,
+    cache_hits: Gauge,
+    cache_misses: Gauge,
+    cache_reads: Family<CacheLabels, Counter>,
+    stopped: Gauge,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct CacheLabels {
+    result: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RoleLabels {
+    role: &'static str,
+}
+
+/// Replication state, sampled at each scrape.
+#[derive(Default)]
+struct RaftGauges {
+    role: Family<RoleLabels, Gauge>,
+    term: Gauge,
+    leader_known: Gauge,
+    lag_entries: Gauge,
+    follower_lag_entries_max: Gauge,
+    voters: Gauge,
+    peers: Gauge,
+    peers_connected: Gauge,
+}
+
+impl Default for Metrics {
+    fn default() -> Metrics {
+        let mut registry = Registry::with_prefix("vivarium");
+        let build = Family::<BuildLabels, Gauge>::default();
+        build.get_or_create(&BuildLabels { version: env!("CARGO_PKG_VERSION") }).set(1);
+        registry.register("build_info", "The release that runs, always 1", build);
+
+        let durations = Family::<OperationLabels, Histogram>::new_with_constructor(|| {
+            Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS))
+        });
+        // Each in a statement of its own: what `get_or_create` gives holds the family's lock until the statement ends.
+        let queries = durations.get_or_create_owned(&OperationLabels { operation: "query" });
+        let mutations = durations.get_or_create_owned(&OperationLabels { operation: "mutation" });
+        let requests = Counters { queries, mutations, errors: Family::default() };
+        registry.register("request_duration_seconds", "Time to execute operations, by kind", durations);
+        registry.register("request_errors", "Errors in answers, by code", requests.errors.clone());
+
+        let connections = Gauge::default();
+        registry.register("connections", "Connections that are open", connections.clone());
+        let disk_free_bytes = Gauge::default();
+        registry.register(
+            "disk_free_bytes",
+            "Bytes that the disk of the data folder has left",
+            disk_free_bytes.clone(),
+        );
+        let live = LiveGauges::default();
+        live.register(&mut registry);
+        let node = NodeGauges::default();
+        node.register(registry.sub_registry_with_prefix("node"));
+        let raft = RaftGauges::default();
+        raft.register(registry.sub_registry_with_prefix("raft"));
+        let shards = ShardGauges::default();
+        shards.register(&mut registry);
+        Metrics {
+            sql: SqlMetrics::registered(registry.sub_registry_with_prefix("sql")),
+            registry,
+            requests,
+            connections,
+            disk_free_bytes,
+            operations: Arc::default(),
+            live,
+            node,
+            raft,
+            shards,
+        }
+    }
+}
+
+impl Metrics {
+    /// Samples the node and encodes all metrics.
+    pub fn encode(&self, node: &Node) -> String {
+        self.node.sample(node);
+        self.raft.sample(node);
+        self.shards.sample(node);
+        let mut text = String::new();
+        encode(&mut text, &self.registry).expect("a string takes everything");
+        text
+    }
+}
+
+impl Counters {
+    /// Counts an operation that was executed or refused by the database.
+    pub fn answered(&self, mutation: bool, elapsed: Duration, errors: &[Code]) {
+        let histogram = if mutation { &self.mutations } else { &self.queries };
+        histogram.observe(elapsed.as_secs_f64());
+        self.failed(errors);
+    }
+
+    /// Counts the errors of a response.
+    pub fn failed(&self, errors: &[Code]) {
+        for code in errors {
+            self.refused(*code);
+        }
+    }
+
+    /// Counts an error.
+    pub fn refused(&self, code: Code) {
+        self.errors.get_or_create(&ErrorLabels { code: name(code) }).inc();
+    }
+}
+
+/// The code as clients see it.
+fn name(code: Code) -> String {
+    match serde_json::to_value(code) {
+        Ok(serde_json::Value::String(name)) => name,
+        other => unreachable!("a code is written as a string, not as {other:?}"),
+    }
+}
+
+impl RaftGauges {
+    fn register(&self, registry: &mut Registry) {
+        registry.register("role", "1 for the role that this node has", self.role.clone());
+        let gauges = [
+            ("term", "The Raft term", &self.term),
+            ("leader_known", "1 when this node knows the leader", &self.leader_known),
+            ("lag_entries", "Entries known to be committed that are not applied here", &self.lag_entries),
+            (
+                "follower_lag_entries_max",
+                "Entries that the follower furthest behind lacks; 0 when this node does not lead",
+                &self.follower_lag_entries_max,
+            ),
+            ("voters", "Nodes that vote", &self.voters),
+            ("peers", "Other nodes of the cluster", &self.peers),
+            ("peers_connected", "Other nodes that a connection of this node reaches", &self.peers_connected),
+        ];
+        for (name, help, gauge) in gauges {
+            registry.register(name, help, gauge.clone());
+        }
+    }
+
+    fn sample(&self, node: &Node) {
+        let status = node.status();
+        // None while the node is opened again.
+        let members = node.members().unwrap_or_default();
+        let others = || members.iter().filter(|member| member.node != status.node);
+        let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+        for (role, name) in [(Role::Leader, "leader"), (Role::Follower, "follower"), (Role::Candidate, "candidate")] {
+            self.role.get_or_create(&RoleLabels { role: name }).set(i64::from(status.role == role));
+        }
+        self.term.set(number(status.term));
+        self.leader_known.set(i64::from(status.leader.is_some()));
+        self.lag_entries.set(number(status.committed_index.saturating_sub(status.applied_index)));
+        let least = others().filter_map(|member| member.matched_index).min();
+        self.follower_lag_entries_max.set(least.map_or(0, |least| number(status.last_index.saturating_sub(least))));
+        self.voters.set(number(status.voters.len() as u64));
+        self.peers.set(number(others().count() as u64));
+        self.peers_connected.set(number(
+            others().filter(|member| member.connection.as_ref().is_some_and(|connection| connection.connected)).count()
+                as u64,
+        ));
+    }
+}
+
+impl NodeGauges {
+    fn register(&self, registry: &mut Registry) {
+        registry.register("log_fsyncs", "Fsyncs of the log; concurrent commits share one", self.log_fsyncs.clone());
+        registry.register("cache_reads", "Lookups in the document cache, by result", self.cache_reads.clone());
+        let gauges = [
+            ("leader", "1 when this node orders commits", &self.leader),
+            ("term", "The Raft term", &self.term),
+            ("last_index", "The last entry in the log", &self.last_index),
+            ("committed_index", "The last entry that a majority has", &self.committed_index),
+            ("applied_index", "The last entry that is applied", &self.applied_index),
+            ("version", "The newest commit that can be read", &self.version),
+            (
+                "version_ahead_seconds",
+                "How far the newest commit is ahead of this node's clock: a clock was wrong when it was written, or is now",
+                &self.version_ahead_seconds,
+            ),
+            ("log_bytes", "Bytes of log on disk", &self.log_bytes),
+            ("store_bytes", "Bytes of store on disk", &self.store_bytes),
+            ("journal_bytes", "Bytes of the store's journals, which a start replays", &self.journal_bytes),
+            ("documents", "Documents in this node's store, approximately", &self.documents),
+            ("cache_hits", "Reads answered from memory since the start", &self.cache_hits),
+            ("cache_misses", "Reads that went to tables since the start", &self.cache_misses),
+            ("stopped", "1 when the node stopped by itself", &self.stopped),
+        ];
+        for (name, help, gauge) in gauges {
+            registry.register(name, help, gauge.clone());
+        }
+    }
+
+    fn sample(&self, node: &Node) {
+        let status = node.status();
+        let usage = node.store().map(|store| store.usage()).unwrap_or_default();
+        let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+        self.leader.set(i64::from(status.role == Role::Leader));
+        self.term.set(number(status.term));
+        self.last_index.set(number(status.last_index));
+        self.committed_index.set(number(status.committed_index));
+        self.applied_index.set(number(status.applied_index));
+        self.version.set(number(status.version.0));
+        let ahead_micros = status.version.0.saturating_sub(node.runtime().now_micros());
+        self.version_ahead_seconds.set(number(ahead_micros / 1_000_000));
+        self.log_bytes.set(number(status.log_bytes));
+        self.log_fsyncs.inner().store(status.log_fsyncs, Ordering::Relaxed);
+        self.store_bytes.set(number(status.store_bytes));
+        self.documents.set(number(usage.documents));
+        self.cache_hits.set(number(usage.cache_hits));
+        self.cache_misses.set(number(usage.cache_misses));
+        self.journal_bytes.set(number(usage.journal_bytes));
+        for (result, count) in [("hit", usage.cache_hits), ("miss", usage.cache_misses)] {
+            self.cache_reads.get_or_create(&CacheLabels { result }).inner().store(count, Ordering::Relaxed);
+        }
+        self.stopped.set(i64::from(status.stopped.is_some()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_are_counted_by_kind_and_code() {
+        let metrics = Metrics::default();
+        metrics.requests.answered(true, Duration::from_millis(3), &[Code::UniqueViolation]);
+        metrics.requests.answered(false, Duration::from_micros(60), &[]);
+        let mut text = String::new();
+        encode(&mut text, &metrics.registry).unwrap();
+        assert!(text.contains("vivarium_request_duration_seconds_count{operation=\"mutation\"} 1"), "{text}");
+        assert!(
+            text.contains("vivarium_request_duration_seconds_bucket{le=\"0.0001\",operation=\"query\"} 1"),
+            "{text}"
+        );
+        assert!(text.contains("vivarium_request_errors_total{code=\"UNIQUE_VIOLATION\"} 1"), "{text}");
+    }
+}

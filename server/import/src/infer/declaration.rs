@@ -1,0 +1,171 @@
+//! The SDL for surveyed files. A name that the importer would not find by itself is kept in `@table` or `@column`.
+
+use super::survey::FileSurvey;
+use super::values::{Form, Values};
+use crate::read::cell::normalize_name;
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::fmt::Write;
+use vivarium_schema::catalog::{Scalar, capitalize};
+use vivarium_schema::{Catalog, sdl};
+
+/// The names that filters use.
+const RESERVED: [&str; 4] = ["and", "or", "not", "isNull"];
+/// What is appended to the names of a collection's types, one after the other, until they clash with no other name.
+const SUFFIXES: [&str; 4] = ["", "Record", "Row", "Entry"];
+
+/// Whether the importer would take a title for the record's own id.
+pub fn is_id(title: &str) -> bool {
+    normalize_name(title) == "id"
+}
+
+/// A collection that takes the cells under these titles as texts.
+pub fn texts(titles: &[String]) -> Catalog {
+    let field = |(at, title): (usize, &String)| format!("surveyed{at}: String {}", column(title));
+    let fields = Vec::from_iter(titles.iter().enumerate().map(field)).join(" ");
+    let declared =
+        |fields: &str| sdl::declare(&format!("type Row @collection {{ id: ID! {fields} surveyed: Int }}"), None);
+    // The reader refuses a title that no field has, and one that `@column` cannot hold is such a title.
+    declared(&fields).or_else(|_| declared("")).expect("a collection with a plain field is valid")
+}
+
+/// The types for a survey, which can stand behind `earlier`.
+///
+/// # Errors
+/// What is wrong with the last names that were tried.
+pub fn declare(survey: &FileSurvey, earlier: &str) -> Result<String, String> {
+    let mut reason = String::new();
+    for suffix in SUFFIXES {
+        let types = collection(survey, suffix);
+        match sdl::declare(&format!("{earlier}{types}"), None) {
+            Ok(_) => return Ok(types),
+            Err(errors) => reason = errors.into_iter().map(|error| error.message).next().unwrap_or_default(),
+        }
+    }
+    Err(reason)
+}
+
+fn collection(survey: &FileSurvey, suffix: &str) -> String {
+    let name = singular(&capitalize(&camel_case(&survey.stem, "row"))) + suffix;
+    let (one, many) = sdl::root_fields(&name);
+    let mut head = format!("type {name} @collection");
+    if one == many {
+        write!(head, "(plural: \"{many}List\")").expect("a string takes everything");
+    }
+    let is_found = [&one, &many].into_iter().any(|root| normalize_name(root) == normalize_name(&survey.stem));
+    let mut table = Vec::from_iter((!is_found).then(|| format!("name: {}", json!(survey.stem))));
+    let (mut body, mut embedded) = ("  id: ID!\n".to_owned(), String::new());
+    let mut taken = BTreeSet::new();
+    let titles = Vec::from_iter(survey.columns.iter().map(|(title, _)| normalize_name(title)));
+    let is_sole_id = titles.iter().filter(|title| *title == "id").count() == 1;
+    for (at, (title, values)) in survey.columns.iter().enumerate() {
+        let wanted = if is_id(title) { format!("{one}Id") } else { camel_case(title, "field") };
+        let is_free = |field: &String| {
+            let is_title = survey.columns.iter().any(|(other, _)| other == field && other != title);
+            !is_title && !RESERVED.contains(&field.as_str()) && field != "id" && taken.insert(field.clone())
+        };
+        let mut names = std::iter::once(wanted.clone()).chain((2..).map(|number| format!("{wanted}{number}")));
+        let field = names.find(is_free).expect("numbers do not end");
+        // `place_city` could also be the member `city` of `place`.
+        let is_near = |(other, (_, values)): (usize, &(String, Values))| {
+            other != at
+                && (titles[other] == titles[at]
+                    || (matches!(values.form, Form::Object(_)) && titles[at].starts_with(&titles[other])))
+        };
+        let is_found = field == *title
+            || (normalize_name(&field) == titles[at] && !survey.columns.iter().enumerate().any(is_near));
+        let mut ty = field_type(values, survey.rows, &format!("{name}{}{suffix}", capitalize(&field)), &mut embedded);
+        if (is_sole_id || title == "_id")
+            && survey.is_key(title)
+            && ["Int!", "BigInt!", "String!", "UUID!"].contains(&ty.as_str())
+        {
+            table.push(format!("key: \"{field}\""));
+            ty += " @unique";
+        }
+        let column = if is_found { String::new() } else { format!(" {}", column(title)) };
+        writeln!(body, "{}  {field}: {ty}{column}", comment(values)).expect("a string takes everything");
+    }
+    let table = if table.is_empty() { String::new() } else { format!(" @table({})", table.join(", ")) };
+    format!("{head}{table} {{\n{body}}}\n\n{embedded}")
+}
+
+/// The type of values that `of` rows, objects or elements could have. An embedded type is appended to `embedded`.
+fn field_type(values: &Values, of: u64, name: &str, embedded: &mut String) -> String {
+    let ty = match (&values.form, values.scalar()) {
+        (_, Some(scalar)) => scalar.name().to_owned(),
+        (Form::List(elements, count), _) if is_typed(elements) && !matches!(elements.form, Form::List(..)) => {
+            format!("[{}]", field_type(elements, *count, name, embedded))
+        }
+        (Form::Object(members), _) if is_typed(values) => {
+            let mut inner = String::new();
+            let field = |(member, own): &(String, Values)| {
+                let ty = field_type(own, values.count, &format!("{name}{}", capitalize(member)), &mut inner);
+                format!("{}  {member}: {ty}\n", comment(own))
+            };
+            let fields: String = members.iter().map(field).collect();
+            write!(embedded, "type {name} {{\n{fields}}}\n\n{inner}").expect("a string takes everything");
+            name.to_owned()
+        }
+        _ => Scalar::Json.name().to_owned(),
+    };
+    if values.count == of && of > 0 { ty + "!" } else { ty }
+}
+
+/// Whether values have a type other than `JSON`. The members of an embedded value are not renamed.
+fn is_typed(values: &Values) -> bool {
+    let is_name = |name: &str| {
+        name.starts_with(|first: char| first.is_ascii_alphabetic())
+            && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+            && !RESERVED.contains(&name)
+    };
+    match &values.form {
+        Form::Object(members) => !members.is_empty() && members.iter().all(|(name, _)| is_name(name)),
+        form => !matches!(form, Form::Mixed),
+    }
+}
+
+fn comment(values: &Values) -> String {
+    let hint = values.hint.filter(|_| values.scalar() == Some(Scalar::String));
+    let hint = hint.or(matches!(values.form, Form::Unknown).then_some("The files have no value for it."));
+    hint.map_or_else(String::new, |hint| format!("  # {hint}\n"))
+}
+
+/// JSON's strings are GraphQL's too.
+fn column(title: &str) -> String {
+    format!("@column(name: {})", json!(title))
+}
+
+/// `Sample Number` to `sampleNumber`. `fallback` stands before a name that does not begin with a letter.
+fn camel_case(title: &str, fallback: &str) -> String {
+    let word =
+        |word: &str| capitalize(&if word.contains(char::is_lowercase) { word.to_owned() } else { word.to_lowercase() });
+    let joined: String = title
+        .split(|letter: char| !letter.is_alphanumeric())
+        .map(word)
+        .collect::<String>()
+        .chars()
+        .filter(char::is_ascii)
+        .collect();
+    if joined.starts_with(|first: char| first.is_ascii_alphabetic()) {
+        sdl::root_fields(&joined).0
+    } else {
+        format!("{fallback}{joined}")
+    }
+}
+
+/// The name whose plural in the API is `name`, or else `name`.
+fn singular(name: &str) -> String {
+    let endings = [
+        ("People", "Person"),
+        ("Children", "Child"),
+        ("ies", "y"),
+        ("sses", "ss"),
+        ("xes", "x"),
+        ("hes", "h"),
+        ("s", ""),
+    ];
+    let candidates = endings.iter().filter_map(|(many, one)| Some(format!("{}{one}", name.strip_suffix(many)?)));
+    let is_plural = !["ss", "us", "is"].iter().any(|ending| name.ends_with(ending));
+    let is_right = |one: &String| is_plural && !one.is_empty() && sdl::root_fields(one).1.eq_ignore_ascii_case(name);
+    candidates.into_iter().find(is_right).unwrap_or_else(|| name.to_owned())
+}

@@ -1,0 +1,82 @@
+//! Proposes a schema for CSV and JSON files.
+//!
+//! Invariant: the importer's own reader has taken every row of the files under the schema that is proposed.
+
+mod declaration;
+mod error;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod values;
+
+pub use error::InferError;
+
+use super::read::{ReadOptions, RowError, stem};
+use std::path::PathBuf;
+use survey::FileSurvey;
+use values::Form;
+use vivarium_schema::catalog::Scalar;
+use vivarium_schema::sdl;
+
+/// The SDL for files. Those with one name, or all with a `collection`, share a type.
+///
+/// # Errors
+/// When a file cannot be read, or no schema takes it without loss.
+pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions) -> Result<String, InferError> {
+    let mut surveys: Vec<FileSurvey> = Vec::new();
+    for file in files {
+        if file.as_os_str() == "-" || file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+            return Err(InferError::Usage(format!("{} is no file, and it has to be read twice.", file.display())));
+        }
+        let name = collection.map_or_else(|| stem(file), str::to_owned);
+        let at = surveys.iter().position(|survey| survey.stem == name).unwrap_or_else(|| {
+            surveys.push(FileSurvey::new(name));
+            surveys.len() - 1
+        });
+        surveys[at].add(file, options)?;
+    }
+    let mut sdl = String::new();
+    for mut survey in surveys {
+        let refused = |stem: &str, reason: &str| InferError::Refused(format!("{stem}: {reason}"));
+        if let Some((title, _)) = survey.columns.iter().find(|(_, values)| values.is_rounded) {
+            let reason = format!("\"{title}\" has a number with more digits than a field keeps. Write it as a string.");
+            return Err(refused(&survey.stem, &reason));
+        }
+        if survey.columns.is_empty() {
+            return Err(refused(&survey.stem, "The file has no columns."));
+        }
+        sdl += &loop {
+            let types = declaration::declare(&survey, &sdl).map_err(|reason| refused(&survey.stem, &reason))?;
+            if verify(&mut survey, &types, options)? {
+                break types;
+            }
+        };
+    }
+    Ok(sdl.trim_end().to_owned())
+}
+
+/// Reads the files as an import would. A column that it refuses, or asks about, is widened, and the answer is false.
+fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result<bool, InferError> {
+    let catalog = sdl::declare(types, None).expect("the types were declared, and need no others");
+    for file in &survey.files {
+        let mut rows = survey::open(file, &catalog, options)?.map_err(|error| survey::refusal(file, &error))?;
+        let Some(error) = rows.find_map(Result::err) else { continue };
+        let (RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _)) = &error else {
+            return Err(survey::failure(file, error));
+        };
+        let mut columns = survey.columns.iter_mut().zip(&catalog.collections[0].fields);
+        let column = columns.find(|((title, _), field)| *title == problem.field || field.name == problem.field);
+        let Some(((_, values), _)) = column else { return Err(survey::failure(file, error)) };
+        values.form = match &values.form {
+            Form::Scalars(fitting) if fitting.contains(&Scalar::String) && values.scalar() != Some(Scalar::String) => {
+                values.hint =
+                    Some("Its values can be read in two ways. With --decimal or --date-order they have a type.");
+                Form::Scalars(vec![Scalar::String])
+            }
+            Form::Mixed => return Err(survey::failure(file, error)),
+            _ => Form::Mixed,
+        };
+        return Ok(false);
+    }
+    Ok(true)
+}

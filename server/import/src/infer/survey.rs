@@ -1,0 +1,194 @@
+//! Reads every row of a collection's files, without a schema.
+
+use super::InferError;
+use super::declaration::{self, is_id};
+use super::values::{Values, member};
+use crate::read::{InputError, ReadOptions, RowError, Rows, tagged};
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use vivarium_schema::Catalog;
+
+/// The most columns. Beyond that, the names of members are data.
+const COLUMNS_MAX: usize = 1_000;
+/// How many lines of titles may stand above a header.
+const TITLES_MAX: u64 = 5;
+/// A key is well within what an index takes.
+const KEY_BYTES_MAX: usize = 1_000;
+
+/// The files of one collection, and what they hold.
+#[derive(Default)]
+pub struct FileSurvey {
+    /// The name that the importer looks for.
+    pub stem: String,
+    /// The files.
+    pub files: Vec<PathBuf>,
+    /// How many rows they have.
+    pub rows: u64,
+    /// By their titles.
+    pub columns: Vec<(String, Values)>,
+    /// Hashes of the values in each column that is called like `id`; `None` once one repeats.
+    ids: BTreeMap<String, Option<BTreeSet<u64>>>,
+}
+
+impl FileSurvey {
+    /// No files yet.
+    pub fn new(stem: String) -> FileSurvey {
+        FileSurvey { stem, ..FileSurvey::default() }
+    }
+
+    /// Reads a file.
+    ///
+    /// # Errors
+    /// When it cannot be read under any schema.
+    pub fn add(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
+        self.files.push(file.to_owned());
+        let (titles, options) = match open(file, &declaration::texts(&[]), options)? {
+            Ok(Rows::Objects(mut objects)) => {
+                while let Some(next) = objects.next_members() {
+                    let mut members = next.map_err(|error| failure(file, error))?;
+                    let id = tagged::document_id(&members);
+                    members = tagged::record(members);
+                    let id = id.map(|id| (tagged::id_column(&members).to_owned(), id));
+                    self.add_row(id.into_iter().chain(members), options, |values, value| {
+                        values.add_json(value, options, 0)
+                    })?;
+                }
+                return Ok(());
+            }
+            _ => header(file, options)?,
+        };
+        let titles = renamed(titles, &options);
+        let catalog = declaration::texts(&titles);
+        titles.iter().for_each(|title| _ = member(&mut self.columns, title));
+        let rows = open(file, &catalog, &options)?.map_err(|error| refusal(file, &error))?;
+        let fields = &catalog.collections[0].fields;
+        for next in rows {
+            let mut record = next.map_err(|error| failure(file, error))?.record;
+            let cells = titles
+                .iter()
+                .zip(fields)
+                .filter_map(|(title, field)| Some((title.clone(), record.swap_remove(&field.name)?)));
+            let add = |values: &mut Values, cell: Value| {
+                cell.as_str().into_iter().for_each(|text| values.add_cell(text, &options))
+            };
+            self.add_row(cells, &ReadOptions::default(), add)?;
+        }
+        Ok(())
+    }
+
+    /// Whether this column is called like `id`, and tells all rows apart.
+    pub fn is_key(&self, title: &str) -> bool {
+        matches!(self.ids.get(title), Some(Some(ids)) if ids.len() as u64 == self.rows)
+    }
+
+    fn add_row(
+        &mut self,
+        cells: impl Iterator<Item = (String, Value)>,
+        options: &ReadOptions,
+        add: impl Fn(&mut Values, Value),
+    ) -> Result<(), InferError> {
+        self.rows += 1;
+        for (title, value) in cells {
+            let Some(title) = explicit(title.trim(), options) else { continue };
+            if is_id(&title) {
+                let text = tagged::untagged(value.clone()).to_string().replace('"', "");
+                let hash =
+                    u64::from_le_bytes(Sha256::digest(&text)[..8].try_into().expect("eight bytes of thirty-two"));
+                let ids = self.ids.entry(title.clone()).or_insert_with(|| Some(BTreeSet::new()));
+                ids.take_if(|ids| text.len() > KEY_BYTES_MAX || !ids.insert(hash));
+            }
+            add(member(&mut self.columns, &title), value);
+            if self.columns.len() > COLUMNS_MAX {
+                let message = format!(
+                    "{} has more than {COLUMNS_MAX} columns. Put those whose names are data into one object.",
+                    self.stem
+                );
+                return Err(InferError::Refused(message));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The titles of a table, and the options with which they are its header.
+fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), InferError> {
+    let titles = |skip: Option<u64>| {
+        let options = ReadOptions { skip, ..options.clone() };
+        let titles: Vec<String> = match open(file, &declaration::texts(&[]), &options)? {
+            Ok(Rows::Table(table)) => table.columns().iter().map(|column| column.title.clone()).collect(),
+            Ok(Rows::Objects(_)) => Vec::new(),
+            Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
+            Err(error) => error.header.into_iter().map(|(title, _)| title).collect(),
+        };
+        Ok((titles, options))
+    };
+    let first = titles(options.skip)?;
+    let named = |titles: &[String]| titles.iter().filter(|title| !title.is_empty()).count();
+    // pandas and R leave the first title empty.
+    if named(&first.0) > 1 || first.0.get(1).is_some_and(|second| !second.is_empty()) || options.skip.is_some() {
+        return Ok(first);
+    }
+    let mut below = (1..=TITLES_MAX).map_while(|skip| Some((skip, titles(Some(skip)).ok()?.0)));
+    let Some((skip, _)) = below.find(|(_, titles)| named(titles) > 1) else { return Ok(first) };
+    let message = format!(
+        "{}: Line 1 has one name. If it is a title above the header, say --skip {skip}; if it is the header, --skip 0.",
+        file.display()
+    );
+    Err(InferError::Refused(message))
+}
+
+/// The titles as `--columns` leaves them.
+fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
+    let name = |(at, title): (usize, &String)| {
+        let numbered = format!("{title}#{}", titles[..=at].iter().filter(|other| *other == title).count());
+        explicit(&numbered, options)
+            .and_then(|name| if name == numbered { explicit(title, options) } else { Some(name) })
+    };
+    let mut seen = BTreeSet::new();
+    titles.iter().enumerate().filter_map(name).filter(|name| !name.is_empty() && seen.insert(name.clone())).collect()
+}
+
+/// The name that `--columns` gives to a title; `None` if it is left out.
+fn explicit(title: &str, options: &ReadOptions) -> Option<String> {
+    let mut pairs = options.columns.iter().filter_map(|pair| pair.rsplit_once('='));
+    match pairs.find(|(given, _)| given.trim() == title).map(|(_, name)| name.trim()) {
+        Some("") => None,
+        name => Some(name.unwrap_or(title).to_owned()),
+    }
+}
+
+/// Begins to read a file into the first collection of a catalog.
+pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Result<Rows, InputError>, InferError> {
+    let reader = File::open(file).map_err(|error| InferError::unreadable(file, &error))?;
+    let begun = Rows::begin(Box::new(reader), &file.display().to_string(), (catalog, &catalog.collections[0]), options);
+    begun.map_err(|error| InferError::unreadable(file, &error))
+}
+
+/// The failure for a file that cannot be read as it is.
+pub fn refusal(file: &Path, error: &InputError) -> InferError {
+    let kind = if error.option == Some("format") { InferError::Usage } else { InferError::Refused };
+    // The reader's own words would name the fields that a survey makes up.
+    let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
+        Some((_, advice)) => format!("Two columns have one name. {advice}"),
+        None if error.column.as_deref() == Some("") => {
+            "A column has no name. Give it one with --columns \"=name\", here and for the import, or leave it out with \
+             --columns \"=\"."
+                .to_owned()
+        }
+        None => error.reason.clone(),
+    };
+    kind(format!("{}: {reason}", file.display()))
+}
+
+/// The failure for a row.
+pub fn failure(file: &Path, error: RowError) -> InferError {
+    match error {
+        RowError::Unreadable(error) => InferError::unreadable(file, &error),
+        RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _) => {
+            InferError::Refused(format!("{}, line {}: {}", file.display(), problem.line, problem.reason))
+        }
+    }
+}

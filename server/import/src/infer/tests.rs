@@ -1,0 +1,157 @@
+//! Files in, SDL out; and drawn files through the importer's reader.
+
+use super::*;
+use crate::read::Rows;
+use insta::assert_snapshot;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+fn inferred(files: &[(&str, &str)], options: &ReadOptions) -> Result<String, InferError> {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |(name, text): &(&str, &str)| {
+        std::fs::write(folder.path().join(name), text).unwrap();
+        folder.path().join(name)
+    };
+    infer(&Vec::from_iter(files.iter().map(write)), None, options)
+}
+
+#[test]
+fn a_table_gets_the_narrowest_types_that_lose_nothing() {
+    let people = "Staff list\n\nid,Full Name,zip,age,views,price,ratio,ok,born,seen,local,Größe,not,empty\n\
+        1,Ann,01234,7,3000000000,1.50,1e-40,true,2024-01-31,2024-01-31T10:00:00Z,2024-01-31 10:00,NA,x,\n\
+        2,Bob,56789,NA,1,2,0.5,FALSE,,2024-01-31 10:00:00.5+00,2024-02-01 11:00,M,y,\n";
+    assert_snapshot!(inferred(&[("people.csv", people)], &ReadOptions::default()).unwrap(), @r#"
+    type Person @collection @table(key: "personId") {
+      id: ID!
+      personId: Int! @unique @column(name: "id")
+      fullName: String!
+      zip: String!
+      age: Int
+      views: BigInt!
+      price: Decimal!
+      ratio: Float!
+      ok: Boolean!
+      born: Date
+      seen: DateTime!
+      # Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.
+      local: String!
+      gre: String @column(name: "Größe")
+      not2: String! @column(name: "not")
+      # The files have no value for it.
+      empty: String
+    }
+    "#);
+}
+
+#[test]
+fn options_settle_what_could_be_read_in_two_ways() {
+    let file = [("2024-sales.csv", "day;sum;at;note\n3/4/2024;1.234;2024-04-03 10:00;x\n")];
+    assert_snapshot!(inferred(&file, &ReadOptions::default()).unwrap(), @r#"
+    type Row2024Sale @collection @table(name: "2024-sales") {
+      id: ID!
+      day: String!
+      # Its values can be read in two ways. With --decimal or --date-order they have a type.
+      sum: String!
+      # Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.
+      at: String!
+      note: String!
+    }
+    "#);
+    let options = json!({ "decimal": ",", "dateOrder": "dmy", "timeZone": "UTC", "columns": ["note=", "sum=total"] });
+    assert_snapshot!(inferred(&file, &serde_json::from_value(options).unwrap()).unwrap(), @r#"
+    type Row2024Sale @collection @table(name: "2024-sales") {
+      id: ID!
+      day: Date!
+      total: Int!
+      at: DateTime!
+    }
+    "#);
+}
+
+#[test]
+fn documents_of_mongodb_and_fauna_keep_their_ids_and_types() {
+    let mongo = r#"{"_id":{"$oid":"65a1"},"at":{"$date":{"$numberLong":"1714979289000"}},"sum":{"$numberDecimal":"1.50"},"n":{"$numberLong":"1"},"raw":{"$binary":{"base64":"AQI=","subType":"00"}},"lines":[{"sku":"a","weight":0.5}],"any":1,"grid":[[1]],"map":{"a b":1}}
+        {"_id":{"$oid":"65a2"},"at":{"$date":"2024-05-06T07:08:09.123Z"},"lines":[{"sku":"b"}],"any":"x"}"#;
+    let fauna = r#"[{"ref":{"@ref":{"id":"1"}},"ts":17,"data":{"born":{"@date":"1980-03-04"},"boss":{"@ref":{"id":"2"}},"tags":["a",null]}}]"#;
+    assert_snapshot!(inferred(&[("orders.jsonl", mongo), ("Status.json", fauna)], &ReadOptions::default()).unwrap(), @r#"
+    type Order @collection @table(key: "orderId") {
+      id: ID!
+      orderId: String! @unique @column(name: "_id")
+      at: DateTime!
+      sum: Decimal
+      n: BigInt
+      raw: Bytes
+      lines: [OrderLines!]!
+      any: JSON!
+      grid: JSON
+      map: JSON
+    }
+
+    type OrderLines {
+      sku: String!
+      weight: Float
+    }
+
+    type Status @collection @table(key: "statusId") {
+      id: ID!
+      statusId: String! @unique @column(name: "id")
+      born: Date!
+      boss: String!
+      tags: [String]!
+    }
+    "#);
+}
+
+#[test]
+fn no_first_row_and_no_id_is_left_out() {
+    let fauna = r#"{"ref":{"@ref":{"id":"101"}},"ts":1,"data":{"id":"mine"}}"#;
+    for (name, text, columns, words) in [
+        ("a.csv", ",price\n0,9.5\n1,3.25\n", None, "price: Decimal!"),
+        ("a.csv", ",mpg,cyl\nMazda,21,6\n", Some("=model"), "model: String!"),
+        ("a.jsonl", r#"{"_id":{"$oid":"65a1"},"id":5}"#, None, r#"String! @unique @column(name: "_id")"#),
+        ("a.jsonl", fauna, None, "ref: String!"),
+    ] {
+        let options = ReadOptions { columns: Vec::from_iter(columns.map(str::to_owned)), ..ReadOptions::default() };
+        let sdl = inferred(&[(name, text)], &options).unwrap();
+        assert!(sdl.contains(words), "{text}: {sdl}");
+    }
+}
+
+#[test]
+fn files_that_no_schema_takes_whole_are_refused() {
+    for (name, text, words) in [
+        ("a.csv", "a,b\n1,2\n3\n", "line 3: The line has 1 cells"),
+        ("a.csv", "a,a\n1,2\n", "Two columns have one name"),
+        ("a.csv", "Staff list\nage,name\n1,Ann\n", "say --skip 1"),
+        ("a.csv", "email,,\na@example.com,Ann,Bonn\n", "--skip 0"),
+        ("a.csv", "name\nSmith, John\nDoe, Jane\n", "--skip 0"),
+        ("a.csv", "\"\",\"mpg\"\n\"Mazda\",21\n\"Fiat\",22\n", "A column has no name"),
+        ("a.jsonl", "{\"a\":[1,\"x\",0.123456789012345678901234567890123]}", "more digits"),
+        ("a.jsonl", "{\"a\":1}\n{\"a\":", "line 2"),
+        ("a.json", "[]", "no columns"),
+    ] {
+        let failure = inferred(&[(name, text)], &ReadOptions::default()).unwrap_err();
+        assert!(failure.to_string().contains(words), "{text}: {failure}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn every_cell_comes_back_under_the_proposed_schema(
+        titles in prop::collection::btree_set("id|ID|_id|a|a_b|aB|A B|a\\.b|or|ü|1st|rowId", 2..5),
+        cells in prop::collection::vec("-?[0-9]{1,20}|[0-9]\\.[0-9]{1,3}|true|x|2024-0[1-2]-3[01]", 8),
+    ) {
+        let rows = Vec::from_iter(cells.chunks(4).map(|row| &row[..titles.len()]));
+        let text = format!("{}\n{}\n{}\n", Vec::from_iter(titles.clone()).join(","), rows[0].join(","), rows[1].join(","));
+        let catalog = sdl::declare(&inferred(&[("rows.csv", &text)], &ReadOptions::default()).unwrap(), None).unwrap();
+        let (collection, options) = (&catalog.collections[0], ReadOptions::default());
+        let mut read = Rows::begin(Box::new(std::io::Cursor::new(text)), "rows.csv", (&catalog, collection), &options).unwrap().unwrap();
+        for row in rows {
+            let record = read.next().unwrap().unwrap().record;
+            let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            prop_assert_eq!(Vec::from_iter(collection.fields.iter().map(|field| text(&record[&field.name]))), row);
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! What the values of one column or member have in common.
+//!
+//! Invariant: a scalar stays a candidate only while it gives back every value as it was written.
+
+use crate::read::{ReadOptions, cell::MISSING, datetime, number, tagged};
+use serde_json::{Map, Value};
+use vivarium_schema::catalog::Scalar;
+use vivarium_schema::{Input, scalar};
+
+/// The candidates, the narrowest first.
+const SCALARS: [Scalar; 10] = [
+    Scalar::Boolean,
+    Scalar::Int,
+    Scalar::BigInt,
+    Scalar::Float,
+    Scalar::Decimal,
+    Scalar::Date,
+    Scalar::DateTime,
+    Scalar::Uuid,
+    Scalar::Bytes,
+    Scalar::String,
+];
+/// Objects with more names than this are maps, whose names are data.
+const MEMBERS_MAX: usize = 100;
+/// How deep embedded values may nest, less one for a list.
+const DEPTH_MAX: usize = 7;
+
+/// The values seen so far.
+#[derive(Clone, Debug, Default)]
+pub struct Values {
+    /// How many were not null.
+    pub count: u64,
+    /// What they are.
+    pub form: Form,
+    /// Some cell has a decimal point, and is exact as a `Decimal`.
+    pub has_decimals: bool,
+    /// A narrower type that would lose something, and what.
+    pub hint: Option<&'static str>,
+    /// A number has more digits than any scalar keeps.
+    pub is_rounded: bool,
+}
+
+/// What values are.
+#[derive(Clone, Debug, Default)]
+pub enum Form {
+    /// All were null.
+    #[default]
+    Unknown,
+    /// The scalars that hold them all.
+    Scalars(Vec<Scalar>),
+    /// Lists, with their elements and how many there were, nulls included.
+    List(Box<Values>, u64),
+    /// Objects, with their members in the order of appearance.
+    Object(Vec<(String, Values)>),
+    /// Of several forms: only `JSON` holds them.
+    Mixed,
+}
+
+impl Values {
+    /// Adds a cell of a table.
+    pub fn add_cell(&mut self, text: &str, options: &ReadOptions) {
+        let mut fitting = self.of_text(text, options);
+        let is_missing = MISSING.iter().any(|word| word.eq_ignore_ascii_case(text));
+        if is_missing {
+            // The importer reads it as null, except in a text.
+            fitting = SCALARS.into_iter().filter(|scalar| !matches!(scalar, Scalar::Uuid | Scalar::Bytes)).collect();
+        } else if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") {
+            fitting.push(Scalar::Boolean);
+        } else if let Some(digits) = plain_number(text, options) {
+            fitting.extend(of_number(&digits));
+            self.has_decimals |= digits.contains('.') && !digits.contains(['e', 'E']);
+        }
+        self.count += u64::from(!is_missing);
+        self.narrow(&fitting);
+    }
+
+    /// Adds a value of JSON, which may have a tag of MongoDB or Fauna.
+    pub fn add_json(&mut self, value: Value, options: &ReadOptions, depth: usize) {
+        let tagged = tagged::scalar(&value);
+        let mut fitting = match tagged::untagged(value) {
+            Value::Null => return,
+            Value::Bool(_) => vec![Scalar::Boolean],
+            Value::Number(number) => of_number(number.as_str()),
+            Value::String(text) => {
+                let holds =
+                    |scalar: &Scalar| matches!(scalar, Scalar::Decimal | Scalar::Bytes) && coerces(*scalar, &text);
+                tagged.filter(holds).into_iter().chain(self.of_text(&text, options)).collect()
+            }
+            Value::Array(items) => return self.add_list(items, options, depth),
+            Value::Object(members) => return self.add_object(members, options, depth),
+        };
+        self.is_rounded |= fitting.is_empty();
+        match tagged {
+            Some(Scalar::BigInt) => fitting.retain(|scalar| *scalar != Scalar::Int),
+            Some(Scalar::Float) => fitting.retain(|scalar| !matches!(scalar, Scalar::Int | Scalar::BigInt)),
+            _ => {}
+        }
+        self.count += 1;
+        self.narrow(&fitting);
+    }
+
+    /// The narrowest scalar that holds all values, if they are scalars.
+    pub fn scalar(&self) -> Option<Scalar> {
+        match &self.form {
+            Form::Scalars(fitting) if self.has_decimals && fitting.contains(&Scalar::Decimal) => Some(Scalar::Decimal),
+            Form::Scalars(fitting) if self.count > 0 => SCALARS.into_iter().find(|scalar| fitting.contains(scalar)),
+            Form::Scalars(_) | Form::Unknown => Some(Scalar::String),
+            _ => None,
+        }
+    }
+
+    fn add_list(&mut self, items: Vec<Value>, options: &ReadOptions, depth: usize) {
+        self.count += 1;
+        if let Form::Unknown = self.form {
+            self.form = Form::List(Box::default(), 0);
+        }
+        let Form::List(elements, count) = &mut self.form else { return self.mix(&Value::Array(items)) };
+        *count += items.len() as u64;
+        items.into_iter().for_each(|item| elements.add_json(item, options, depth));
+        self.is_rounded |= elements.is_rounded;
+    }
+
+    fn add_object(&mut self, given: Map<String, Value>, options: &ReadOptions, depth: usize) {
+        self.count += 1;
+        if let Form::Unknown = self.form {
+            self.form = Form::Object(Vec::new());
+        }
+        let members = match &mut self.form {
+            Form::Object(members) if depth < DEPTH_MAX && members.len().max(given.len()) <= MEMBERS_MAX => members,
+            _ => return self.mix(&Value::Object(given)),
+        };
+        for (name, value) in given {
+            let member = member(members, &name);
+            member.add_json(value, options, depth + 1);
+            self.is_rounded |= member.is_rounded;
+        }
+    }
+
+    fn mix(&mut self, value: &Value) {
+        self.form = Form::Mixed;
+        match value {
+            Value::Number(number) => self.is_rounded |= of_number(number.as_str()).is_empty(),
+            Value::Array(items) => items.iter().for_each(|item| self.mix(item)),
+            Value::Object(members) => members.values().for_each(|member| self.mix(member)),
+            _ => {}
+        }
+    }
+
+    fn narrow(&mut self, fitting: &[Scalar]) {
+        match &mut self.form {
+            Form::Unknown => self.form = Form::Scalars(fitting.to_vec()),
+            Form::Scalars(candidates) => candidates.retain(|scalar| fitting.contains(scalar)),
+            _ => self.form = Form::Mixed,
+        }
+        if matches!(&self.form, Form::Scalars(candidates) if candidates.is_empty()) {
+            self.form = Form::Mixed;
+        }
+    }
+
+    /// The scalars that hold a text. Times that are not in UTC count only if the options say how to read them.
+    fn of_text(&mut self, text: &str, options: &ReadOptions) -> Vec<Scalar> {
+        let mut fitting = vec![Scalar::String];
+        let is_uuid = text.len() == 36 && text == text.to_ascii_lowercase() && coerces(Scalar::Uuid, text);
+        fitting.extend(is_uuid.then_some(Scalar::Uuid));
+        let is_dated = (8..=40).contains(&text.len()) && text.starts_with(|first: char| first.is_ascii_digit());
+        let is_iso = is_dated && text.get(..10).is_some_and(|date| coerces(Scalar::Date, date));
+        let is_ordered = is_dated && options.date_order.is_some() && text.contains(['/', '.', '-']);
+        if !is_iso && !is_ordered {
+            return fitting;
+        }
+        if !text.contains(':') {
+            fitting.extend(datetime::date(text, options).is_ok().then_some(Scalar::Date));
+            return fitting;
+        }
+        let fraction = text.rsplit_once('.').map_or("", |(_, rest)| rest).bytes().take_while(u8::is_ascii_digit);
+        let is_exact = fraction.skip(6).all(|digit| digit == b'0');
+        let is_utc = ["Z", "+00", "+00:00", "+0000", "UTC"].iter().any(|zone| text.ends_with(zone));
+        match (is_exact, is_utc || options.time_zone.is_some()) {
+            (true, true) => fitting.extend(datetime::instant(text, options).is_ok().then_some(Scalar::DateTime)),
+            (true, false) => {
+                self.hint =
+                    Some("Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.")
+            }
+            (false, _) => self.hint = Some("Times that are finer than the microseconds of a DateTime."),
+        }
+        fitting
+    }
+}
+
+/// The member with this name, which is added if it is new.
+pub fn member<'m>(members: &'m mut Vec<(String, Values)>, name: &str) -> &'m mut Values {
+    let at = members.iter().position(|(known, _)| known == name).unwrap_or_else(|| {
+        members.push((name.to_owned(), Values::default()));
+        members.len() - 1
+    });
+    &mut members[at].1
+}
+
+/// A cell in JSON's syntax, if it is a number and not a code: `007` and `+49` are codes.
+fn plain_number(text: &str, options: &ReadOptions) -> Option<String> {
+    let unsigned = text.strip_prefix('-').unwrap_or(text).as_bytes();
+    if !unsigned.first()?.is_ascii_digit() || matches!(unsigned, [b'0', b'0'..=b'9', ..]) || text == "-0" {
+        return None;
+    }
+    // `12e3` is a part of a hash as often as it is a number.
+    let is_code = text.contains(['e', 'E']) && !text[1..].contains(['.', '+', '-']);
+    match options.decimal {
+        _ if is_code || text.contains(' ') => None,
+        Some(_) => number::number(text, options, number::DecimalSeparator::Unknown).ok(),
+        None => text.parse::<serde_json::Number>().is_ok().then(|| text.to_owned()),
+    }
+}
+
+/// The scalars that hold a number exactly.
+fn of_number(digits: &str) -> Vec<Scalar> {
+    let significant = |digits: &str| {
+        let mantissa = digits.split(['e', 'E']).next().unwrap_or(digits);
+        mantissa.replace(['-', '.'], "").trim_matches('0').to_owned()
+    };
+    let is_float = digits.parse::<f64>().is_ok_and(|float| significant(&format!("{float:e}")) == significant(digits));
+    let fits = [
+        (Scalar::Int, digits.parse::<i32>().is_ok()),
+        (Scalar::BigInt, digits.parse::<i64>().is_ok()),
+        (Scalar::Float, is_float),
+        (Scalar::Decimal, coerces(Scalar::Decimal, digits)),
+    ];
+    fits.into_iter().filter(|(_, fits)| *fits).map(|(scalar, _)| scalar).collect()
+}
+
+fn coerces(scalar: Scalar, text: &str) -> bool {
+    scalar::coerce(scalar, None, &Input::String(text.to_owned())).is_ok()
+}
