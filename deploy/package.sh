@@ -9,8 +9,9 @@ mkdir -p "$2"
 out=$(realpath "$2")
 deploy=$(dirname "$(realpath "$0")")
 version=$("$binary" --version)
-[[ $version =~ ^vivarium\ ([0-9][0-9A-Za-z.+-]*)$ ]] || { echo "$binary is not Vivarium's binary" >&2; exit 2; }
+[[ $version =~ ^vivarium\ ([0-9][0-9A-Za-z.+-]*)(\ \(test\ build.*\))?$ ]] || { echo "$binary is not Vivarium's binary" >&2; exit 2; }
 version=${BASH_REMATCH[1]}
+[ -z "${BASH_REMATCH[2]}" ] || echo "warning: $binary is a test build: do not distribute its packages" >&2
 export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(date +%s)}"
 umask 022
 work=$(mktemp -d)

@@ -2,6 +2,7 @@
 
 mod atomic_file;
 mod backup;
+mod build_kind;
 mod cli;
 mod client;
 mod disk_space;

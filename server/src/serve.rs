@@ -64,6 +64,7 @@ pub fn run(
         ));
     }
     crate::logging::install(&settings.log)?;
+    crate::build_kind::warn();
     Resources::detect(&settings).apply_limits(&mut settings);
     let build = |builder: &mut tokio::runtime::Builder| {
         builder

@@ -79,7 +79,7 @@ async function clients(t: TestContext): Promise<{ apollo: ApolloClient; urql: Ur
 }
 
 test('the package has the version of the server', () => {
-  assert.equal(vivarium('--version'), `vivarium ${version}`);
+  assert.equal(vivarium('--version').replace(/ \(test build.*\)$/, ''), `vivarium ${version}`);
   assert.ok(readFileSync('README.md', 'utf8').includes(`vivarium-db-client-${version}.tgz`));
 });
 

@@ -35,7 +35,7 @@ use vivarium_http::redact;
 
 /// A GraphQL-first database.
 #[derive(Parser)]
-#[command(name = "vivarium", version, propagate_version = true, after_help = EXIT_CODES)]
+#[command(name = "vivarium", version = crate::build_kind::VERSION, propagate_version = true, after_help = EXIT_CODES)]
 struct Cli {
     #[command(subcommand)]
     command: Command,

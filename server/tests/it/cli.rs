@@ -205,6 +205,26 @@ fn the_environment_stands_between_the_command_line_and_the_file() {
 }
 
 #[test]
+fn a_test_build_says_so_in_its_version() {
+    let note = if cfg!(debug_assertions) { " (test build: obeys PLANTED_BUG)" } else { "" };
+    assert_eq!(succeed(&["--version"]), format!("vivarium {}{note}\n", env!("CARGO_PKG_VERSION")));
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "needs an unoptimised build")]
+fn a_test_build_warns_at_its_start_and_names_the_planted_bug() {
+    for bug in [None, Some("some-bug")] {
+        let (test_dir, mut program) = (TestDir::new(), vivarium());
+        program.args(["serve", "--data", &test_dir.text("data"), "--log", "json"]);
+        program.env_remove("PLANTED_BUG").envs(bug.map(|bug| ("PLANTED_BUG", bug)));
+        let server = Server::launch(program, None).unwrap();
+        assert!(server.await_log("unoptimised").contains("cargo run --release"));
+        let line: Value = serde_json::from_str(&server.await_log("PLANTED_BUG")).unwrap();
+        assert_eq!((&line["level"], &line["planted_bug"]), (&json!("WARN"), &json!(bug)), "{line}");
+    }
+}
+
+#[test]
 fn the_log_is_json_when_asked_for() {
     let test_dir = TestDir::new();
     let server = Server::start(&["--data", &test_dir.text("data"), "--log", "json", "--log-filter", "vivarium=debug"]);

@@ -10,10 +10,16 @@ const VARIABLE: &str = "PLANTED_BUG";
 /// True when the planted bug `id` is on in this process.
 #[cfg(all(not(madsim), debug_assertions))]
 pub fn mutant(id: &str) -> bool {
+    planted_bug() == Some(id)
+}
+
+/// The bug that `PLANTED_BUG` names.
+#[cfg(all(not(madsim), debug_assertions))]
+pub fn planted_bug() -> Option<&'static str> {
     use std::sync::LazyLock;
     #[allow(clippy::disallowed_methods, reason = "the test harness passes no arguments to a test")]
     static PLANTED: LazyLock<Option<String>> = LazyLock::new(|| std::env::var(VARIABLE).ok());
-    PLANTED.as_deref() == Some(id)
+    PLANTED.as_deref()
 }
 
 /// Runs `test`, the full name of a test of the current executable, with the planted bug `id`.

@@ -10,7 +10,16 @@ pub const fn mutant(_id: &str) -> bool {
 }
 
 #[cfg(all(not(madsim), feature = "mutation-testing", debug_assertions))]
-pub use super::mutation_testing::mutant;
+pub use super::mutation_testing::{mutant, planted_bug};
+
+/// Whether the environment variable `PLANTED_BUG` can enable a planted bug in this build.
+pub const OBEYS_PLANTED_BUG: bool = cfg!(all(not(madsim), feature = "mutation-testing", debug_assertions));
+
+/// The bug that `PLANTED_BUG` names. Always `None` in a build that ignores the variable.
+#[cfg(not(all(not(madsim), feature = "mutation-testing", debug_assertions)))]
+pub const fn planted_bug() -> Option<&'static str> {
+    None
+}
 
 /// Marks a rare path that simulation should cover. A no-op outside simulation.
 #[cfg(not(madsim))]
