@@ -31,7 +31,7 @@ class PackageTest(unittest.TestCase):
     def assert_installed(self, prefix: Path) -> None:
         self.assertEqual(run(prefix / "bin/vivarium", "--version"), run(BINARY, "--version"))
         self.assertNotRegex(run("readelf", "--sections", "--wide", prefix / "bin/vivarium"), r"\.symtab|\.debug_info")
-        self.assertIn("Serve a data folder", run("zcat", prefix / "share/man/man1/vivarium-serve.1.gz"))
+        self.assertIn("Start the server", run("zcat", prefix / "share/man/man1/vivarium-serve.1.gz"))
         self.assertIn("Apache License", (prefix / "share/doc/vivarium/copyright").read_text())
         check_notices(prefix)
         completion = prefix / "share/bash-completion/completions/vivarium"

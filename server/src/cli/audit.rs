@@ -18,10 +18,10 @@ pub struct Audit {
     /// Use the cluster's log (cluster keys, databases, members) instead of a database's
     #[arg(long)]
     cluster: bool,
-    /// The maximum number of rows, newest first
+    /// The maximum number of entries, newest first
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(i32).range(1..))]
     limit: i32,
-    /// Show only rows before this sequence number
+    /// Show only entries before this sequence number
     #[arg(long, value_name = "NUMBER")]
     before: Option<u64>,
     /// Verify the whole hash chain; exit with 1 if it is broken

@@ -18,11 +18,11 @@ pub enum Database {
     Create(WithQuotas),
     /// List databases with their quotas
     List(List),
-    /// Change the quotas of a database; those not given stay unchanged
+    /// Change the quotas of a database; omitted quotas stay unchanged
     Quotas(WithQuotas),
     /// Take a database offline now, and delete its data after 7 days
     Drop(Selection),
-    /// Bring back a dropped database
+    /// Restore a dropped database
     Undrop(Selection),
     /// Delete the data of a dropped database now; this cannot be undone
     Purge(Selection),

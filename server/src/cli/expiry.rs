@@ -20,7 +20,7 @@ pub enum Expiry {
         #[arg(long)]
         json: bool,
     },
-    /// Confirm that the clock is right after a jump; everything that has expired by it is then deleted
+    /// Confirm that the clock is correct after a jump; all data that has expired by the new time is then deleted
     ConfirmClock(ServerArgs),
 }
 

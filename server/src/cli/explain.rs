@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 pub struct Explain {
     #[command(flatten)]
     server: ServerArgs,
-    /// The operation; - reads standard input
+    /// The file with the operation; `-` for standard input
     file: PathBuf,
-    /// Its variables, as JSON
+    /// The operation's variables, as JSON
     #[arg(long, value_name = "JSON")]
     variables: Option<String>,
     /// The operation to explain, if the file has several

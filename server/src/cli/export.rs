@@ -19,7 +19,7 @@ use vivarium_schema::database::bulk::in_import_order;
 /// The size of the download buffer.
 const PART_BYTES: usize = 256 << 10;
 
-/// Export records as JSON lines or CSV, in the form that `import` reads.
+/// Export records as JSON lines or CSV, in a format that `import` reads.
 #[derive(Args)]
 pub struct Export {
     #[command(flatten)]
@@ -30,13 +30,13 @@ pub struct Export {
     /// Export each collection to its own file in the folder --out
     #[arg(long, requires = "out")]
     all: bool,
-    /// The output file, or with --all the output folder [default: standard output]
+    /// The output file (with --all, a folder) [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// Write comma-separated values under a header row, for spreadsheets
+    /// Write CSV with a header row
     #[arg(long)]
     csv: bool,
-    /// Write the ids of all records, so that an import keeps them
+    /// Include record ids, so that an import preserves them
     #[arg(long)]
     with_ids: bool,
 }

@@ -15,7 +15,7 @@ use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::{OnConflict, in_import_order};
 use vivarium_schema::{Catalog, sdl};
 
-/// Create records from CSV and JSON files, or take over a PostgreSQL database.
+/// Import CSV and JSON files, or a PostgreSQL database.
 #[derive(Args)]
 pub struct Import {
     #[command(flatten)]
@@ -23,7 +23,7 @@ pub struct Import {
     /// The collection's type name [default: from the file name, as in Artist.jsonl]
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
-    /// Files, in any order; - reads standard input
+    /// The files to import, in any order; `-` for standard input
     #[arg(required_unless_present = "from")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -34,25 +34,27 @@ pub struct Import {
     /// Write rejected lines to FILE.rejects.jsonl and continue
     #[arg(long)]
     keep_going: bool,
-    /// Identify the files by this label instead of their path; under a new label, lines without a unique key are imported again
+    /// Identify the files by this label instead of their path; with a new label, lines without a unique key are
+    /// imported again
     #[arg(long, default_value = "", hide_default_value = true)]
     label: String,
     /// Print a JSON summary, one line per file
     #[arg(long)]
     json: bool,
-    /// Import this PostgreSQL database, schema and rows: postgres://user@host/name. The password is in PGPASSWORD or ~/.pgpass
+    /// Import the schema and rows of this database: postgres://user@host/name. The password is read from PGPASSWORD
+    /// or ~/.pgpass
     #[arg(long, value_name = "URL", conflicts_with_all = ["files", "collection"], help_heading = "PostgreSQL")]
     from: Option<String>,
-    /// Write the schema to NAME.graphql and say what is not carried over; import nothing
+    /// Write the schema to NAME.graphql and list what cannot be converted; import nothing
     #[arg(long, help_heading = "PostgreSQL")]
     dry_run: bool,
-    /// Refuse a database of which something is not carried over as it is
+    /// Fail if any part of the database cannot be converted exactly
     #[arg(long, help_heading = "PostgreSQL")]
     strict: bool,
-    /// Then apply every change of the database, until Ctrl-C. The same command goes on where it stopped
+    /// After the copy, replicate changes until Ctrl-C; run the same command again to resume
     #[arg(long, requires = "from", conflicts_with_all = ["files", "dry_run", "keep_going", "on_conflict"], help_heading = "PostgreSQL")]
     follow: bool,
-    /// Follow anew: delete all records of the database's tables here, and copy them again
+    /// Delete all records of the imported collections and start a new copy
     #[arg(long, requires = "follow", help_heading = "PostgreSQL")]
     restart: bool,
 }

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use vivarium_import::infer;
 use vivarium_import::read::ReadOptions;
 
-/// Propose a schema for CSV and JSON files.
+/// Infer a schema from CSV and JSON files.
 #[derive(Args)]
 pub struct Infer {
-    /// Files; those whose names are equal up to the first dot are one collection
+    /// The input files; files with the same name before the first dot form one collection
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Make all files one collection, with this name
+    /// Treat all files as one collection with this name
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
     #[command(flatten)]

@@ -39,7 +39,7 @@ pub enum Key {
 pub struct Create {
     /// The key's name
     name: String,
-    /// A role: admin, monitor, or one that the schema's rules name; may be repeated
+    /// A role: admin, monitor, or one used in the schema's rules; may be repeated
     #[arg(long = "role", value_name = "ROLE", required = true, value_delimiter = ',')]
     roles: Vec<String>,
     /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin keys, otherwise 90d]
@@ -77,7 +77,7 @@ pub struct Rotate {
 pub struct Selection {
     /// The key's name
     name: String,
-    /// Select the cluster key of that name, not a database's
+    /// Select a cluster key instead of a database key
     #[arg(long)]
     cluster: bool,
     #[command(flatten)]

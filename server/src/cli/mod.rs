@@ -8,6 +8,7 @@ mod cluster;
 mod database;
 mod demo;
 mod environment;
+mod examples;
 mod expiry;
 mod explain;
 mod export;
@@ -35,21 +36,31 @@ use vivarium_http::redact;
 
 /// A GraphQL-first database.
 #[derive(Parser)]
-#[command(name = "vivarium", version = crate::build_kind::VERSION, propagate_version = true, after_help = EXIT_CODES)]
+#[command(name = "vivarium", version = crate::build_kind::VERSION, propagate_version = true, after_help = AFTER_HELP)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done, 1 damage or differences found, 2 wrong usage or configuration, 3 no server \
-                          reached, 4 refused by the server, 5 data folder locked, foreign or damaged, 6 address not \
-                          available, 7 the node stopped by itself, 8 a local file cannot be read or written.";
+const AFTER_HELP: &str = "\
+Start with `vivarium demo`. For the options and examples of a command, run `vivarium COMMAND --help`.
+
+Exit codes:
+  0  success
+  1  damage or differences found
+  2  invalid usage or configuration
+  3  server unreachable
+  4  refused by the server
+  5  data folder locked, damaged or not Vivarium's
+  6  address unavailable
+  7  the node stopped by itself
+  8  a local file cannot be read or written";
 
 #[derive(Subcommand)]
 enum Command {
-    /// Serve a data folder
+    /// Start the server
     Serve(serve::Serve),
-    /// Serve sample data from a separate data folder
+    /// Start a server with sample data, in its own data folder
     Demo(demo::Demo),
     /// Create, inspect and change a cluster
     #[command(subcommand)]
@@ -72,14 +83,14 @@ enum Command {
     Audit(audit::Audit),
     /// Run a GraphQL operation and print its result
     Query(query::Query),
-    /// Print the changes of a collection, or the results of a subscription, as lines of JSON
+    /// Print the changes of a collection, or the results of a subscription, as JSON lines
     Watch(watch::Watch),
     /// Inspect and resume the deletion of expired data
     #[command(subcommand)]
     Expiry(expiry::Expiry),
-    /// Create records from CSV and JSON files, or take over a PostgreSQL database
+    /// Import CSV and JSON files, or a PostgreSQL database
     Import(import::Import),
-    /// Export records as JSON lines or CSV, in the form that `import` reads
+    /// Export records as JSON lines or CSV, in a format that `import` reads
     Export(export::Export),
     /// Back up a running server, or a stopped server's data folder, to one file
     Backup(backup::Backup),
@@ -97,9 +108,13 @@ enum Command {
     Man(manual::Manual),
 }
 
+fn command() -> clap::Command {
+    examples::add(Cli::command())
+}
+
 /// Parses the command line, runs the command and reports its failure.
 pub fn run() -> ExitCode {
-    let matches = environment::without_empty(Cli::command()).try_get_matches();
+    let matches = environment::without_empty(command()).try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && redact::has_secret(&error.to_string()) => {
@@ -128,8 +143,8 @@ pub fn run() -> ExitCode {
         Command::Check(check) => check.run(),
         Command::Explain(explain) => explain.run(),
         Command::Status(status) => status.run(),
-        Command::Completion(completion) => completion.run(Cli::command()),
-        Command::Man(manual) => manual.run(Cli::command()),
+        Command::Completion(completion) => completion.run(command()),
+        Command::Man(manual) => manual.run(command()),
     };
     match ended {
         Ok(()) => ExitCode::SUCCESS,

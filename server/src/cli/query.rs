@@ -15,10 +15,10 @@ const UNAUTHORIZED: u16 = 401;
 pub struct Query {
     #[command(flatten)]
     server: ServerArgs,
-    /// The operation, or a file that holds it; - reads standard input
+    /// The GraphQL operation, or the path of a file with it; `-` for standard input
     #[arg(value_name = "OPERATION")]
     operation: String,
-    /// Its variables, as JSON, or a file that holds them
+    /// The operation's variables: JSON, or the path of a JSON file
     #[arg(long, value_name = "JSON")]
     variables: Option<String>,
     /// The operation to run, if there are several
@@ -27,7 +27,7 @@ pub struct Query {
     /// Run with another caller's access: role=ROLE[,ROLE...] or user=LOGIN_OR_ID; for admins only
     #[arg(long = "as", value_name = "CALLER", value_parser = view_as_header)]
     view_as: Option<String>,
-    /// Print the whole response as one line of JSON, errors and extensions included
+    /// Print the full response as one line of JSON, including errors and extensions
     #[arg(long)]
     json: bool,
 }

@@ -20,7 +20,7 @@ pub struct Restore {
     /// The data folder to create: a new path or an empty folder
     #[arg(long, value_name = "DIR", default_value = super::serve::DATA_DEFAULT)]
     data: PathBuf,
-    /// Restore a continuous backup as of this time (2026-12-01T09:00:00Z) or commit version [default: its end]
+    /// Restore a continuous backup as of this time (2026-12-01T09:00:00Z) or commit version [default: the latest state]
     #[arg(long, value_name = "TIME", value_parser = recovery_point::parse)]
     at: Option<Version>,
     /// Print nothing on success

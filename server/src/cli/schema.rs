@@ -25,7 +25,7 @@ pub enum Schema {
     History(History),
     /// List all indexes
     Indexes(Indexes),
-    /// Propose a schema for CSV and JSON files
+    /// Infer a schema from CSV and JSON files
     Infer(super::infer::Infer),
 }
 
@@ -36,7 +36,7 @@ pub struct Print {
     /// Print the generated API instead
     #[arg(long)]
     api: bool,
-    /// Print the tables that SQL sees, as statements of PostgreSQL
+    /// Print the SQL tables, as PostgreSQL DDL
     #[arg(long, conflicts_with = "api")]
     sql: bool,
 }
@@ -45,7 +45,7 @@ pub struct Print {
 pub struct Diff {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema; - reads standard input
+    /// The schema file; `-` for standard input
     file: PathBuf,
     /// Exit with 1 when there are differences
     #[arg(long)]
@@ -59,7 +59,7 @@ pub struct Diff {
 pub struct Apply {
     #[command(flatten)]
     server: ServerArgs,
-    /// The schema; - reads standard input
+    /// The schema file; `-` for standard input
     file: PathBuf,
     /// Validate the change without applying it
     #[arg(long)]
@@ -85,7 +85,7 @@ pub struct History {
     /// The maximum number of versions
     #[arg(long, default_value_t = 20)]
     limit: u32,
-    /// Print JSON, with the SDL of each
+    /// Print JSON, including each version's SDL
     #[arg(long)]
     json: bool,
 }

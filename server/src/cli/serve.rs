@@ -9,7 +9,7 @@ use vivarium_http::config::{ServeFlags, Settings};
 /// The default data folder.
 pub(super) const DATA_DEFAULT: &str = "./vivarium-data";
 
-/// Serve a data folder.
+/// Start the server.
 #[derive(Args)]
 pub struct Serve {
     #[command(flatten)]

@@ -9,16 +9,22 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Args)]
 pub struct ServerArgs {
     /// The server's URL
-    #[arg(long, env = "VIVARIUM_URL", value_name = "URL", default_value = "http://127.0.0.1:4000")]
+    #[arg(
+        long,
+        env = "VIVARIUM_URL",
+        value_name = "URL",
+        default_value = "http://127.0.0.1:4000",
+        help_heading = "Connection"
+    )]
     url: String,
     /// The database [default: main]
-    #[arg(long, env = "VIVARIUM_DATABASE", value_name = "NAME")]
+    #[arg(long, env = "VIVARIUM_DATABASE", value_name = "NAME", help_heading = "Connection")]
     pub database: Option<String>,
-    /// A file with the API key [default: the key in VIVARIUM_KEY, or else a local server's own admin key]
-    #[arg(long, env = "VIVARIUM_KEY_FILE", value_name = "FILE")]
+    /// Read the API key from this file [default: VIVARIUM_KEY, or the admin key of a local server]
+    #[arg(long, env = "VIVARIUM_KEY_FILE", value_name = "FILE", help_heading = "Connection")]
     key_file: Option<PathBuf>,
     /// Trust the certificate authorities in this PEM file instead of the system's
-    #[arg(long, env = "VIVARIUM_CA_FILE", value_name = "FILE")]
+    #[arg(long, env = "VIVARIUM_CA_FILE", value_name = "FILE", help_heading = "Connection")]
     ca_file: Option<PathBuf>,
 }
 

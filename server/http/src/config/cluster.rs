@@ -12,14 +12,19 @@ use vivarium_consensus::{CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NODES_
 #[derive(Clone, Debug, Default, clap::Args, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PeerTlsFiles {
-    /// TLS between nodes: this node's certificate (PEM), for the host under which the others reach it
-    #[arg(long = "cluster-certificate", env = "VIVARIUM_CLUSTER_CERTIFICATE", value_name = "FILE")]
+    /// This node's certificate for TLS between nodes (PEM); it must be valid for the advertised host
+    #[arg(
+        long = "cluster-certificate",
+        env = "VIVARIUM_CLUSTER_CERTIFICATE",
+        value_name = "FILE",
+        help_heading = "TLS"
+    )]
     pub certificate: Option<PathBuf>,
-    /// TLS between nodes: the private key of the certificate (PEM)
-    #[arg(long = "cluster-key", env = "VIVARIUM_CLUSTER_KEY", value_name = "FILE")]
+    /// The private key of --cluster-certificate (PEM)
+    #[arg(long = "cluster-key", env = "VIVARIUM_CLUSTER_KEY", value_name = "FILE", help_heading = "TLS")]
     pub key: Option<PathBuf>,
-    /// TLS between nodes: the authorities that sign the certificates of all nodes (PEM)
-    #[arg(long = "cluster-authority", env = "VIVARIUM_CLUSTER_AUTHORITY", value_name = "FILE")]
+    /// The certificate authorities that sign the certificates of all nodes (PEM)
+    #[arg(long = "cluster-authority", env = "VIVARIUM_CLUSTER_AUTHORITY", value_name = "FILE", help_heading = "TLS")]
     pub authority: Option<PathBuf>,
 }
 
@@ -54,10 +59,10 @@ impl PeerTlsFiles {
 /// The join token, or the file that holds it.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct TokenFlags {
-    /// The cluster's join token, as `vivarium cluster token` or `init` prints it
+    /// The cluster's join token, from `vivarium cluster token` or `vivarium cluster init`
     #[arg(long, env = "VIVARIUM_TOKEN", value_name = "TOKEN", hide_env_values = true)]
     pub token: Option<String>,
-    /// A file that holds the join token, which keeps it out of the process list
+    /// Read the join token from this file, which keeps it out of the process list
     #[arg(long, env = "VIVARIUM_TOKEN_FILE", value_name = "FILE", conflicts_with = "token")]
     pub token_file: Option<PathBuf>,
 }

@@ -7,21 +7,38 @@ use std::path::PathBuf;
 /// The options that override `[http]`.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ExposureFlags {
-    /// TLS for clients: the certificate chain (PEM); reloaded when it changes
-    #[arg(long, env = "VIVARIUM_TLS_CERTIFICATE", value_name = "FILE")]
-    tls_certificate: Option<PathBuf>,
-    /// TLS for clients: the private key of the certificate (PEM)
-    #[arg(long, env = "VIVARIUM_TLS_KEY", value_name = "FILE")]
-    tls_key: Option<PathBuf>,
-    /// All clients come through a proxy that terminates TLS and appends to X-Forwarded-For
-    #[arg(long, env = "VIVARIUM_BEHIND_PROXY", value_parser = clap::builder::BoolishValueParser::new())]
+    /// All clients connect through a proxy that terminates TLS and appends to X-Forwarded-For
+    #[arg(
+        long,
+        env = "VIVARIUM_BEHIND_PROXY",
+        value_parser = clap::builder::BoolishValueParser::new(),
+        help_heading = "Network"
+    )]
     behind_proxy: bool,
-    /// Names besides localhost under which clients reach this server
-    #[arg(long = "host", env = "VIVARIUM_HOSTS", value_name = "NAME,...", value_delimiter = ',')]
+    /// The host names that clients may use, in addition to localhost
+    #[arg(
+        long = "host",
+        env = "VIVARIUM_HOSTS",
+        value_name = "NAME,...",
+        value_delimiter = ',',
+        help_heading = "Network"
+    )]
     hosts: Vec<String>,
-    /// Origins whose pages may call this server (CORS)
-    #[arg(long = "origin", env = "VIVARIUM_ORIGINS", value_name = "URL,...", value_delimiter = ',')]
+    /// The web origins that may call this server (CORS)
+    #[arg(
+        long = "origin",
+        env = "VIVARIUM_ORIGINS",
+        value_name = "URL,...",
+        value_delimiter = ',',
+        help_heading = "Network"
+    )]
     origins: Vec<String>,
+    /// The certificate chain for clients (PEM); reloaded when it changes
+    #[arg(long, env = "VIVARIUM_TLS_CERTIFICATE", value_name = "FILE", help_heading = "TLS")]
+    tls_certificate: Option<PathBuf>,
+    /// The private key of --tls-certificate (PEM)
+    #[arg(long, env = "VIVARIUM_TLS_KEY", value_name = "FILE", help_heading = "TLS")]
+    tls_key: Option<PathBuf>,
 }
 
 /// The files for TLS with clients: both, or none.

@@ -8,32 +8,33 @@ use serde::Deserialize;
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
 pub struct ReadOptions {
     /// The file format [default: from the file extension]
-    #[arg(long)]
+    #[arg(long, help_heading = "File format")]
     pub format: Option<FileFormat>,
     /// The cell delimiter: one character, or `tab` [default: detected]
-    #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
+    #[arg(long, value_name = "CHARACTER", value_parser = delimiter, help_heading = "File format")]
     #[serde(deserialize_with = "delimiter_of_text")]
     pub delimiter: Option<char>,
-    /// A cell that means null; '' for empty cells. May be given several times
-    #[arg(long, value_name = "WORD")]
+    /// A cell value that means null; '' for empty cells. May be repeated
+    #[arg(long, value_name = "WORD", help_heading = "File format")]
     pub null: Vec<String>,
     /// The decimal separator: `.` or `,`. The other one then separates thousands
-    #[arg(long, value_name = "CHARACTER", value_parser = decimal)]
+    #[arg(long, value_name = "CHARACTER", value_parser = decimal, help_heading = "File format")]
     pub decimal: Option<char>,
-    /// What 3/4/2024 is: the third of April (dmy) or the fourth of March (mdy)
-    #[arg(long, value_name = "ORDER")]
+    /// The order of day and month in dates such as 3/4/2024
+    #[arg(long, value_name = "ORDER", help_heading = "File format")]
     pub date_order: Option<DateOrder>,
-    /// The time zone of times without an offset: UTC, +02:00, or Europe/Berlin
-    #[arg(long, value_name = "ZONE")]
+    /// The time zone of times without an offset, such as UTC, +02:00 or Europe/Berlin
+    #[arg(long, value_name = "ZONE", help_heading = "File format")]
     pub time_zone: Option<String>,
-    /// Map columns to fields: `Title=name`, or `Title=` to leave a column out; `Title#2=` is the second one with this title
-    #[arg(long, value_name = "COLUMN=FIELD,...", value_delimiter = ',')]
+    /// Map columns to fields: `Title=name`, or `Title=` to skip a column; `Title#2=` is the second column with that
+    /// title
+    #[arg(long, value_name = "COLUMN=FIELD,...", value_delimiter = ',', help_heading = "File format")]
     pub columns: Vec<String>,
-    /// Lines above the header [default: detected]
-    #[arg(long, value_name = "LINES")]
+    /// The number of lines to skip before the header [default: detected]
+    #[arg(long, value_name = "LINES", help_heading = "File format")]
     pub skip: Option<u64>,
-    /// utf-8, utf-16le, windows-1252, or another name that browsers know [default: detected]
-    #[arg(long, value_name = "NAME")]
+    /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: detected]
+    #[arg(long, value_name = "NAME", help_heading = "File format")]
     pub encoding: Option<String>,
 }
 
@@ -60,17 +61,17 @@ impl ReadOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FileFormat {
-    /// JSON objects: one a line, one after the other, or in one array
+    /// JSON objects: one per line, concatenated, or in one array
     #[value(alias = "json")]
     #[serde(alias = "json")]
     Jsonl,
-    /// Cells under a header row, with commas, semicolons or tabs between them
+    /// A header row, and cells separated by commas, semicolons or tabs
     #[value(alias = "tsv")]
     #[serde(alias = "tsv")]
     Csv,
-    /// What PostgreSQL's COPY and MySQL's OUTFILE write: tabs between cells, \n, \t and \\ within them, \N for null
+    /// The text format of PostgreSQL's COPY and MySQL's OUTFILE: tab-separated, with backslash escapes and \N for null
     Copy,
-    /// What pg_dump writes: a whole database, with its schema
+    /// The output of pg_dump: a database with its schema
     #[value(alias = "sql")]
     Dump,
 }

@@ -37,7 +37,8 @@ pub struct Backup {
     /// Back up this data folder instead of a running server
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// The output file, or with --follow the folder; `-` for standard output [default: standard output, unless it is a terminal]
+    /// The output file (with --follow, a folder); `-` for standard output
+    /// [default: standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Encrypt the backup to this age public key; may be repeated
@@ -46,13 +47,13 @@ pub struct Backup {
     /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
     #[arg(long, value_name = "FILE")]
     recipients_file: Vec<PathBuf>,
-    /// Keep running, and append every later commit. --out names a folder; a backup in it is resumed
+    /// Back up continuously to the folder --out; resumes a backup that is already there
     #[arg(long, requires = "out", conflicts_with = "data")]
     follow: bool,
     /// With --follow: take a new snapshot this often, such as 12h or 7d [default: never]
     #[arg(long, value_name = "DURATION", requires = "follow", value_parser = quantity::seconds)]
     snapshot_every: Option<Limit>,
-    /// With --follow: other nodes of the cluster, tried in turn after a break
+    /// With --follow: other nodes to try if the connection is lost
     #[arg(long, value_name = "URL,...", requires = "follow", value_delimiter = ',')]
     fallback: Vec<String>,
     /// Print nothing on success

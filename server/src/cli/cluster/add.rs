@@ -28,7 +28,7 @@ pub struct Add {
     zone: Option<String>,
     #[command(flatten)]
     tls: PeerTlsFiles,
-    /// The data folder of any node of the cluster, which has the token; a server may have it open
+    /// Read the token from this data folder of any node; its server may be running
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]

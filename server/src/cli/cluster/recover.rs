@@ -11,7 +11,7 @@ use vivarium_http::config::{ServeFlags, Settings};
 /// with a corrupt log.
 #[derive(Args)]
 pub struct Recover {
-    /// The survivor's data folder, which no server has open
+    /// The surviving node's data folder; its server must be stopped
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
     data: PathBuf,
     /// Perform the recovery; without this option, only report what it would do

@@ -13,7 +13,7 @@ use std::time::Instant;
 /// Remove a node from the cluster permanently. A node with shards hands them over first.
 #[derive(Args)]
 pub struct Remove {
-    /// The node's number, as `vivarium cluster status` shows it
+    /// The node's number, from `vivarium cluster status`
     #[arg(value_name = "NODE")]
     node: u64,
     #[command(flatten)]

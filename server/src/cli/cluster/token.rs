@@ -9,10 +9,10 @@ use vivarium_storage::runtime::Runtime;
 /// Print the join token of a data folder's cluster, or generate one for a new cluster.
 #[derive(Args)]
 pub struct Token {
-    /// The data folder of any node; a server may have it open
+    /// The data folder of any node; its server may be running
     #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR", required_unless_present = "new")]
     data: Option<PathBuf>,
-    /// Generate a token with which `serve --join` founds a cluster; no folder is read or changed
+    /// Generate a token for creating a cluster with `serve --join`; no folder is read or changed
     #[arg(long)]
     new: bool,
 }

@@ -36,7 +36,7 @@ const RECORDS: &[(&str, &str)] = &[
     ("Review", include_str!("../../../demo/shop/Review.jsonl")),
 ];
 
-/// Serve sample data from a separate data folder.
+/// Start a server with sample data, in its own data folder.
 #[derive(Args)]
 #[command(
     mut_arg("data", |data| data.help("The data folder; created if missing [default: ./vivarium-demo, with --nodes \
@@ -47,7 +47,7 @@ const RECORDS: &[(&str, &str)] = &[
 pub struct Demo {
     #[command(flatten)]
     flags: ServeFlags,
-    /// Start this many nodes as separate processes, on consecutive ports from that of --listen
+    /// Start this many nodes as separate processes, on consecutive ports starting at --listen
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
 }

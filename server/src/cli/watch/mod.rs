@@ -1,4 +1,4 @@
-//! `vivarium watch`: prints changes as lines of JSON, and resumes after any break.
+//! `vivarium watch`: prints changes as JSON lines, and resumes after any break.
 //!
 //! Invariant: the resume token advances only after a whole message is printed, so no change is lost or repeated.
 
@@ -20,12 +20,12 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 const KINDS: [&str; 6] = ["created", "updated", "deleted", "entered", "left", "expired"];
 
-/// Print the changes of a collection, or the results of a subscription, as lines of JSON.
+/// Print the changes of a collection, or the results of a subscription, as JSON lines.
 #[derive(Args)]
 pub struct Watch {
     #[command(flatten)]
     server: ServerArgs,
-    /// A collection's type name; or a subscription, or a file that holds one
+    /// A collection's type name, a GraphQL subscription, or the path of a file with one
     #[arg(value_name = "COLLECTION")]
     target: String,
     /// Only records that match this GraphQL filter, such as '{ status: { eq: PAID } }'
@@ -43,10 +43,10 @@ pub struct Watch {
     /// Start after this commit version [default: now]
     #[arg(long, value_name = "VERSION", value_parser = parse_version)]
     after: Option<u64>,
-    /// A subscription's variables, as JSON, or a file that holds them
+    /// The subscription's variables: JSON, or the path of a JSON file
     #[arg(long, value_name = "JSON")]
     variables: Option<String>,
-    /// Other nodes of the cluster, tried in turn after a break
+    /// Other nodes to try if the connection is lost
     #[arg(long, value_name = "URL,...", value_delimiter = ',')]
     fallback: Vec<String>,
     /// Watch with another caller's access: role=ROLE[,ROLE...] or user=LOGIN_OR_ID; for admins only

@@ -27,16 +27,16 @@ pub struct Shards {
     /// Keep each shard on 1, 3, 5 or `all` nodes; the shards then move in the background
     #[arg(long, value_name = "NUMBER")]
     replicas: Option<Replicas>,
-    /// Confirm --replicas 1, with which the loss of any disk loses data
+    /// Confirm --replicas 1, where any disk failure loses data
     #[arg(long, requires = "replicas")]
     force: bool,
-    /// Complete the copies under way, and begin no further move
+    /// Pause shard moves; copies in progress are completed
     #[arg(long, conflicts_with_all = ["replicas", "resume", "wait"])]
     pause: bool,
-    /// Let shards move again
+    /// Resume shard moves
     #[arg(long)]
     resume: bool,
-    /// Wait until nothing is left to move
+    /// Wait until all moves are complete
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
