@@ -2,7 +2,7 @@
 
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::terminal::{Failure, output};
+use crate::terminal::{CliError, output};
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -20,7 +20,7 @@ pub enum Expiry {
         #[arg(long)]
         json: bool,
     },
-    /// Confirm that the clock is right after a jump; everything that has expired by it is then deleted
+    /// Confirm that the clock is correct after a jump; all data that has expired by the new time is then deleted
     ConfirmClock(ServerArgs),
 }
 
@@ -44,7 +44,7 @@ impl Expiry {
     ///
     /// # Errors
     /// When the server is unreachable or refuses.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         match self {
             Expiry::Status { server, json } => {
                 let status: Status = server.client()?.admin_field(STATUS, &json!({}))?;

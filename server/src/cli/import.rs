@@ -2,18 +2,20 @@
 
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::import::read::{self, is_dump};
-use crate::import::{Destination, Job, Options, ReadOptions, Rejects, Source, SourceIdentity, Summary, Tell, import};
-use crate::terminal::{Exit, Failure, output};
+use crate::import::{
+    Destination, ImportOptions, ImportSource, Job, OnSummary, Rejects, SourceIdentity, Summary, import,
+};
+use crate::terminal::{CliError, Exit, output};
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use vivarium_import::read::{self, ReadOptions, is_dump};
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::{OnConflict, in_import_order};
 use vivarium_schema::{Catalog, sdl};
 
-/// Create records from CSV and JSON files, or take over a PostgreSQL database.
+/// Import CSV and JSON files, or a PostgreSQL database.
 #[derive(Args)]
 pub struct Import {
     #[command(flatten)]
@@ -21,7 +23,7 @@ pub struct Import {
     /// The collection's type name [default: from the file name, as in Artist.jsonl]
     #[arg(long, value_name = "NAME")]
     collection: Option<String>,
-    /// Files, in any order; - reads standard input
+    /// The files to import, in any order; `-` for standard input
     #[arg(required_unless_present = "from")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -32,25 +34,27 @@ pub struct Import {
     /// Write rejected lines to FILE.rejects.jsonl and continue
     #[arg(long)]
     keep_going: bool,
-    /// Identify the files by this label instead of their path; under a new label, lines without a unique key are imported again
+    /// Identify the files by this label instead of their path; with a new label, lines without a unique key are
+    /// imported again
     #[arg(long, default_value = "", hide_default_value = true)]
     label: String,
     /// Print a JSON summary, one line per file
     #[arg(long)]
     json: bool,
-    /// Import this PostgreSQL database, schema and rows: postgres://user@host/name. The password is in PGPASSWORD or ~/.pgpass
+    /// Import the schema and rows of this database: postgres://user@host/name. The password is read from PGPASSWORD
+    /// or ~/.pgpass
     #[arg(long, value_name = "URL", conflicts_with_all = ["files", "collection"], help_heading = "PostgreSQL")]
     from: Option<String>,
-    /// Write the schema to NAME.graphql and say what is not carried over; import nothing
+    /// Write the schema to NAME.graphql and list what cannot be converted; import nothing
     #[arg(long, help_heading = "PostgreSQL")]
     dry_run: bool,
-    /// Refuse a database of which something is not carried over as it is
+    /// Fail if any part of the database cannot be converted exactly
     #[arg(long, help_heading = "PostgreSQL")]
     strict: bool,
-    /// Then apply every change of the database, until Ctrl-C. The same command goes on where it stopped
+    /// After the copy, replicate changes until Ctrl-C; run the same command again to resume
     #[arg(long, requires = "from", conflicts_with_all = ["files", "dry_run", "keep_going", "on_conflict"], help_heading = "PostgreSQL")]
     follow: bool,
-    /// Follow anew: delete all records of the database's tables here, and copy them again
+    /// Delete all records of the imported collections and start a new copy
     #[arg(long, requires = "follow", help_heading = "PostgreSQL")]
     restart: bool,
 }
@@ -68,10 +72,10 @@ impl Import {
     ///
     /// # Errors
     /// A file, a server, or a line that does not fit.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let is_url = |file: &PathBuf| file.starts_with("postgres:") || file.starts_with("postgresql:");
         if self.files.iter().any(is_url) {
-            return Err(Failure::new(Exit::Usage, "A database is no file. Name it with --from URL."));
+            return Err(CliError::new(Exit::Usage, "A database is no file. Name it with --from URL."));
         }
         let client = self.server.client()?;
         let mut rejected = 0;
@@ -83,11 +87,11 @@ impl Import {
         match (self.from.is_some() || dumps > 0, self.dry_run || self.strict) {
             (true, _) if dumps < self.files.len() || self.collection.is_some() => {
                 let message = "A dump names its own tables. Import it without other files, and without --collection.";
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
             (true, _) => self.import_postgres(&client, &mut tell)?,
             (false, true) => {
-                return Err(Failure::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from."));
+                return Err(CliError::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from."));
             }
             (false, false) => self.import_files(client, &mut tell)?,
         }
@@ -96,21 +100,21 @@ impl Import {
             1 => "1 line did not fit. It is in the rejects file, with its reason.".to_owned(),
             _ => format!("{rejected} lines did not fit. They are in the rejects files, each with its reason."),
         };
-        Err(Failure::new(Exit::Refused, message))
+        Err(CliError::new(Exit::Refused, message))
     }
 
-    fn import_postgres(&self, client: &Client, tell: Tell<'_>) -> Result<(), Failure> {
-        use crate::import::postgres::{Settings, import_database, import_files};
+    fn import_postgres(&self, client: &Client, tell: OnSummary<'_>) -> Result<(), CliError> {
+        use crate::import::postgres::{PostgresOptions, import_database, import_files};
         let Import { keep_going, dry_run, strict, follow, restart, .. } = *self;
         let (read, on_conflict) = (self.read.clone(), self.on_conflict());
-        let settings = Settings { read, on_conflict, keep_going, dry_run, strict, follow, restart };
+        let settings = PostgresOptions { read, on_conflict, keep_going, dry_run, strict, follow, restart };
         match &self.from {
             Some(url) => import_database(client, url, &settings, tell),
             None => import_files(client, &self.files, &settings, tell),
         }
     }
 
-    fn import_files(&self, client: Client, tell: Tell<'_>) -> Result<(), Failure> {
+    fn import_files(&self, client: Client, tell: OnSummary<'_>) -> Result<(), CliError> {
         let catalog = fetch_catalog(&client)?;
         let mut files: Vec<(&Path, &Collection)> = Vec::with_capacity(self.files.len());
         for file in &self.files {
@@ -121,14 +125,14 @@ impl Import {
         let mut jobs = Vec::with_capacity(files.len());
         let mut known: Vec<(String, SourceIdentity)> = Vec::with_capacity(files.len());
         for (file, collection) in files {
-            let source = Source::open(file, &self.label)?;
+            let source = ImportSource::open(file, &self.label)?;
             if let Some((other, _)) = known.iter().find(|(_, identity)| *identity == source.identity) {
                 let message = format!(
                     "{other} and {} would be known as one file, and their equal lines as one record. Import them one by one, each \
                      with a --label of its own.",
                     source.name
                 );
-                return Err(Failure::new(Exit::Usage, message));
+                return Err(CliError::new(Exit::Usage, message));
             }
             known.push((source.name.clone(), source.identity.clone()));
             let rejects = self.keep_going.then(|| {
@@ -138,7 +142,8 @@ impl Import {
             let rejects = rejects.transpose()?;
             jobs.push(Job { collection: collection.id, source, rejects, parser: None });
         }
-        let options = Options { read: self.read.clone(), on_conflict: self.on_conflict(), ..Options::default() };
+        let options =
+            ImportOptions { read: self.read.clone(), on_conflict: self.on_conflict(), ..ImportOptions::default() };
         import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| tell(summary))
             .map_err(|(ended, records)| ended.failure(records))
     }
@@ -151,18 +156,18 @@ impl Import {
         }
     }
 
-    fn collection<'c>(&self, catalog: &'c Catalog, file: &Path) -> Result<&'c Collection, Failure> {
+    fn collection<'c>(&self, catalog: &'c Catalog, file: &Path) -> Result<&'c Collection, CliError> {
         let name = match &self.collection {
             Some(name) => name.clone(),
             None if file == Path::new("-") => {
-                return Err(Failure::new(Exit::Usage, "Say with --collection what standard input holds."));
+                return Err(CliError::new(Exit::Usage, "Say with --collection what standard input holds."));
             }
             None => read::stem(file),
         };
-        read::collection(catalog, &name).ok_or_else(|| Failure::new(Exit::Usage, unknown_collection(&name, catalog)))
+        read::collection(catalog, &name).ok_or_else(|| CliError::new(Exit::Usage, unknown_collection(&name, catalog)))
     }
 
-    fn print_summary(&self, summary: &Summary) -> Result<(), Failure> {
+    fn print_summary(&self, summary: &Summary) -> Result<(), CliError> {
         if self.json {
             return output::json(summary);
         }
@@ -210,15 +215,15 @@ struct DeclaredSchema {
 ///
 /// # Errors
 /// No server, no schema, or one that this release does not understand.
-pub fn fetch_catalog(client: &Client) -> Result<Catalog, Failure> {
+pub fn fetch_catalog(client: &Client) -> Result<Catalog, CliError> {
     let declared: SchemaResponse = client.admin("{ schema { sdl } }", &json!({}))?;
     if declared.schema.sdl.is_empty() {
         let message = "The server has no schema yet. Apply one first: vivarium schema apply schema.graphql";
-        return Err(Failure::new(Exit::Refused, message));
+        return Err(CliError::new(Exit::Refused, message));
     }
     sdl::declare(&declared.schema.sdl, None).map_err(|_| {
         let message = "The server's schema has words that this release does not know. Use the server's own release.";
-        Failure::new(Exit::Refused, message)
+        CliError::new(Exit::Refused, message)
     })
 }
 

@@ -1,19 +1,19 @@
 //! `vivarium serve`.
 
-use crate::config::{Flags, Settings};
 use crate::schema_file::SchemaFile;
 use crate::serve;
-use crate::terminal::Failure;
+use crate::terminal::CliError;
 use clap::Args;
+use vivarium_http::config::{ServeFlags, Settings};
 
 /// The default data folder.
 pub(super) const DATA_DEFAULT: &str = "./vivarium-data";
 
-/// Serve a data folder.
+/// Start the server.
 #[derive(Args)]
 pub struct Serve {
     #[command(flatten)]
-    flags: Flags,
+    flags: ServeFlags,
 }
 
 impl Serve {
@@ -21,7 +21,7 @@ impl Serve {
     ///
     /// # Errors
     /// Wrong settings, and those of [`serve::run`].
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
         let schema = settings.schema.as_deref().map(|path| SchemaFile::read(path, &settings.accept)).transpose()?;
         serve::run(settings, schema, None)

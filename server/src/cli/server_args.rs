@@ -1,7 +1,7 @@
 //! The options of every command that talks to a server.
 
 use crate::client::{Client, ClientOptions, Credential};
-use crate::terminal::Failure;
+use crate::terminal::CliError;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -9,16 +9,22 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Args)]
 pub struct ServerArgs {
     /// The server's URL
-    #[arg(long, env = "VIVARIUM_URL", value_name = "URL", default_value = "http://127.0.0.1:4000")]
+    #[arg(
+        long,
+        env = "VIVARIUM_URL",
+        value_name = "URL",
+        default_value = "http://127.0.0.1:4000",
+        help_heading = "Connection"
+    )]
     url: String,
     /// The database [default: main]
-    #[arg(long, env = "VIVARIUM_DATABASE", value_name = "NAME")]
+    #[arg(long, env = "VIVARIUM_DATABASE", value_name = "NAME", help_heading = "Connection")]
     pub database: Option<String>,
-    /// A file with the API key [default: the key in VIVARIUM_KEY, or else a local server's own admin key]
-    #[arg(long, env = "VIVARIUM_KEY_FILE", value_name = "FILE")]
+    /// Read the API key from this file [default: VIVARIUM_KEY, or the admin key of a local server]
+    #[arg(long, env = "VIVARIUM_KEY_FILE", value_name = "FILE", help_heading = "Connection")]
     key_file: Option<PathBuf>,
     /// Trust the certificate authorities in this PEM file instead of the system's
-    #[arg(long, env = "VIVARIUM_CA_FILE", value_name = "FILE")]
+    #[arg(long, env = "VIVARIUM_CA_FILE", value_name = "FILE", help_heading = "Connection")]
     ca_file: Option<PathBuf>,
 }
 
@@ -27,12 +33,12 @@ impl ServerArgs {
     ///
     /// # Errors
     /// An invalid URL, database name or key; an unreadable file.
-    pub fn client(&self) -> Result<Client, Failure> {
+    pub fn client(&self) -> Result<Client, CliError> {
         self.client_at(&self.url, self.database.as_deref())
     }
 
     /// As [`ServerArgs::client`], for another node.
-    pub fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, Failure> {
+    pub fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, CliError> {
         let options = ClientOptions {
             database,
             credential: Credential::given(self.key_file.as_deref())?,

@@ -2,19 +2,15 @@
 
 mod batch;
 mod deferred;
-pub mod infer;
 pub mod postgres;
-pub mod preview;
 mod progress;
-pub mod read;
 mod rejects;
 mod run;
 mod send;
 mod source;
 pub mod upload;
 
-pub use read::ReadOptions;
 pub use rejects::Rejects;
-pub use run::{ImportError, Job, Options, Summary, Tell, import};
+pub use run::{ImportError, ImportOptions, Job, OnSummary, Summary, import};
 pub use send::Destination;
-pub use source::{Source, SourceIdentity};
+pub use source::{ImportSource, SourceIdentity};

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::path::Path;
 use std::process::ExitCode;
+use vivarium_http::config::SettingsError;
+use vivarium_import::InferError;
 
 /// Exit codes. A retired number is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,47 +35,46 @@ impl From<Exit> for ExitCode {
 
 /// A command's error message and exit code.
 #[derive(Debug)]
-pub struct Failure {
+pub struct CliError {
     /// The exit code.
     pub exit: Exit,
     /// What is wrong, where, and how to fix it.
     pub message: String,
 }
 
-impl Failure {
+impl CliError {
     /// A failure from its parts.
-    pub fn new(exit: Exit, message: impl Into<String>) -> Failure {
-        Failure { exit, message: message.into() }
+    pub fn new(exit: Exit, message: impl Into<String>) -> CliError {
+        CliError { exit, message: message.into() }
     }
 
     /// The failure of a file operation.
-    pub fn file(action: &str, path: &Path, error: &std::io::Error) -> Failure {
-        Failure::new(Exit::File, format!("Cannot {action} {}: {error}.", path.display()))
+    pub fn file(action: &str, path: &Path, error: &std::io::Error) -> CliError {
+        CliError::new(Exit::File, format!("Cannot {action} {}: {error}.", path.display()))
     }
 }
 
-/// Turns a lowercase message fragment into a sentence.
-pub fn sentence(fragment: &str) -> String {
-    let mut letters = fragment.trim().chars();
-    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
-    let end = if fragment.ends_with(['.', '!', '?']) { "" } else { "." };
-    first.into_iter().chain(letters).chain(end.chars()).collect()
-}
-
-impl fmt::Display for Failure {
+impl fmt::Display for CliError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl From<SettingsError> for CliError {
+    fn from(error: SettingsError) -> CliError {
+        match error {
+            SettingsError::Invalid(message) => CliError::new(Exit::Usage, message),
+            SettingsError::Unreadable(message) => CliError::new(Exit::File, message),
+        }
+    }
+}
 
-    #[test]
-    fn a_fragment_becomes_a_sentence() {
-        assert_eq!(sentence("the cluster has no node 9"), "The cluster has no node 9.");
-        assert_eq!(sentence("No."), "No.");
-        assert_eq!(sentence(""), ".");
+impl From<InferError> for CliError {
+    fn from(error: InferError) -> CliError {
+        match error {
+            InferError::Usage(message) => CliError::new(Exit::Usage, message),
+            InferError::Refused(message) => CliError::new(Exit::Refused, message),
+            InferError::Unreadable(message) => CliError::new(Exit::File, message),
+        }
     }
 }

@@ -1,10 +1,10 @@
 //! `vivarium cluster remove`.
 
-use super::shards::{Layout, Pace};
+use super::shards::{Layout, MoveProgress};
 use crate::cli::progress;
 use crate::cli::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{Exit, Failure, output};
+use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -13,7 +13,7 @@ use std::time::Instant;
 /// Remove a node from the cluster permanently. A node with shards hands them over first.
 #[derive(Args)]
 pub struct Remove {
-    /// The node's number, as `vivarium cluster status` shows it
+    /// The node's number, from `vivarium cluster status`
     #[arg(value_name = "NODE")]
     node: u64,
     #[command(flatten)]
@@ -43,11 +43,11 @@ impl Remove {
     ///
     /// # Errors
     /// When the server is unreachable or refuses the removal.
-    pub fn run(self) -> Result<(), Failure> {
+    pub fn run(self) -> Result<(), CliError> {
         let node = self.node;
         let client = self.server.client()?;
         let ask = move |client: &Client| client.change(REMOVE, &json!({ "node": node.to_string() }), ADVICE);
-        let (mut pace, mut is_announced) = (Pace::default(), false);
+        let (mut pace, mut is_announced) = (MoveProgress::default(), false);
         let describe = || {
             let layout = Layout::fetch(&client)?;
             if !layout.is_leaving(node) {
@@ -60,11 +60,11 @@ impl Remove {
             }
             Ok(pace.describe(&layout, Instant::now()))
         };
-        let gone = || Failure::new(Exit::Unreachable, format!("{} no longer answers. {ADVICE}", client.url()));
+        let gone = || CliError::new(Exit::Unreachable, format!("{} no longer answers. {ADVICE}", client.url()));
         let response: RemoveResponse = progress::follow(&client, ask, describe, gone)?;
         let Outcome { reason, voters } = response.remove_member;
         if let Some(reason) = reason {
-            return Err(Failure::new(Exit::Refused, reason));
+            return Err(CliError::new(Exit::Refused, reason));
         }
         output::print_info(&format!(
             "Node {node} is removed, and its number is never given again. Who votes now: {}. Stop its process and delete \

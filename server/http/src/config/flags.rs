@@ -1,0 +1,75 @@
+//! The options of `serve` and `demo`.
+
+use super::{ExposureFlags, LogFormat, PeerTlsFiles, TokenFlags};
+use std::path::PathBuf;
+
+/// Settings from the command line and the environment, already merged by clap.
+#[derive(Clone, Debug, Default, clap::Args)]
+#[command(
+    mut_arg("token", |token| token.help_heading("Cluster")),
+    mut_arg("token_file", |file| file.help_heading("Cluster"))
+)]
+pub struct ServeFlags {
+    /// The data folder; created if missing [default: ./vivarium-data]
+    #[arg(long, env = "VIVARIUM_DATA", value_name = "DIR")]
+    pub data: Option<PathBuf>,
+    /// A TOML configuration file; options and environment variables override it
+    #[arg(long, env = "VIVARIUM_CONFIG", value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// Install the cluster admin key from this file; if the file is missing, generate a key and save it there
+    #[arg(long, env = "VIVARIUM_ADMIN_KEY_FILE", value_name = "FILE")]
+    pub admin_key_file: Option<PathBuf>,
+    /// A schema file to apply at startup; breaking changes and data loss are refused
+    #[arg(long, env = "VIVARIUM_SCHEMA", value_name = "FILE", help_heading = "Schema")]
+    pub schema: Option<PathBuf>,
+    /// Allow breaking changes and data loss at this schema coordinate, such as "Review.text"; may be repeated
+    #[arg(long, value_name = "COORDINATE", help_heading = "Schema")]
+    pub accept: Vec<String>,
+    /// Development mode: apply the schema file whenever it changes, allow localhost origins, and require no key from
+    /// local clients
+    #[arg(long, env = "VIVARIUM_DEV", value_parser = clap::builder::BoolishValueParser::new(), help_heading = "Schema")]
+    pub dev: bool,
+    /// Grant the access of --dev without a schema file; used by the nodes of a demo
+    #[arg(long, hide = true)]
+    pub dev_access: bool,
+    /// The address for HTTP clients; port 0 selects a free port [default: 127.0.0.1:4000]
+    #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS", help_heading = "Network")]
+    pub listen: Option<String>,
+    /// The address for PostgreSQL clients, such as 127.0.0.1:5432 [default: off]
+    #[arg(long, env = "VIVARIUM_SQL_LISTEN", value_name = "ADDRESS", help_heading = "Network")]
+    pub sql_listen: Option<String>,
+    /// Access from other machines and origins
+    #[command(flatten)]
+    pub exposure: ExposureFlags,
+    /// The address for connections from other nodes, as HOST:PORT; not needed for a standalone node
+    #[arg(long, env = "VIVARIUM_CLUSTER_LISTEN", value_name = "ADDRESS", help_heading = "Cluster")]
+    pub cluster_listen: Option<String>,
+    /// The address that other nodes connect to, as HOST:PORT [default: that of --cluster-listen]
+    #[arg(long, env = "VIVARIUM_ADVERTISE", value_name = "ADDRESS", help_heading = "Cluster")]
+    pub advertise: Option<String>,
+    /// This node's failure domain, such as a rack or a data centre; replicas of a shard are placed in different zones
+    #[arg(long, env = "VIVARIUM_ZONE", value_name = "NAME", help_heading = "Cluster")]
+    pub zone: Option<String>,
+    /// The cluster addresses of all nodes. With the join token, a new node joins them, or creates the cluster if all
+    /// are new
+    #[arg(long, env = "VIVARIUM_JOIN", value_name = "HOST:PORT,...", value_delimiter = ',', help_heading = "Cluster")]
+    pub join: Vec<String>,
+    /// The join token, for --join
+    #[command(flatten)]
+    pub token: TokenFlags,
+    /// The rate limit for copying data to other nodes, in bytes per second [default: 67108864]
+    #[arg(long, env = "VIVARIUM_CHECKPOINT_BYTES_PER_SECOND_MAX", value_name = "BYTES", help_heading = "Cluster")]
+    pub checkpoint_bytes_per_second_max: Option<u64>,
+    /// TLS between nodes
+    #[command(flatten)]
+    pub peer_tls: PeerTlsFiles,
+    /// The log format [default: text]
+    #[arg(long, env = "VIVARIUM_LOG", value_name = "FORMAT", help_heading = "Logging")]
+    pub log: Option<LogFormat>,
+    /// Log levels, such as "info,vivarium_consensus=debug" [default: info]
+    #[arg(long, env = "VIVARIUM_LOG_FILTER", value_name = "FILTER", help_heading = "Logging")]
+    pub log_filter: Option<String>,
+    /// Stop when standard input closes, so that the server does not outlive its parent process
+    #[arg(long, hide = true)]
+    pub until_input_ends: bool,
+}

@@ -1,0 +1,321 @@
+//! Admission control: a multi-level feedback queue that keeps long queries from taking the slots of short requests.
+//!
+//! Every request starts in the first lane. A query that exceeds its lane's work budget moves to the next lane; if that is full,
+//! the query is cancelled and restarts when a slot frees up. Invariant: a waiting query holds no slot, snapshot or records.
+
+use super::response::{HttpError, retry_after};
+use crate::config::{HttpSettings, RateLimitSettings};
+use poem::http::{StatusCode, header};
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout, timeout_at};
+use vivarium_schema::Code;
+use vivarium_storage::DatabaseId;
+use vivarium_storage::runtime::WorkMeter;
+
+/// Offloaded work after which a query leaves the first and the second lane. The third lane has no budget; the second exists so
+/// that a query of a few milliseconds never waits for one of many seconds.
+const BUDGETS: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(100)];
+/// The second lane has one slot for this many of the first.
+const MEDIUM_SHARE: usize = 8;
+/// `Retry-After` when a queue is full: about the time that a full queue of short requests takes.
+const BUSY_RETRY: Duration = Duration::from_secs(1);
+
+/// The lanes of one server: short requests, medium queries, long queries.
+pub struct Admission {
+    lanes: [Lane; 3],
+    /// The share of each lane that public callers may hold. They need a slot of both.
+    public: [Lane; 3],
+    /// The lanes of databases with a quota of concurrent operations, by database and quota.
+    databases: Mutex<BTreeMap<(DatabaseId, u32), Arc<Lane>>>,
+}
+
+/// The right to run in a lane, until it is dropped.
+pub struct Slot<'a> {
+    _permit: SemaphorePermit<'a>,
+    public: Option<SemaphorePermit<'a>>,
+}
+
+/// A number of slots with a bounded first-in, first-out queue.
+pub struct Lane {
+    slots: Arc<Semaphore>,
+    waiting: AtomicUsize,
+    waiting_max: usize,
+}
+
+/// Counts a request as waiting until it is dropped, which a disconnect also does.
+struct QueueEntry<'a>(&'a AtomicUsize);
+
+impl Admission {
+    /// Lanes of the configured sizes.
+    pub fn new(settings: &HttpSettings, limits: &RateLimitSettings) -> Admission {
+        let medium = settings.requests_max.div_ceil(MEDIUM_SHARE);
+        let sizes = [settings.requests_max, medium, settings.long_queries_max.unwrap_or(medium)];
+        let percent = if limits.public_share_percent == 0 { 100 } else { usize::from(limits.public_share_percent) };
+        let share = |whole: usize| whole.saturating_mul(percent).div_ceil(100);
+        Admission {
+            lanes: sizes.map(|slots| Lane::new(slots, settings.requests_waiting_max)),
+            public: sizes.map(|slots| Lane::new(share(slots), share(settings.requests_waiting_max))),
+            databases: Mutex::default(),
+        }
+    }
+
+    /// The lane that enforces a database's quota of concurrent operations.
+    pub fn database_lane(&self, database: DatabaseId, slots: u32) -> Arc<Lane> {
+        let mut lanes = self.databases.lock().unwrap_or_else(PoisonError::into_inner);
+        if !lanes.contains_key(&(database, slots)) {
+            lanes.retain(|_, lane| Arc::strong_count(lane) > 1);
+        }
+        let new = || Arc::new(Lane::new(slots as usize, self.lanes[0].waiting_max));
+        Arc::clone(lanes.entry((database, slots)).or_insert_with(new))
+    }
+
+    /// Waits for a slot in the first lane.
+    ///
+    /// # Errors
+    /// 503 when the queue is full.
+    pub async fn admit(&self) -> Result<Slot<'_>, HttpError> {
+        Slot::enter(&self.lanes[0], None).await
+    }
+
+    /// As [`Admission::admit`], within the share of public callers.
+    ///
+    /// # Errors
+    /// 503 when the queue is full.
+    pub async fn admit_public(&self) -> Result<Slot<'_>, HttpError> {
+        Slot::enter(&self.lanes[0], Some(&self.public[0])).await
+    }
+
+    /// Runs an admitted query. `start` is called again after each cancellation, so the query must have no side effects.
+    ///
+    /// # Errors
+    /// 503 when the next lane's queue is full, or `deadline` passes in it.
+    pub async fn run_query<'a, F: Future>(
+        &'a self,
+        mut slot: Slot<'a>,
+        deadline: Instant,
+        mut start: impl FnMut() -> F,
+    ) -> Result<F::Output, HttpError> {
+        let is_public = slot.public.is_some();
+        let share = |level: usize| is_public.then(|| &self.public[level]);
+        let mut level = 0;
+        loop {
+            {
+                let meter = WorkMeter::default();
+                let mut query = pin!(meter.measure(start()));
+                loop {
+                    let Some(&budget) = BUDGETS.get(level) else { return Ok(query.await) };
+                    tokio::select! {
+                        biased;
+                        output = &mut query => return Ok(output),
+                        () = meter.exceeds(budget) => level += 1,
+                    }
+                    let Some(next) = Slot::try_enter(&self.lanes[level], share(level)) else { break };
+                    slot = next;
+                }
+            }
+            drop(slot);
+            slot = timeout_at(deadline, Slot::enter(&self.lanes[level], share(level))).await.map_err(|_| busy())??;
+        }
+    }
+}
+
+impl<'a> Slot<'a> {
+    async fn enter(lane: &'a Lane, share: Option<&'a Lane>) -> Result<Slot<'a>, HttpError> {
+        let public = match share {
+            Some(share) => Some(share.enter().await?),
+            None => None,
+        };
+        Ok(Slot { _permit: lane.enter().await?, public })
+    }
+
+    fn try_enter(lane: &'a Lane, share: Option<&'a Lane>) -> Option<Slot<'a>> {
+        let public = share.map(|share| share.slots.try_acquire()).transpose().ok()?;
+        Some(Slot { _permit: lane.slots.try_acquire().ok()?, public })
+    }
+}
+
+impl Lane {
+    fn new(slots: usize, waiting_max: usize) -> Lane {
+        let slots = Arc::new(Semaphore::new(slots.min(Semaphore::MAX_PERMITS)));
+        Lane { slots, waiting: AtomicUsize::new(0), waiting_max }
+    }
+
+    /// Waits for a slot.
+    ///
+    /// # Errors
+    /// 503 when the queue is full, or `wait_max` passes in it.
+    pub async fn enter_within(&self, wait_max: Duration) -> Result<SemaphorePermit<'_>, HttpError> {
+        timeout(wait_max, self.enter()).await.map_err(|_| busy())?
+    }
+
+    async fn enter(&self) -> Result<SemaphorePermit<'_>, HttpError> {
+        if let Ok(slot) = self.slots.try_acquire() {
+            return Ok(slot);
+        }
+        let _entry = QueueEntry(&self.waiting);
+        if self.waiting.fetch_add(1, Ordering::Relaxed) >= self.waiting_max {
+            return Err(busy());
+        }
+        Ok(self.slots.acquire().await.expect("the semaphore is never closed"))
+    }
+}
+
+impl Drop for QueueEntry<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The slots of SQL statements, which run on threads of their own and cannot be restarted in another lane.
+mod held {
+    use super::{Admission, Arc, Duration, HttpError, Lane, Semaphore};
+
+    /// A slot that borrows nothing.
+    pub struct HeldSlot(Arc<Semaphore>);
+
+    impl Admission {
+        pub fn short_lane(&self) -> &Lane {
+            &self.lanes[0]
+        }
+
+        pub fn long_lane(&self) -> &Lane {
+            &self.lanes[2]
+        }
+    }
+
+    impl Lane {
+        /// As [`Lane::enter_within`].
+        pub async fn hold(&self, wait_max: Duration) -> Result<HeldSlot, HttpError> {
+            self.enter_within(wait_max).await?.forget();
+            Ok(HeldSlot(Arc::clone(&self.slots)))
+        }
+    }
+
+    impl Drop for HeldSlot {
+        fn drop(&mut self) {
+            self.0.add_permits(1);
+        }
+    }
+}
+
+/// Whether a document can contain a mutation, judged without parsing it: a mutation needs its keyword.
+pub fn may_mutate(document: &str) -> bool {
+    let in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    // `contains` is much faster than finding the positions.
+    document.contains("mutation")
+        && document
+            .match_indices("mutation")
+            .any(|(at, word)| !document[..at].ends_with(in_name) && !document[at + word.len()..].starts_with(in_name))
+}
+
+fn busy() -> HttpError {
+    let message = "The server has more requests than it can take. Try again later.";
+    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
+        .with_header(header::RETRY_AFTER, retry_after(BUSY_RETRY))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::sync::watch;
+    use tokio::task::{JoinHandle, yield_now};
+    use vivarium_storage::runtime::offload;
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
+    /// One slot and one waiting request in each lane.
+    fn narrow() -> Arc<Admission> {
+        let settings = HttpSettings { requests_max: 1, requests_waiting_max: 1, ..HttpSettings::default() };
+        Arc::new(Admission::new(&settings, &RateLimitSettings::default()))
+    }
+
+    /// Starts a query that exceeds all budgets and then holds a receiver of `finish` until that is true.
+    fn long_query(
+        admission: &Arc<Admission>,
+        finish: &watch::Sender<bool>,
+        timeout: Duration,
+    ) -> JoinHandle<Result<(), HttpError>> {
+        let (admission, finish) = (Arc::clone(admission), finish.clone());
+        let start = move || {
+            let mut finish = finish.subscribe();
+            offload(
+                TIMEOUT,
+                Box::pin(async move {
+                    #[expect(clippy::disallowed_methods, reason = "stands for work that occupies a thread")]
+                    std::thread::sleep(BUDGETS[0] + BUDGETS[1]);
+                    finish.wait_for(|finish| *finish).await.unwrap();
+                }),
+            )
+        };
+        tokio::spawn(
+            async move { admission.run_query(admission.admit().await?, Instant::now() + timeout, start).await },
+        )
+    }
+
+    async fn until(condition: impl Fn() -> bool) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !condition() {
+            assert!(Instant::now() < deadline);
+            yield_now().await;
+        }
+    }
+
+    #[tokio::test]
+    async fn long_queries_queue_without_holding_slots_or_memory() {
+        let (admission, finish) = (narrow(), watch::Sender::new(false));
+        let free = || admission.lanes.each_ref().map(|lane| lane.slots.available_permits());
+        let running = long_query(&admission, &finish, TIMEOUT);
+        until(|| free() == [1, 1, 0]).await;
+        let queued = long_query(&admission, &finish, TIMEOUT);
+        until(|| admission.lanes[2].waiting.load(Ordering::Relaxed) == 1 && finish.receiver_count() == 1).await;
+        assert_eq!(free(), [1, 1, 0]);
+        let beyond_the_queue = long_query(&admission, &finish, TIMEOUT);
+        assert_eq!(beyond_the_queue.await.unwrap().unwrap_err().status, 503);
+        finish.send_replace(true);
+        running.await.unwrap().unwrap();
+        queued.await.unwrap().unwrap();
+        assert_eq!(free(), [1, 1, 1]);
+    }
+
+    #[tokio::test]
+    async fn a_query_leaves_the_queue_at_its_deadline() {
+        let (admission, finish) = (narrow(), watch::Sender::new(false));
+        let _taken = admission.lanes[2].enter().await.unwrap();
+        assert_eq!(long_query(&admission, &finish, Duration::ZERO).await.unwrap().unwrap_err().status, 503);
+        assert_eq!(admission.lanes[2].waiting.load(Ordering::Relaxed), 0);
+    }
+
+    #[tokio::test]
+    async fn public_callers_hold_at_most_their_share() {
+        let settings = HttpSettings { requests_max: 4, requests_waiting_max: 0, ..HttpSettings::default() };
+        let admission = Admission::new(&settings, &RateLimitSettings::default());
+        let _held = admission.admit_public().await.unwrap();
+        assert!(admission.admit_public().await.is_err());
+        assert!(admission.admit().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn a_database_at_its_quota_delays_no_other() {
+        let admission = narrow();
+        let lane = |id| admission.database_lane(DatabaseId(id), 1);
+        let busy = lane(1);
+        let _held = busy.enter().await.unwrap();
+        assert!(lane(2).enter_within(Duration::ZERO).await.is_ok());
+        assert!(lane(1).enter_within(Duration::ZERO).await.is_err());
+    }
+
+    #[test]
+    fn no_mutation_is_taken_for_a_query() {
+        for document in
+            ["mutation{a}", "\u{feff}mutation M{a}", "#x\rmutation($a:Int){a}", "query Q{mutations}mutation@b{a}"]
+        {
+            assert!(may_mutate(document), "{document}");
+        }
+        assert!(!may_mutate("{ permutation __schema { mutationType { name } } }"));
+    }
+}

@@ -1,0 +1,167 @@
+//! The routing table of everything but health probes and the playground's files.
+//!
+//! Invariant: a handler is reachable only through a row here, and every row names the privilege that it requires.
+
+use crate::auth::Privilege;
+use vivarium_schema::database::MAIN_NAME;
+use vivarium_storage::runtime::mutant;
+
+const KV: &str = "/kv";
+const DATABASES: &str = "/db";
+/// The routes with paths below them.
+const PREFIXES: [&str; 4] = [KV, "/rest", "/collections", DATABASES];
+
+const ROUTES: &[(&str, Privilege, Handler)] = &[
+    ("/graphql", Privilege::Any, Handler::Graphql),
+    (KV, Privilege::Any, Handler::Kv),
+    ("/schema.graphql", Privilege::Any, Handler::Schema),
+    ("/rest", Privilege::Any, Handler::Rest(Resource::Records)),
+    ("/openapi.json", Privilege::Any, Handler::Rest(Resource::OpenApi)),
+    ("/collections", Privilege::Admin, Handler::Rest(Resource::Collections)),
+    (DATABASES, Privilege::ClusterAdmin, Handler::Rest(Resource::Databases)),
+    ("/auth/session", Privilege::Any, Handler::Session),
+    ("/auth/sign-up", Privilege::Any, Handler::Account(AccountAction::SignUp)),
+    ("/auth/sign-in", Privilege::Any, Handler::Account(AccountAction::SignIn)),
+    ("/auth/refresh", Privilege::Any, Handler::Account(AccountAction::Refresh)),
+    ("/auth/sign-out", Privilege::Any, Handler::Account(AccountAction::SignOut)),
+    ("/auth/password", Privilege::Any, Handler::Account(AccountAction::Password)),
+    ("/auth/mail", Privilege::Any, Handler::Account(AccountAction::Mail)),
+    ("/auth/verify", Privilege::Any, Handler::Account(AccountAction::Verify)),
+    // Each field requires a privilege of its own as well.
+    ("/admin/graphql", Privilege::Operator, Handler::Admin),
+    ("/admin/import", Privilege::Admin, Handler::Import),
+    ("/admin/import/changes", Privilege::Admin, Handler::ImportChanges),
+    ("/admin/import/file", Privilege::Admin, Handler::ImportFile),
+    ("/admin/import/read", Privilege::Admin, Handler::ImportPreview),
+    ("/admin/export", Privilege::Admin, Handler::Export),
+    ("/admin/backup", Privilege::Admin, Handler::Backup),
+    ("/admin/backup/log", Privilege::Admin, Handler::BackupLog),
+    ("/metrics", Privilege::Monitor, Handler::Metrics),
+];
+
+/// A row of the table.
+#[derive(Clone, Copy)]
+pub struct Route {
+    /// The path without `/db/{name}`.
+    pub path: &'static str,
+    pub privilege: Privilege,
+    pub handler: Handler,
+}
+
+/// What answers a route.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Handler {
+    Graphql,
+    Kv,
+    Rest(Resource),
+    Schema,
+    Session,
+    Account(AccountAction),
+    Admin,
+    Import,
+    ImportChanges,
+    ImportFile,
+    ImportPreview,
+    Export,
+    Backup,
+    BackupLog,
+    Metrics,
+}
+
+/// The routes of the REST API.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    Records,
+    OpenApi,
+    Collections,
+    Databases,
+}
+
+/// The `POST /auth/*` routes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum AccountAction {
+    SignUp,
+    SignIn,
+    Refresh,
+    SignOut,
+    Password,
+    Mail,
+    Verify,
+}
+
+impl Route {
+    /// The route of a path, and the name of the database that the path selects.
+    pub fn find(path: &str) -> Option<(Route, &str)> {
+        let (database, below) = split_database(path);
+        let is_above = |prefix: &&str| below.strip_prefix(*prefix).is_some_and(|rest| rest.starts_with('/'));
+        let below = PREFIXES.into_iter().find(is_above).unwrap_or(below);
+        let &(known, privilege, handler) = ROUTES.iter().find(|(known, ..)| *known == below)?;
+        let privilege = if handler == Handler::Export && mutant("acc-31") { Privilege::Any } else { privilege };
+        // Metrics and the list of databases belong to no database.
+        let is_global = matches!(handler, Handler::Metrics | Handler::Rest(Resource::Databases));
+        (!is_global || split_database(path).1 == path).then_some((Route { path: known, privilege, handler }, database))
+    }
+
+    /// A path of this route, split at the slash that follows the route.
+    pub fn split(self, path: &str) -> (&str, &str) {
+        let (base, below) = path.split_at(path.len() - split_database(path).1.len() + self.path.len());
+        (base, below.strip_prefix('/').unwrap_or(below))
+    }
+
+    /// What follows `/kv/` in a path of that route.
+    pub fn below_kv(path: &str) -> &str {
+        split_database(path).1.strip_prefix(KV).and_then(|below| below.strip_prefix('/')).unwrap_or_default()
+    }
+
+    /// For `Allow`.
+    pub fn methods(self) -> &'static str {
+        match self.handler {
+            Handler::Graphql => "GET, HEAD, POST",
+            Handler::Kv => "GET, HEAD, POST, PUT, DELETE",
+            Handler::Rest(Resource::Records) => "GET, HEAD, POST, PUT, PATCH, DELETE",
+            Handler::Rest(Resource::Collections | Resource::Databases) => "GET, HEAD, POST, DELETE",
+            Handler::Rest(Resource::OpenApi) => "GET, HEAD",
+            _ if self.is_get_only() => "GET, HEAD",
+            _ => "POST",
+        }
+    }
+
+    /// Whether apps call it, so that CORS applies.
+    pub fn is_for_apps(self) -> bool {
+        self.privilege == Privilege::Any
+    }
+
+    /// Whether it takes only GET and HEAD. The other handlers check the method themselves.
+    pub fn is_get_only(self) -> bool {
+        matches!(
+            self.handler,
+            Handler::Schema
+                | Handler::Session
+                | Handler::Export
+                | Handler::Backup
+                | Handler::BackupLog
+                | Handler::Metrics
+        )
+    }
+
+    /// Whether responses are compressed. Those of `/auth` are not: their length could reveal a token.
+    pub fn is_compressed(self) -> bool {
+        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Admin | Handler::Rest(_))
+    }
+
+    /// Whether `Vivarium-As` applies.
+    pub fn takes_view_as(self) -> bool {
+        matches!(self.handler, Handler::Graphql | Handler::Kv | Handler::Schema | Handler::Session)
+            || matches!(self.handler, Handler::Rest(Resource::Records | Resource::OpenApi))
+    }
+
+    /// Whether its errors are `application/problem+json`.
+    pub fn is_rest(self) -> bool {
+        matches!(self.handler, Handler::Rest(_))
+    }
+}
+
+/// `/db/{name}` with nothing below it is a path of `main`, which holds the list of databases.
+fn split_database(path: &str) -> (&str, &str) {
+    path.strip_prefix("/db/").and_then(|rest| Some(rest.split_at(rest.find('/')?))).unwrap_or((MAIN_NAME, path))
+}

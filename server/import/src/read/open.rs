@@ -1,0 +1,262 @@
+//! Opens a file as UTF-8 text: decompresses, transcodes, and recognizes unsupported formats.
+
+use super::options::{FileFormat, InputError, ReadOptions};
+use crate::decompress::decompress;
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use std::io::{self, Cursor, Read};
+use std::path::Path;
+
+/// The size of the sample for format detection.
+pub const SAMPLE_BYTES: usize = 64 << 10;
+
+/// A byte that no text in UTF-8 has.
+const NO_UTF8: u8 = 0xff;
+
+/// A text and its beginning.
+pub struct Text {
+    /// All of it, in UTF-8 unless a line is wrong.
+    pub reader: Box<dyn Read + Send>,
+    /// Its first part.
+    pub sample: Vec<u8>,
+}
+
+/// Opens the bytes of a file as text.
+///
+/// # Errors
+/// When the format is unsupported or the encoding is unknown.
+pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Result<Text, InputError>> {
+    let (sample, bytes) = peek(decompress(bytes)?)?;
+    if let Some(reason) = foreign(&sample) {
+        return Ok(Err(InputError::invalid(reason)));
+    }
+    let encoding = match encoding(&sample, options) {
+        Ok(encoding) => encoding,
+        Err(input_error) => return Ok(Err(input_error)),
+    };
+    let reader: Box<dyn Read + Send> = if encoding == UTF_8 {
+        let mark = if sample.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
+        let mut bytes = bytes;
+        bytes.read_exact(&mut [0; 3][..mark])?;
+        bytes
+    } else {
+        Box::new(Decoded {
+            bytes,
+            decoder: encoding.new_decoder(),
+            input: Vec::new(),
+            output: Cursor::default(),
+            ended: false,
+        })
+    };
+    let (sample, reader) = peek(reader)?;
+    Ok(Ok(Text { reader, sample }))
+}
+
+/// A file's format, by its extension.
+///
+/// # Errors
+/// When the extension is unknown or unsupported.
+pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputError> {
+    if let Some(format) = options.format {
+        return Ok(format);
+    }
+    match ending(name).as_deref() {
+        Some("jsonl" | "ndjson" | "json") => Ok(FileFormat::Jsonl),
+        Some("csv" | "tsv" | "tab") => Ok(FileFormat::Csv),
+        Some("xlsx" | "xls" | "ods") => Err(InputError::invalid(SPREADSHEET)),
+        Some("parquet") => Err(InputError::invalid(PARQUET)),
+        Some("sql" | "dump") => Err(InputError::invalid(DUMP)),
+        _ => Err(InputError::ambiguous(
+            "format",
+            format!("Cannot tell how {name} is written. Say --format csv or --format jsonl."),
+        )),
+    }
+}
+
+/// Whether a path is that of a dump of PostgreSQL: by `--format`, by its extension, or as a folder of pg_dump.
+pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
+    let by_name =
+        || matches!(ending(&path.to_string_lossy()).as_deref(), Some("sql" | "dump" | "pgdump" | "backup" | "tar"));
+    options.format.map_or_else(|| by_name() || path.join("toc.dat").is_file(), |format| format == FileFormat::Dump)
+}
+
+/// A file's name up to its first dot, which names its collection: `Artist.csv.gz` holds `Artist`.
+pub fn stem(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
+}
+
+/// Whether the extension means tab-separated values.
+pub fn is_tabbed(name: &str) -> bool {
+    matches!(ending(name).as_deref(), Some("tsv" | "tab"))
+}
+
+/// A file's extension, ignoring a compression suffix.
+fn ending(name: &str) -> Option<String> {
+    let path = Path::new(name);
+    let ending = |path: &Path| path.extension().map(|ending| ending.to_string_lossy().to_ascii_lowercase());
+    match ending(path).as_deref() {
+        Some("gz" | "zst") => path.file_stem().and_then(|stem| ending(Path::new(stem))),
+        _ => ending(path),
+    }
+}
+
+const SPREADSHEET: &str =
+    "This is a spreadsheet. Save it as \"CSV UTF-8\" in the program that made it, and import that file.";
+const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
+pub(super) const DUMP: &str =
+    "This is a dump of a database. Import one of PostgreSQL on its own, with: vivarium import --format dump FILE.";
+
+/// Recognizes unsupported binary formats.
+fn foreign(sample: &[u8]) -> Option<&'static str> {
+    match sample {
+        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => Some(SPREADSHEET),
+        [b'P', b'A', b'R', b'1', ..] => Some(PARQUET),
+        [b'P', b'G', b'D', b'M', b'P', ..] => Some(DUMP),
+        _ if sample.starts_with(b"SQLite format 3") => Some(
+            "This is an SQLite database. Write each table as CSV first, as with: sqlite3 -header -csv FILE \"select * from TABLE\".",
+        ),
+        _ => None,
+    }
+}
+
+fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, InputError> {
+    if let Some(name) = &options.encoding {
+        return Encoding::for_label(name.as_bytes()).ok_or_else(|| {
+            InputError::ambiguous(
+                "encoding",
+                format!("The encoding {name} is not known. Others are utf-8, utf-16le, windows-1252."),
+            )
+        });
+    }
+    if let Some((encoding, _)) = Encoding::for_bom(sample) {
+        return Ok(encoding);
+    }
+    match sample {
+        [1..=255, 0, 1..=255, 0, ..] => return Ok(UTF_16LE),
+        [0, 1..=255, 0, 1..=255, ..] => return Ok(UTF_16BE),
+        _ => {}
+    }
+    // Zero bytes occur in text only as every second byte of ASCII in UTF-16.
+    let zeros = |from: usize| sample.iter().skip(from).step_by(2).filter(|byte| **byte == 0).count();
+    let (even, odd) = (zeros(0), zeros(1));
+    match () {
+        () if odd * 4 > sample.len() && even == 0 => return Ok(UTF_16LE),
+        () if even * 4 > sample.len() && odd == 0 => return Ok(UTF_16BE),
+        () => {}
+    }
+    let broken = std::str::from_utf8(sample).err().filter(|error| error.error_len().is_some());
+    let Some(broken) = broken else { return Ok(UTF_8) };
+    // Valid multibyte UTF-8 is rarely an accident: treat the rest as corrupt, and reject those lines when they are
+    // read.
+    let (right, wrong) = sample.utf8_chunks().fold((0, 0), |(right, wrong), chunk| {
+        let letters = chunk.valid().chars().filter(|letter| !letter.is_ascii()).count();
+        (right + letters, wrong + usize::from(!chunk.invalid().is_empty()))
+    });
+    if right >= wrong {
+        return Ok(UTF_8);
+    }
+    let line = sample[..broken.valid_up_to()].iter().filter(|byte| **byte == b'\n').count() + 1;
+    let shown = |line: &[u8]| WINDOWS_1252.decode(&line[..line.len().min(120)]).0.trim().to_owned();
+    let mut lines = sample.split(|byte| matches!(byte, b'\n' | b'\r')).filter(|line| !line.is_ascii());
+    let wrong_line = lines.clone().find(|line| std::str::from_utf8(line).is_err()).map(shown).unwrap_or_default();
+    // Transcoding would garble this line if the file mixes encodings.
+    let right_line = lines.find(|line| std::str::from_utf8(line).is_ok()).map(shown);
+    let right_line = right_line.map_or_else(String::new, |line| format!(", and this: {line}"));
+    Err(InputError::ambiguous(
+        "encoding",
+        format!(
+            "Line {line} is not UTF-8. Is this right: {wrong_line}{right_line}? Then say --encoding windows-1252; else the name of \
+             the encoding."
+        ),
+    ))
+}
+
+/// Reads a sample and returns it with a reader that still yields all bytes.
+pub fn peek(mut bytes: Box<dyn Read + Send>) -> io::Result<(Vec<u8>, Box<dyn Read + Send>)> {
+    let mut sample = Vec::new();
+    (&mut bytes).take(SAMPLE_BYTES as u64).read_to_end(&mut sample)?;
+    Ok((sample.clone(), Box::new(Cursor::new(sample).chain(bytes))))
+}
+
+/// Text of another encoding, converted as it is read.
+struct Decoded {
+    bytes: Box<dyn Read + Send>,
+    decoder: Decoder,
+    input: Vec<u8>,
+    output: Cursor<Vec<u8>>,
+    ended: bool,
+}
+
+impl Read for Decoded {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let taken = self.output.read(buffer)?;
+            if taken > 0 || buffer.is_empty() || (self.ended && self.input.is_empty()) {
+                return Ok(taken);
+            }
+            if !self.ended {
+                let read = (&mut self.bytes).take(SAMPLE_BYTES as u64).read_to_end(&mut self.input)?;
+                self.ended = read == 0;
+            }
+            let room = self.decoder.max_utf8_buffer_length_without_replacement(self.input.len());
+            let mut text = vec![0; room.unwrap_or(SAMPLE_BYTES).max(16)];
+            let (result, read, written) =
+                self.decoder.decode_to_utf8_without_replacement(&self.input, &mut text, self.ended);
+            self.input.drain(..read);
+            text.truncate(written);
+            if let DecoderResult::Malformed(..) = result {
+                // The line parser finds this byte and rejects the line.
+                text.push(NO_UTF8);
+            }
+            self.output = Cursor::new(text);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write;
+
+    fn read(bytes: &[u8], encoding: Option<&str>) -> Result<String, InputError> {
+        let options = ReadOptions { encoding: encoding.map(str::to_owned), ..ReadOptions::default() };
+        let mut out = String::new();
+        text(Box::new(Cursor::new(bytes.to_vec())), &options).unwrap()?.reader.read_to_string(&mut out).unwrap();
+        Ok(out)
+    }
+
+    #[test]
+    fn text_comes_out_of_every_encoding() {
+        let long = "größer, 😀\r\n".repeat(20_000);
+        let wide: Vec<u8> = long.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(read(long.as_bytes(), None).unwrap(), long);
+        assert_eq!(read(&[b"\xef\xbb\xbf", long.as_bytes()].concat(), None).unwrap(), long);
+        assert_eq!(read(&[b"\xff\xfe", &wide[..]].concat(), None).unwrap(), long);
+        assert_eq!(read(b"\0a\0,\0b\0\n", None).unwrap(), "a,b\n");
+        assert_eq!(read(b"Jos\xe9\n", Some("windows-1252")).unwrap(), "José\n");
+        let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        packed.write_all(long.as_bytes()).unwrap();
+        assert_eq!(read(&packed.finish().unwrap(), None).unwrap(), long);
+        assert_eq!(read(&zstd::encode_all(long.as_bytes(), 1).unwrap(), None).unwrap(), long);
+        assert_eq!(read(b"", None).unwrap(), "");
+    }
+
+    #[test]
+    fn a_damaged_byte_does_not_make_another_encoding() {
+        assert!(text(Box::new(Cursor::new(b"\xc3\xbc\n\xff\n".to_vec())), &ReadOptions::default()).unwrap().is_ok());
+        let input_error = read(b"Z\xc3\xbcrich\nJos\xe9\nRen\xe9\n", None).unwrap_err();
+        assert!(input_error.reason.contains("José, and this: ZÃ¼rich?"), "{}", input_error.reason);
+    }
+
+    #[test]
+    fn ambiguous_encodings_and_binary_formats_are_reported() {
+        let input_error = read(b"a\nJos\xe9\n", None).unwrap_err();
+        assert_eq!(input_error.option, Some("encoding"));
+        assert!(input_error.reason.contains("Line 2") && input_error.reason.contains("José"), "{}", input_error.reason);
+        assert!(read(b"PK\x03\x04...", None).unwrap_err().reason.contains("CSV UTF-8"));
+        let named = |name| format(name, &ReadOptions::default());
+        assert_eq!(named("a/b.csv.gz"), Ok(FileFormat::Csv));
+        assert_eq!(named("b.JSON"), Ok(FileFormat::Jsonl));
+        assert!(named("b.parquet").unwrap_err().reason.contains("duckdb"));
+        assert_eq!(named("b.txt").unwrap_err().option, Some("format"));
+    }
+}

@@ -1,0 +1,134 @@
+//! Options for reading a file, the same on the command line and over HTTP.
+
+use clap::{Args, ValueEnum};
+use serde::Deserialize;
+
+/// The user's options. Missing ones are detected, or reported as ambiguous.
+#[derive(Args, Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct ReadOptions {
+    /// The file format [default: from the file extension]
+    #[arg(long, help_heading = "File format")]
+    pub format: Option<FileFormat>,
+    /// The cell delimiter: one character, or `tab` [default: detected]
+    #[arg(long, value_name = "CHARACTER", value_parser = delimiter, help_heading = "File format")]
+    #[serde(deserialize_with = "delimiter_of_text")]
+    pub delimiter: Option<char>,
+    /// A cell value that means null; '' for empty cells. May be repeated
+    #[arg(long, value_name = "WORD", help_heading = "File format")]
+    pub null: Vec<String>,
+    /// The decimal separator: `.` or `,`. The other one then separates thousands
+    #[arg(long, value_name = "CHARACTER", value_parser = decimal, help_heading = "File format")]
+    pub decimal: Option<char>,
+    /// The order of day and month in dates such as 3/4/2024
+    #[arg(long, value_name = "ORDER", help_heading = "File format")]
+    pub date_order: Option<DateOrder>,
+    /// The time zone of times without an offset, such as UTC, +02:00 or Europe/Berlin
+    #[arg(long, value_name = "ZONE", help_heading = "File format")]
+    pub time_zone: Option<String>,
+    /// Map columns to fields: `Title=name`, or `Title=` to skip a column; `Title#2=` is the second column with that
+    /// title
+    #[arg(long, value_name = "COLUMN=FIELD,...", value_delimiter = ',', help_heading = "File format")]
+    pub columns: Vec<String>,
+    /// The number of lines to skip before the header [default: detected]
+    #[arg(long, value_name = "LINES", help_heading = "File format")]
+    pub skip: Option<u64>,
+    /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: detected]
+    #[arg(long, value_name = "NAME", help_heading = "File format")]
+    pub encoding: Option<String>,
+}
+
+impl ReadOptions {
+    /// Whether `--columns` lists bare field names, as for a table without a header.
+    pub fn has_no_header(&self) -> bool {
+        !self.columns.is_empty() && self.columns.iter().all(|explicit| !explicit.contains('='))
+    }
+
+    /// Sets `option` provisionally, to discover further ambiguities. Returns whether that was possible.
+    pub fn assume(&mut self, option: Option<&str>, decimal: char) -> bool {
+        match option {
+            Some("decimal") if self.decimal.is_none() => self.decimal = Some(decimal),
+            Some("date-order") if self.date_order.is_none() => self.date_order = Some(DateOrder::Dmy),
+            Some("time-zone") if self.time_zone.is_none() => self.time_zone = Some("UTC".to_owned()),
+            Some("format") if self.format.is_none() => self.format = Some(FileFormat::Csv),
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// How a file is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum FileFormat {
+    /// JSON objects: one per line, concatenated, or in one array
+    #[value(alias = "json")]
+    #[serde(alias = "json")]
+    Jsonl,
+    /// A header row, and cells separated by commas, semicolons or tabs
+    #[value(alias = "tsv")]
+    #[serde(alias = "tsv")]
+    Csv,
+    /// The text format of PostgreSQL's COPY and MySQL's OUTFILE: tab-separated, with backslash escapes and \N for null
+    Copy,
+    /// The output of pg_dump: a database with its schema
+    #[value(alias = "sql")]
+    Dump,
+}
+
+/// In which order a date has its numbers, when the year is not the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DateOrder {
+    /// Day, month, year
+    Dmy,
+    /// Month, day, year
+    Mdy,
+}
+
+/// Invalid or ambiguous input, with the option that would resolve it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct InputError {
+    /// The message, as a sentence.
+    pub reason: String,
+    /// The option, without its dashes; `None` when the text is simply wrong.
+    pub option: Option<&'static str>,
+    /// The column that it is about.
+    pub column: Option<String>,
+    /// All columns of the header, with the fields of those that have one.
+    pub header: Vec<(String, Option<String>)>,
+}
+
+impl InputError {
+    /// Invalid input.
+    pub fn invalid(reason: impl Into<String>) -> InputError {
+        InputError { reason: reason.into(), ..InputError::default() }
+    }
+
+    /// Ambiguous input that `option` resolves.
+    pub fn ambiguous(option: &'static str, reason: impl Into<String>) -> InputError {
+        InputError { reason: reason.into(), option: Some(option), ..InputError::default() }
+    }
+}
+
+fn delimiter(text: &str) -> Result<char, String> {
+    let mut letters = text.chars();
+    match (text, letters.next(), letters.next()) {
+        ("tab" | "\\t", ..) => Ok('\t'),
+        (_, Some(one), None) if one.is_ascii() && one != '"' && !one.is_ascii_alphanumeric() => Ok(one),
+        _ => Err("it is one character that is neither letter nor digit, or tab".to_owned()),
+    }
+}
+
+fn delimiter_of_text<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<char>, D::Error> {
+    let text: Option<String> = Option::deserialize(deserializer)?;
+    text.map(|text| delimiter(&text).map_err(serde::de::Error::custom)).transpose()
+}
+
+fn decimal(text: &str) -> Result<char, String> {
+    match text {
+        "." => Ok('.'),
+        "," => Ok(','),
+        _ => Err("it is . or ,".to_owned()),
+    }
+}
