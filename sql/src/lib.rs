@@ -1,7 +1,6 @@
 //! Collections as tables: their mapping, PostgreSQL's protocol and catalogs, and readers of its dumps.
 
 pub mod catalog;
-pub mod copy_escape;
 pub mod ddl;
 pub mod dump;
 pub mod port;

@@ -4,6 +4,7 @@ use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
 use std::sync::Arc;
 use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, QueryStats};
+use vivarium_schema::OperationKind;
 
 /// Builds the admin API over a server's state and query statistics.
 pub fn handler(state: AppState, operations: Arc<QueryStats>) -> AdminHandler {
@@ -23,7 +24,7 @@ fn decode(content_type: &str, body: &[u8]) -> Result<Request, ParseRequestError>
 
 fn operation(schema: AdminSchema, Request { query, operation_name, variables, .. }: Request) -> AdminOperation {
     AdminOperation {
-        query: query.clone(),
+        kind: OperationKind::of(&query, operation_name.as_deref()),
         execute: Box::new(move |caller| {
             let mut request = Request::new(&query).variables(variables.clone()).data(caller);
             request.operation_name.clone_from(&operation_name);

@@ -1,6 +1,6 @@
 //! One row in the text format of `COPY`: tabs between cells, backslash escapes within them, `\N` for null.
 
-use crate::copy_escape::{escape, unescape};
+use vivarium_catalog::copy_escape::{escape, unescape};
 
 /// The values of a row in PostgreSQL's text forms. `None` is null.
 pub type Cells = Vec<Option<String>>;

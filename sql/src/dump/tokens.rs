@@ -3,7 +3,7 @@
 //! The readers of dumps pick out the clauses that they know. A parser would refuse a whole table for one clause that it
 //! does not know.
 
-use crate::copy_escape::unescape;
+use vivarium_catalog::copy_escape::unescape;
 
 /// A name with its schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

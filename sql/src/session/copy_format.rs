@@ -2,9 +2,9 @@
 //!
 //! Invariant: what [`CopyFormat::write`] wrote, [`CopyFormat::read`] reads as the same fields.
 
-use crate::copy_escape;
 use crate::port::message::utf8;
 use sqlparser::ast::{CopyLegacyCsvOption, CopyLegacyOption, CopyOption, Ident};
+use vivarium_catalog::copy_escape;
 use vivarium_sql_engine::{Error, Result, identifier};
 
 /// The options of one `COPY`.

@@ -11,6 +11,7 @@ mod lifetime;
 pub mod limits;
 mod lookup;
 mod names;
+mod natural_key;
 mod table;
 
 pub use crate::scalar::{Precision, Scalar};
@@ -23,6 +24,7 @@ pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
 pub use names::is_create_input;
 pub use names::{capitalize, snake_case};
+pub use natural_key::natural_key;
 pub use table::{ColumnMapping, ColumnType, TableMapping};
 
 use crate::Input;

@@ -14,11 +14,12 @@ mod row;
 mod source;
 mod write;
 
+pub use crate::catalog::natural_key;
 pub use batch::{BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, Stage};
 pub use change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
 pub use order::in_import_order;
 pub use read::{BulkRead, BulkReadOptions};
-pub use row::{has_identity, natural_key};
+pub use row::has_identity;
 
 #[doc(hidden)]
 pub use change_batch::ChangeStep as Step;

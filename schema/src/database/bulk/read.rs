@@ -4,8 +4,7 @@
 //! Memory does not grow with the data: lines are written a part at a time, also those of a record with a million links.
 
 use super::order::in_import_order;
-use super::row::natural_key;
-use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys, natural_key};
 use crate::database::transact::{self, OpenTransaction};
 use crate::database::{Database, read_catalog, response};
 use crate::field_path::referenced_ids;

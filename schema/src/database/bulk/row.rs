@@ -2,23 +2,11 @@
 //!
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
 
-use crate::catalog::{Catalog, Collection, Field, FieldKind};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, natural_key};
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, GlobalId, Input};
 use serde_json::{Map, Value};
 use vivarium_storage::CollectionId;
-
-/// The field that names a record where no other is said: its first unique field that is never null.
-pub fn natural_key<'c>(catalog: &'c Catalog, collection: &'c Collection) -> Option<&'c Field> {
-    collection.keys().find_map(|index| match index.elements.as_slice() {
-        [element] if element.path.len() == 1 && !element.each && element.json.is_empty() => {
-            let field = collection.field_at(catalog, &element.path)?;
-            let is_plain = matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_)) && field.list.is_none();
-            (is_plain && field.required && field.computed.is_none()).then_some(field)
-        }
-        _ => None,
-    })
-}
 
 /// Whether an id or a unique key names the record, so that it is known again without its source.
 pub fn has_identity(collection: &Collection, record: &Map<String, Value>) -> bool {

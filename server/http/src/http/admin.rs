@@ -1,7 +1,6 @@
 //! `/admin/graphql`, the control plane over HTTP. Only JSON by POST is accepted, which prevents cross-site requests.
 
 use super::accept::ResponseMediaType;
-use super::admission::may_mutate;
 use super::context::RequestContext;
 use super::graphql::{body_refusal, require_json};
 use super::handlers::{AdminOperation, AdminResponse};
@@ -11,7 +10,7 @@ use super::{body, guard};
 use crate::auth::Caller;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
-use vivarium_schema::Code;
+use vivarium_schema::{Code, OperationKind};
 
 /// An SDL document of thousands of collections.
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -23,7 +22,7 @@ pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: R
     let decoded = decode(service, request).await?;
     guard::try_confirm(context, &mut caller).await?;
     // The local admin of an open database may also read without a leader: it has no credential to revoke.
-    caller.confirmed |= !caller.session.is_revocable() && !may_mutate(&decoded.query);
+    caller.confirmed |= !caller.session.is_revocable() && decoded.kind == Some(OperationKind::Query);
     // A schema change can outlast the connection's request timeout.
     let exemptions = service.exemptions();
     let _exemption = client.map(|client| exemptions.begin(client));

@@ -203,16 +203,6 @@ mod held {
     }
 }
 
-/// Whether a document can contain a mutation, judged without parsing it: a mutation needs its keyword.
-pub fn may_mutate(document: &str) -> bool {
-    let in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-    // `contains` is much faster than finding the positions.
-    document.contains("mutation")
-        && document
-            .match_indices("mutation")
-            .any(|(at, word)| !document[..at].ends_with(in_name) && !document[at + word.len()..].starts_with(in_name))
-}
-
 fn busy() -> HttpError {
     let message = "The server has more requests than it can take. Try again later.";
     HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
@@ -307,15 +297,5 @@ mod tests {
         let _held = busy.enter().await.unwrap();
         assert!(lane(2).enter_within(Duration::ZERO).await.is_ok());
         assert!(lane(1).enter_within(Duration::ZERO).await.is_err());
-    }
-
-    #[test]
-    fn no_mutation_is_taken_for_a_query() {
-        for document in
-            ["mutation{a}", "\u{feff}mutation M{a}", "#x\rmutation($a:Int){a}", "query Q{mutations}mutation@b{a}"]
-        {
-            assert!(may_mutate(document), "{document}");
-        }
-        assert!(!may_mutate("{ permutation __schema { mutationType { name } } }"));
     }
 }

@@ -1,6 +1,6 @@
 //! Runs operations for every transport: within the caller's limits, through admission control, and with statistics.
 
-use super::admission::{Lane, Slot, may_mutate};
+use super::admission::{Lane, Slot};
 use super::context::RequestContext;
 use super::guard;
 use super::occupancy::HolderSlot;
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 use tokio::time::Instant;
 use tracing::Instrument;
-use vivarium_schema::{Code, Database, Message, Request, Response, Subscription, SubscriptionEnd};
+use vivarium_schema::{Code, Database, Message, OperationKind, Request, Response, Subscription, SubscriptionEnd};
 use vivarium_storage::runtime::BoxFuture;
 
 /// What one operation of a caller may use.
@@ -115,7 +115,7 @@ pub async fn execute(
 
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
-    let answer = if request.read_only || !may_mutate(&request.query) {
+    let answer = if request.read_only || request.kind() == Some(OperationKind::Query) {
         let deadline = began + timeout;
         let mut first = Some(Arc::clone(&request));
         let with_time_left = || {

@@ -7,6 +7,7 @@ use crate::import_preview::{ImportParams, Question};
 use bytes::Bytes;
 use serde::Serialize;
 use std::sync::Arc;
+use vivarium_schema::OperationKind;
 use vivarium_schema::{Catalog, Database, Session};
 use vivarium_storage::runtime::BoxFuture;
 
@@ -23,8 +24,8 @@ pub type AdminHandler = Box<dyn Fn(&str, &[u8]) -> Result<AdminOperation, String
 
 /// A decoded request of the admin API.
 pub struct AdminOperation {
-    /// The GraphQL document.
-    pub query: String,
+    /// Whether it is a query or a mutation. `None` if the document has no such operation.
+    pub kind: Option<OperationKind>,
     /// Executes it for a caller. May be called again, to retry.
     pub execute: Box<dyn Fn(Caller) -> BoxFuture<'static, AdminResponse> + Send + Sync>,
 }

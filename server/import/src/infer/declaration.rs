@@ -6,8 +6,8 @@ use crate::read::cell::normalize_name;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fmt::Write;
-use vivarium_schema::catalog::{Scalar, capitalize};
-use vivarium_schema::{Catalog, sdl};
+use vivarium_catalog::catalog::{Scalar, capitalize};
+use vivarium_catalog::{Catalog, sdl};
 
 /// The names that filters use.
 const RESERVED: [&str; 4] = ["and", "or", "not", "isNull"];

@@ -15,8 +15,8 @@ use super::read::{ReadOptions, RowError, stem};
 use std::path::PathBuf;
 use survey::FileSurvey;
 use values::Form;
-use vivarium_schema::catalog::Scalar;
-use vivarium_schema::sdl;
+use vivarium_catalog::catalog::Scalar;
+use vivarium_catalog::sdl;
 
 /// The SDL for files. Those with one name, or all with a `collection`, share a type.
 ///

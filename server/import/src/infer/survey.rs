@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use vivarium_schema::Catalog;
+use vivarium_catalog::Catalog;
 
 /// The most columns. Beyond that, the names of members are data.
 const COLUMNS_MAX: usize = 1_000;

@@ -4,8 +4,8 @@
 
 use crate::read::{ReadOptions, cell::MISSING, datetime, number, tagged};
 use serde_json::{Map, Value};
-use vivarium_schema::catalog::Scalar;
-use vivarium_schema::{Input, scalar};
+use vivarium_catalog::catalog::Scalar;
+use vivarium_catalog::{Input, scalar};
 
 /// The candidates, the narrowest first.
 const SCALARS: [Scalar; 10] = [

@@ -4,10 +4,10 @@ use super::number::{DecimalSeparator, number, proven_separator, whole};
 use super::options::{InputError, ReadOptions};
 use super::{datetime, tagged};
 use serde_json::{Number, Value};
-use vivarium_schema::catalog::{Catalog, Field, FieldKind, Scalar};
-use vivarium_schema::database::bulk::natural_key;
-use vivarium_schema::scalar::Representation;
-use vivarium_schema::{GlobalId, catalog::Collection};
+use vivarium_catalog::catalog::natural_key;
+use vivarium_catalog::catalog::{Catalog, Field, FieldKind, Scalar};
+use vivarium_catalog::scalar::Representation;
+use vivarium_catalog::{GlobalId, catalog::Collection};
 
 /// How a cell's text is parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use super::cell::{CellType, normalize_name};
 use super::options::{InputError, ReadOptions};
-use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Collection, Field, FieldKind};
+use vivarium_catalog::Catalog;
+use vivarium_catalog::catalog::{Collection, Field, FieldKind};
 
 /// The deepest embedded value that a column can address.
 const DEPTH_MAX: usize = 4;
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn columns_find_their_fields() {
-        let catalog = vivarium_schema::sdl::declare(
+        let catalog = vivarium_catalog::sdl::declare(
             r#"type Person @collection { id: ID! sampleNumber: Int name: String! team: Team @relation(inverse: "people") home: Place league: Team @relation }
                type Team @collection { id: ID! slug: String! @unique leagueId: Int @unique people: [Person!]! @relation(inverse: "team") }
                type Place { city: String }"#,

@@ -6,6 +6,7 @@
 use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
 use super::table::NULL;
 use std::io;
+use vivarium_catalog::copy_escape;
 
 /// The cells of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -183,20 +184,21 @@ fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, Cell
         let byte = raw.get(at).copied();
         at += 1;
         match byte {
-            Some(b'\\') if at == raw.len() => {
-                // MySQL escapes a newline within a cell as a backslash followed by the newline.
-                text.push(b'\n');
-                let more = lines.next(&mut raw).map_err(CellError::Io)?;
-                if more.is_none() || raw.len() > RECORD_BYTES_MAX {
-                    return Err(CellError::Open(line, "The backslash at its end escapes nothing.".to_owned()));
+            Some(b'\\') => match copy_escape::decode(&raw[at..]) {
+                Some((letter, bytes)) => {
+                    is_null = letter == b'N' && text.len() == begin;
+                    text.extend_from_slice(if is_null { NULL.as_bytes() } else { std::slice::from_ref(&letter) });
+                    at += bytes;
                 }
-            }
-            Some(b'\\') => {
-                let (letter, bytes) = unescaped(&raw[at..]);
-                is_null = letter == b'N' && text.len() == begin;
-                text.extend_from_slice(if is_null { NULL.as_bytes() } else { std::slice::from_ref(&letter) });
-                at += bytes;
-            }
+                None => {
+                    // MySQL escapes a newline within a cell as a backslash followed by the newline.
+                    text.push(b'\n');
+                    let more = lines.next(&mut raw).map_err(CellError::Io)?;
+                    if more.is_none() || raw.len() > RECORD_BYTES_MAX {
+                        return Err(CellError::Open(line, "The backslash at its end escapes nothing.".to_owned()));
+                    }
+                }
+            },
             Some(byte) if byte != delimiter => text.push(byte),
             end => {
                 ends.push((text.len(), !(is_null && text.len() == begin + NULL.len())));
@@ -213,40 +215,12 @@ fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, Cell
 pub fn has_escapes(text: &str) -> Option<bool> {
     let mut rest = text;
     while let Some(at) = rest.find('\\') {
-        match rest[at + 1..].chars().next() {
-            Some('b' | 'f' | 'n' | 'r' | 't' | 'v' | '\\') => rest = &rest[at + 2..],
+        match rest.as_bytes().get(at + 1) {
+            Some(letter) if copy_escape::is_letter(*letter) => rest = &rest[at + 2..],
             _ => return Some(false),
         }
     }
     (rest.len() < text.len()).then_some(true)
-}
-
-/// The byte that an escape stands for, and how many bytes it has behind its backslash.
-fn unescaped(escape: &[u8]) -> (u8, usize) {
-    let number = |digits: &[u8], radix: u32| {
-        let digits = std::str::from_utf8(digits).ok()?;
-        u32::from_str_radix(digits, radix).ok().and_then(|number| u8::try_from(number).ok())
-    };
-    let digits = |bytes: &[u8], radix: u32, most: usize| {
-        bytes.iter().take(most).take_while(|byte| char::from(**byte).is_digit(radix)).count()
-    };
-    match escape[0] {
-        b'b' => (8, 1),
-        b'f' => (12, 1),
-        b'n' => (b'\n', 1),
-        b'r' => (b'\r', 1),
-        b't' => (b'\t', 1),
-        b'v' => (11, 1),
-        b'0'..=b'7' => {
-            let count = digits(escape, 8, 3);
-            (number(&escape[..count], 8).unwrap_or_default(), count)
-        }
-        b'x' if digits(&escape[1..], 16, 2) > 0 => {
-            let count = 1 + digits(&escape[1..], 16, 2);
-            (number(&escape[1..count], 16).unwrap_or_default(), count)
-        }
-        letter => (letter, 1),
-    }
 }
 
 fn unclosed() -> String {

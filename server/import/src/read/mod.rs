@@ -29,8 +29,8 @@ use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::io::{self, Read};
 use table::Table;
-use vivarium_schema::Catalog;
-use vivarium_schema::catalog::Collection;
+use vivarium_catalog::Catalog;
+use vivarium_catalog::catalog::Collection;
 
 /// A record and its line number.
 #[derive(Clone, Debug, PartialEq)]

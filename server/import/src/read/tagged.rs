@@ -3,7 +3,7 @@
 use base64::Engine;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
-use vivarium_schema::catalog::Scalar;
+use vivarium_catalog::catalog::Scalar;
 
 /// Removes type tags recursively.
 pub fn plain(value: Value) -> Value {

@@ -18,7 +18,7 @@ type Home { city: String zip: String }
 type Team @collection { id: ID! slug: String! @unique }
 "#;
 
-static CATALOG: LazyLock<Catalog> = LazyLock::new(|| vivarium_schema::sdl::declare(SCHEMA, None).unwrap());
+static CATALOG: LazyLock<Catalog> = LazyLock::new(|| vivarium_catalog::sdl::declare(SCHEMA, None).unwrap());
 
 /// What became of a file: its rows, the lines that were refused, and why nothing more was read.
 #[derive(Debug, Default)]

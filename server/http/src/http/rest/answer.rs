@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 use vivarium_schema::Code;
+use vivarium_schema::database::VersionedRecord;
 
 /// Proxies refuse responses whose headers pass 4 KiB.
 const LINK_BYTES_MAX: usize = 2_000;
@@ -63,8 +64,6 @@ struct PageInfo {
 #[serde(rename_all = "camelCase")]
 struct Payload<'a> {
     #[serde(borrow)]
-    record: Option<&'a RawValue>,
-    #[serde(borrow)]
     records: Option<&'a RawValue>,
     affected_count: Option<u64>,
 }
@@ -78,7 +77,13 @@ impl Answer {
     ///
     /// # Errors
     /// 404 and 412 of a read.
-    pub fn of(request: &RestRequest, action: Action, type_name: &str, body: &[u8]) -> Result<Answer, HttpError> {
+    pub fn of(
+        request: &RestRequest,
+        action: Action,
+        type_name: &str,
+        response: &vivarium_schema::Response,
+    ) -> Result<Answer, HttpError> {
+        let body = &response.body;
         let missing = || missing_record(type_name, format!("There is no {type_name} with this id."));
         match action {
             Action::ListRelated => {
@@ -87,9 +92,9 @@ impl Answer {
             }
             Action::List => Ok(page(request, &roots(body).result.expect("a connection is never null"))),
             Action::Get => {
-                conditional(request, record(request, StatusCode::OK, roots(body).result.ok_or_else(missing)?))
+                conditional(request, record(request, StatusCode::OK, response.record(&["result"]).ok_or_else(missing)?))
             }
-            _ => Ok(written(request, roots(body))),
+            _ => Ok(written(request, response)),
         }
     }
 
@@ -143,10 +148,14 @@ fn page(request: &RestRequest, page: &Page<'_>) -> Answer {
 }
 
 /// The payload decides the status, not the action: a replay may be that of the other half of a `PUT`.
-fn written(request: &RestRequest, roots: Roots<Payload<'_>>) -> Answer {
-    let status = if roots.created.is_some() { StatusCode::CREATED } else { StatusCode::OK };
+fn written(request: &RestRequest, response: &vivarium_schema::Response) -> Answer {
+    let roots: Roots<Payload<'_>> = roots(&response.body);
+    let (status, root) =
+        if roots.created.is_some() { (StatusCode::CREATED, "created") } else { (StatusCode::OK, "result") };
+    if let Some(one) = response.record(&[root, "record"]) {
+        return record(request, status, one);
+    }
     match roots.created.or(roots.result).expect("a payload is never null") {
-        Payload { record: Some(one), .. } => record(request, status, one),
         Payload { records: Some(many), .. } => Answer::new(status, many.get()),
         Payload { affected_count: Some(count), .. } => Answer::new(status, format!("{{\"affectedCount\":{count}}}")),
         _ if request.prefers_minimal && request.method != Method::DELETE => {
@@ -157,17 +166,13 @@ fn written(request: &RestRequest, roots: Roots<Payload<'_>>) -> Answer {
     }
 }
 
-fn record(request: &RestRequest, status: StatusCode, record: &RawValue) -> Answer {
-    let parts = record.get().strip_prefix(r#"{"_version":{"version":""#).and_then(|rest| rest.split_once(r#""},"#));
-    let (version, members) = parts.expect("the version is selected first");
-    let body = format!("{{{members}");
-    let tag = entity_tag(version, body.as_bytes(), request.encoding);
-    let answer = Answer::new(status, body).with(header::ETAG, &tag);
-    if status != StatusCode::CREATED {
-        return answer;
+fn record(request: &RestRequest, status: StatusCode, record: VersionedRecord) -> Answer {
+    let tag = entity_tag(format_args!("{:016}", record.version.0), record.json.as_bytes(), request.encoding);
+    let answer = Answer::new(status, record.json).with(header::ETAG, &tag);
+    match record.id.filter(|_| status == StatusCode::CREATED) {
+        Some(id) => answer.with(header::LOCATION, &format!("{}/{id}", request.collection_path)),
+        None => answer,
     }
-    let (id, _) = members.strip_prefix(r#""id":""#).and_then(|rest| rest.split_once('"')).expect("the id comes next");
-    answer.with(header::LOCATION, &format!("{}/{id}", request.collection_path))
 }
 
 fn conditional(request: &RestRequest, answer: Answer) -> Result<Answer, HttpError> {

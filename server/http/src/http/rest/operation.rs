@@ -13,10 +13,11 @@ use crate::http::response::HttpError;
 use poem::http::Method;
 use serde_json::{Map, Value, json};
 use vivarium_schema::catalog::{Collection, Field, Scalar};
+use vivarium_schema::database::VersionedRecord;
 use vivarium_schema::{Catalog, Code, GlobalId, did_you_mean};
 
 /// Selected in front of a single record, for its `ETag`, and taken out of the answer again.
-const VERSION_SELECTION: &str = "_version: _meta { version }";
+const VERSION_SELECTION: &str = VersionedRecord::SELECTION;
 
 pub const LIST_PARAMETERS: [&str; 12] = [
     "where",

@@ -140,7 +140,7 @@ impl Exchange<'_> {
                 problem.locate(&request.body, &origins);
                 problem.into_response(request_id)
             }
-            None => Answer::of(request, action, &type_name, &answer.body)?.into_response(request_id),
+            None => Answer::of(request, action, &type_name, &answer)?.into_response(request_id),
         };
         if let Some(reservation) = reservation {
             response.extensions_mut().insert(reservation);
