@@ -138,7 +138,7 @@ impl AddressBook {
             return;
         }
         sometimes("a node is reached at the address that it gave itself");
-        tracing::info!(node, address, registered, "a node is reached where the directory here does not have it");
+        tracing::info!(node, address, registered, "using a peer address that is not in the local member table");
         learned.insert(node, LearnedAddress { address: address.to_owned(), registered });
         let mut peers: BTreeMap<u64, String> =
             network.transport.peers().into_iter().map(|peer| (peer.node, peer.address)).collect();

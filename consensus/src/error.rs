@@ -24,7 +24,7 @@ pub enum Error {
     #[error("too few replicas of {0} can be reached")]
     ShardsUnavailable(ShardSet),
     /// The node reopened to install a snapshot, or the replicas no longer have its snapshot's key-value pairs. Nothing was written: retry the transaction.
-    #[error("the node was opened again meanwhile")]
+    #[error("the node was reopened meanwhile")]
     Reopened,
     /// The commit was submitted and no result arrived: it may or may not have been committed.
     #[error("the outcome of the commit is unknown")]

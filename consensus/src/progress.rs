@@ -135,7 +135,7 @@ impl Progress {
     /// The store is durable up to `position`.
     pub fn checkpointed(&self, position: Position) {
         let before = self.checkpoint.swap(position.index, Ordering::AcqRel);
-        assert!(before <= position.index, "a checkpoint does not go back");
+        assert!(before <= position.index, "the checkpoint never decreases");
         self.checkpoint_version.store(position.version.0, Ordering::Release);
     }
 
@@ -256,7 +256,7 @@ impl Progress {
         let mut waiting = self.waiting();
         self.sole_leader.store(false, Ordering::Release);
         if !matches!(waiting.state, NodeState::Stopped(_)) {
-            tracing::error!(%reason, "the node stops");
+            tracing::error!(%reason, "stopping the node");
             waiting.state = NodeState::Stopped(reason);
         }
         waiting.end();
@@ -292,7 +292,7 @@ impl Progress {
 
     /// The error to return for calls on a stopped or closing node.
     pub fn stop_error(&self) -> Error {
-        self.check().err().unwrap_or_else(|| Error::Stopped("a part of it ended".to_owned()))
+        self.check().err().unwrap_or_else(|| Error::Stopped("one of its tasks exited".to_owned()))
     }
 
     /// # Errors

@@ -119,7 +119,7 @@ fn key_names(catalog: &Catalog, collection: &Collection) -> String {
 pub(crate) fn global_id(collection: &Collection, input: &Input, path: &InputPath<'_>) -> Result<DocumentId, ApiError> {
     parse(collection, input).ok_or_else(|| {
         let message =
-            format!("{} is no id of {}: use one that the server gave.", scalar::found(input), collection.name);
+            format!("{} is not an id of {}: use one that the server gave.", scalar::found(input), collection.name);
         path.fail(Code::BadUserInput, message)
     })
 }
@@ -175,6 +175,6 @@ fn key_value(
             let target = catalog.collection(target).expect("a relation leads to a collection");
             global_id(target, input, path).map(Value::Uuid)
         }
-        _ => Err(path.fail(Code::BadUserInput, format!("{owner}.{name} is no key."))),
+        _ => Err(path.fail(Code::BadUserInput, format!("{owner}.{name} is not a key."))),
     }
 }

@@ -40,7 +40,7 @@ impl AtomicFile {
         // Replace a symbolic link's target, not the link.
         let target = if to.exists() { to.canonicalize().map_err(failed)? } else { to.to_path_buf() };
         let name = target.file_name().filter(|_| !target.is_dir()).ok_or_else(|| {
-            CliError::new(Exit::Usage, format!("{} is a folder. Name the file that is to be written.", to.display()))
+            CliError::new(Exit::Usage, format!("{} is a folder. Specify an output file.", to.display()))
         })?;
         let mut unfinished = name.to_os_string();
         unfinished.push(".unfinished");
@@ -54,7 +54,7 @@ impl AtomicFile {
         let file =
             OpenOptions::new().write(true).create(true).truncate(false).mode(mode).open(&path).map_err(failed)?;
         if file.try_lock().is_err() {
-            let message = format!("Another command is writing {}. Wait for it, or name another file.", to.display());
+            let message = format!("Another command is writing {}. Wait for it, or choose another file.", to.display());
             return Err(CliError::new(Exit::File, message));
         }
         files.paths.insert(path.clone());
@@ -112,7 +112,8 @@ fn files() -> MutexGuard<'static, Files> {
 
 fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), CliError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| CliError::new(Exit::File, format!("Cannot take signals: {error}.")))?;
+    let runtime =
+        runtime.map_err(|error| CliError::new(Exit::File, format!("Cannot install signal handlers: {error}.")))?;
     let mut ends = {
         let _entered = runtime.enter();
         ShutdownSignal::install(false)?

@@ -28,7 +28,7 @@ pub async fn watch(folder: PathBuf, metrics: Arc<Metrics>) {
             metrics.disk_free_bytes.set(i64::try_from(space.free).unwrap_or(i64::MAX));
             if space.wants_warning(&mut warned) {
                 let Space { free, total } = space;
-                tracing::warn!(free, total, folder = %folder.display(), "the disk is nearly full: a full one stops the node");
+                tracing::warn!(free, total, folder = %folder.display(), "the disk is nearly full: the node stops when it is full");
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;

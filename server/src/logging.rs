@@ -55,12 +55,12 @@ fn filter(text: &str) -> Result<EnvFilter, String> {
         |part: &&str| !part.is_empty() && part.chars().all(|letter| letter.is_alphanumeric() || "_:-".contains(letter));
     if let Some(word) = text.split(',').map(str::trim).filter(is_word).find(|word| !is_known(word)) {
         return Err(format!(
-            "The log filter \"{text}\" cannot be read: \"{word}\" is no level. Levels are {}. One part of the program takes its own \
+            "The log filter \"{text}\" is invalid: \"{word}\" is not a level. Levels are {}. Set the level of one module \
              with NAME=LEVEL, as in \"info,vivarium_consensus=debug\".",
             LEVELS.join(", ")
         ));
     }
-    EnvFilter::try_new(text).map_err(|error| format!("The log filter \"{text}\" cannot be read: {error}."))
+    EnvFilter::try_new(text).map_err(|error| format!("The log filter \"{text}\" is invalid: {error}."))
 }
 
 #[cfg(test)]
@@ -84,6 +84,6 @@ mod tests {
         for bad in ["inof", "wran", "info,debgu", "vivarium=inof", "verbose"] {
             assert!(filter(bad).is_err(), "{bad}");
         }
-        insta::assert_snapshot!(filter("info,wran").unwrap_err(), @r#"The log filter "info,wran" cannot be read: "wran" is no level. Levels are off, error, warn, info, debug, trace. One part of the program takes its own with NAME=LEVEL, as in "info,vivarium_consensus=debug"."#);
+        insta::assert_snapshot!(filter("info,wran").unwrap_err(), @r#"The log filter "info,wran" is invalid: "wran" is not a level. Levels are off, error, warn, info, debug, trace. Set the level of one module with NAME=LEVEL, as in "info,vivarium_consensus=debug"."#);
     }
 }

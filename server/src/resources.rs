@@ -55,21 +55,13 @@ impl Resources {
         settings.http.long_queries_max = Some(shares.long_queries);
         let Resources { files, memory_bytes } = self;
         let Budgets { store_files, connections, answers_bytes, long_queries } = shares;
-        tracing::info!(
-            files,
-            store_files,
-            connections,
-            memory_bytes,
-            answers_bytes,
-            long_queries,
-            "taken of the machine"
-        );
+        tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, long_queries, "resource limits");
         if connections < wanted {
             tracing::warn!(
                 connections,
                 wanted,
                 files,
-                "fewer connections than http.connections_max: more need a higher limit of open files (ulimit -n)"
+                "connections are limited to fewer than http.connections_max: raise the open file limit (ulimit -n)"
             );
         }
     }
@@ -103,7 +95,7 @@ fn raise_files(wanted: u64) -> u64 {
     match setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum }) {
         Ok(()) => raised,
         Err(error) => {
-            tracing::warn!(%error, files = current, "the limit of open files cannot be raised");
+            tracing::warn!(%error, files = current, "cannot raise the open file limit");
             current
         }
     }

@@ -103,7 +103,10 @@ impl SchemaFile {
         }
         let breaks = |at: &&String| applied.changes.iter().any(|change| change.coordinate == **at);
         for at in self.accept.iter().filter(|at| !breaks(at)) {
-            tracing::warn!(at, "nothing changes there: leave out --accept, before it lets a later change pass");
+            tracing::warn!(
+                at,
+                "nothing changes at these coordinates: remove --accept, or it may let a later change through"
+            );
         }
         if !applied.changes.is_empty() {
             tracing::info!(schema = self.name, version = applied.version, "schema applied");

@@ -141,7 +141,7 @@ async fn serve(
     // Also after a failure: a clean close spares the next start a replay.
     let closed = node.close().await;
     ended?;
-    closed.map_err(|error| CliError::new(Exit::Stopped, format!("The node did not close in order: {error}.")))
+    closed.map_err(|error| CliError::new(Exit::Stopped, format!("The node did not shut down cleanly: {error}.")))
 }
 
 async fn serve_node(
@@ -298,7 +298,7 @@ async fn apply(
         return applied;
     }
     if database.served() > 0 && state.database().is_none() {
-        tracing::info!("the schema is being changed: requests are answered under the old one until that is done");
+        tracing::info!("the schema is being changed: requests use the old one until the change is complete");
         state.open(database.clone());
     }
     applying.await
@@ -308,8 +308,8 @@ async fn listen(address: SocketAddr, option: &str) -> Result<TcpListener, CliErr
     vivarium_http::bind(address).await.map_err(|BindError { in_use, source }| {
         let message = if in_use {
             format!(
-                "Port {} on {} is in use. Stop the program that listens there, or choose another port with {option} {}:0, \
-                 which takes any free one.",
+                "Port {} on {} is in use. Stop the program that uses it, or choose another port with {option} {}:0, \
+                 which picks a free one.",
                 address.port(),
                 address.ip(),
                 address.ip()
@@ -333,8 +333,8 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliErro
         // A close error must not mask the usage error.
         let _ = node.close().await;
         let message = format!(
-            "The data folder {} holds node {} of a cluster of several nodes. Say with --cluster-listen HOST:PORT where \
-             it listens for the others.",
+            "The data folder {} holds node {} of a multi-node cluster. Pass --cluster-listen HOST:PORT, the address on which \
+             it listens for other nodes.",
             settings.data.display(),
             status.node
         );
@@ -342,7 +342,7 @@ async fn open(settings: &Settings, options: NodeOptions) -> Result<Node, CliErro
     }
     tracing::info!(data = %settings.data.display(), node = status.node, version = status.version.0, "data folder open");
     if settings.cluster.is_none() && node.token().is_ok_and(|token| token.is_some()) {
-        tracing::warn!("other nodes cannot join: no --cluster-listen says where this one listens for them");
+        tracing::warn!("other nodes cannot join: --cluster-listen is not set");
     }
     Ok(node)
 }
@@ -361,7 +361,7 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
     let dir = dir.display();
     let message = match error {
         vivarium_consensus::Error::Storage(Storage::Locked { .. }) => format!(
-            "The data folder {dir} is in use by another process. Stop that one, or choose another folder with --data."
+            "The data folder {dir} is in use by another process. Stop that process, or choose another folder with --data."
         ),
         vivarium_consensus::Error::Storage(error @ Storage::Newer { .. }) => format!(
             "The data folder {dir} needs a newer release than this one, {}: {error}. Nothing was changed. Serve it with the \
@@ -379,11 +379,11 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
              with --data."
         ),
         vivarium_consensus::Error::Storage(error @ Storage::Corrupt { .. }) => format!(
-            "The data folder {dir} is damaged: {error}. Nothing was changed. Keep a copy of the folder, and look at the disk."
+            "The data folder {dir} is damaged: {error}. Nothing was changed. Keep a copy of the folder, and check the disk."
         ),
         vivarium_consensus::Error::Listen { address, reason } => {
             let message = format!(
-                "Cannot listen on {address} for other nodes: {reason}. Stop the program that listens there, or choose \
+                "Cannot listen on {address} for other nodes: {reason}. Stop the program that uses it, or choose \
                  another address with --cluster-listen."
             );
             return CliError::new(Exit::Address, message);
@@ -434,12 +434,12 @@ async fn supervise(node: Node, mut signals: ShutdownSignal, stop: watch::Sender<
         reason = node.stopped() => StopReason::Node(reason),
     };
     match &reason {
-        StopReason::Signal(name) => tracing::info!(signal = name, "stopping: finishing requests under way"),
+        StopReason::Signal(name) => tracing::info!(signal = name, "stopping: finishing in-flight requests"),
         StopReason::Node(reason) => tracing::error!(reason, "the node stopped by itself"),
     }
     stop.send_replace(Some(reason));
     let name = signals.next().await;
-    tracing::warn!(signal = name, "stopping at once");
+    tracing::warn!(signal = name, "stopping immediately");
     std::process::exit(EXIT_AT_ONCE);
 }
 

@@ -19,7 +19,8 @@ impl ShutdownSignal {
     /// # Errors
     /// When a handler or the thread cannot be created.
     pub fn install(until_input_ends: bool) -> Result<ShutdownSignal, CliError> {
-        let failed = |error: std::io::Error| CliError::new(Exit::File, format!("Cannot take signals: {error}."));
+        let failed =
+            |error: std::io::Error| CliError::new(Exit::File, format!("Cannot install signal handlers: {error}."));
         let take = |kind| signal(kind).map_err(failed);
         let input = until_input_ends.then(read_to_end).transpose().map_err(failed)?;
         Ok(ShutdownSignal {

@@ -64,7 +64,7 @@ impl SqlListener {
                 () = acceptor.service.stopping() => break,
             };
             if let Err(error) = accepted.and_then(|(stream, client)| acceptor.start(&self, stream, client)) {
-                tracing::warn!(%error, "SQL connection not accepted");
+                tracing::warn!(%error, "cannot accept a SQL connection");
                 sleep(ACCEPT_RETRY).await;
             }
         }

@@ -35,7 +35,8 @@ pub async fn audit(
     }
     if !handle.declared {
         if known.has_answers() {
-            let detail = format!("the schema is gone, and calls were answered, up to version {}", known.acknowledged);
+            let detail =
+                format!("the schema is gone, although calls were acknowledged up to version {}", known.acknowledged);
             muted_checkers::unless_muted(Err(Violation::new("durability", "lost", detail)))?;
         }
         return Ok(Audited::Sound(Vec::new()));
@@ -117,7 +118,7 @@ async fn read_all(
     if interrupted() {
         return Ok(None);
     }
-    let reply = reply.ok_or_else(|| Violation::new("recovery", "hangs", "a read of everything was not answered"))?;
+    let reply = reply.ok_or_else(|| Violation::new("recovery", "hangs", "a full read was not answered"))?;
     let reply = reply.map_err(|error| Violation::new("state", "malformed-answer", error))?;
     if !reply.errors.is_empty() {
         return Err(Violation::new("recovery", "unreadable", format!("a read of everything: {:?}", reply.errors)));

@@ -303,7 +303,11 @@ impl MachineSlot {
         let since = *self.sync_failed_at.get_or_insert(now());
         let goes_on = matches!(&self.state, State::Up(handle) if handle.stopped().is_none());
         if goes_on && !self.machine.is_paused() && now() - since > STOP_TIME_MAX {
-            let detail = format!("an fsync failed on {} {:?} ago, and it goes on", self.machine.name(), now() - since);
+            let detail = format!(
+                "an fsync failed on {} {:?} ago, and the node is still running",
+                self.machine.name(),
+                now() - since
+            );
             muted_checkers::unless_muted(Err(Violation::new("liveness", "went-on", detail)))?;
         }
         Ok(())

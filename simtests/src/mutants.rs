@@ -62,7 +62,7 @@ const FILE: &str = include_str!("../mutants.toml");
 
 /// All planted bugs. A bug has one entry for each profile and workload in which it must be caught.
 pub fn all() -> Vec<Mutant> {
-    toml::from_str::<File>(FILE).expect("the file is part of this program").mutant
+    toml::from_str::<File>(FILE).expect("the embedded file is valid").mutant
 }
 
 /// Returns the text of the file with these bugs' seeds replaced. Comments and other entries are kept.

@@ -68,5 +68,5 @@ pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf> {
 pub(crate) fn scratch() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     let folder = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() };
-    folder.expect("the system has a place for a test's files")
+    folder.expect("a temporary folder can be created")
 }

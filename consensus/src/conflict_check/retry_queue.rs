@@ -185,7 +185,7 @@ impl Queue {
             if alone && !self.holders.is_empty() {
                 break;
             }
-            let next = self.waiting.pop_front().expect("it was looked at");
+            let next = self.waiting.pop_front().expect("the entry was just inspected");
             // Skip a waiter that has timed out.
             if next.wake.send(()).is_err() {
                 continue;

@@ -32,7 +32,7 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
                 sometimes("a node is found at an address that the operator named");
                 node.address_book.learn(id, address);
             }
-            Err(error) => tracing::debug!(address, error, "no node of the cluster is there"),
+            Err(error) => tracing::debug!(address, error, "no cluster node found at this address"),
         }
     }
     None
@@ -40,7 +40,7 @@ pub(crate) async fn discover_peers(node: &RunningNode, addresses: &[String]) -> 
 
 fn duplicate(id: u64, address: &str) -> String {
     format!(
-        "node {id} runs at {address} already, so that this data folder is a copy of its folder. Two processes under one number \
+        "node {id} runs at {address} already, so this data folder is a copy of its folder. Two processes under one number \
          could vote twice: serve only one of them. Move the other folder aside, and keep it until its writes are known to be \
          elsewhere. For one more node, run `vivarium cluster join` with a new, empty folder"
     )

@@ -60,13 +60,13 @@ impl FromStr for Token {
 
     fn from_str(text: &str) -> Result<Token, String> {
         let word = text.trim().strip_prefix(PREFIX).ok_or("a join token begins with \"vivarium-\"")?;
-        let bytes = URL_SAFE_NO_PAD.decode(word).map_err(|_| "the join token holds a character that none has")?;
+        let bytes = URL_SAFE_NO_PAD.decode(word).map_err(|_| "the join token contains an invalid character")?;
         if bytes.len() != BYTES {
             return Err("the join token is too short or too long: copy all of it".into());
         }
         let (content, sum) = bytes.split_at(BYTES - 4);
         if crc32c::crc32c(content).to_le_bytes() != sum {
-            return Err("the join token was not copied right: its checksum does not fit".into());
+            return Err("the join token was not copied correctly: its checksum does not match".into());
         }
         let cluster = Uuid::from_slice(&content[..16]).map_err(|error| error.to_string())?;
         let secret = content[16..].try_into().map_err(|_| "the join token has no secret")?;

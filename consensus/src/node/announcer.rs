@@ -48,7 +48,7 @@ pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others:
                         sometimes("a node is told that it was removed");
                         node.progress.stop(reason);
                     }
-                    Err(error) => tracing::debug!(%error, "the others do not know where this node is"),
+                    Err(error) => tracing::debug!(%error, "could not announce this node's address"),
                 }
                 if let Err(error) = levels.refresh(&node).await {
                     tracing::debug!(%error, "feature levels could not be recorded");

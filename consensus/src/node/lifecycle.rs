@@ -144,7 +144,7 @@ impl NodeLifecycle {
         let Some(tasks) = running.take_tasks() else { return false };
         let status = running.status();
         self.state.send_replace(State::Reopening(Box::new(status.clone().without_role())));
-        tracing::info!("the node is opened again to install a checkpoint or to replace its store");
+        tracing::info!("reopening the node to install a checkpoint or replace its store");
         let opened = async {
             let [applier, driver] = tasks;
             for task in [driver, applier] {
@@ -165,9 +165,9 @@ impl NodeLifecycle {
             Err(error) => {
                 let reason = match error {
                     Error::Stopped(reason) => reason,
-                    error => format!("it could not be opened again: {error}"),
+                    error => format!("it could not be reopened: {error}"),
                 };
-                tracing::error!(%reason, "the node stops");
+                tracing::error!(%reason, "stopping the node");
                 let stopped = Status { stopped: Some(reason.clone()), ..status.without_role() };
                 self.state.send_replace(State::Stopped(Box::new(stopped), reason));
                 false

@@ -69,7 +69,7 @@ impl InboundHandler for RpcServer {
         for (group, bytes) in messages {
             match Message::decode(&bytes, from, self.id) {
                 Ok(message) => node.notify(DriverMessage::Message(group, message)),
-                Err(error) => tracing::warn!(from, error, "a message of another node cannot be read"),
+                Err(error) => tracing::warn!(from, error, "cannot decode a message from a peer"),
             }
         }
     }
@@ -78,7 +78,7 @@ impl InboundHandler for RpcServer {
         // A reopening node learns of its removal from its next announcement.
         let Ok(node) = self.node() else { return };
         sometimes("a node is told that it was removed as it happens");
-        tracing::warn!(by, "another node says that this one was removed");
+        tracing::warn!(by, "a peer reports that this node was removed");
         node.progress.stop(REMOVED.into());
     }
 

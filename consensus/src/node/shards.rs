@@ -141,7 +141,7 @@ async fn next_round(lifecycle: &Weak<NodeLifecycle>) -> Option<Arc<RunningNode>>
 /// Lets go of the node, which may have to reopen, and waits for the next round.
 async fn pace(round: Result<Pace>, node: Arc<RunningNode>) {
     drop(node);
-    match round.inspect_err(|error| tracing::debug!(%error, "work on shards is put off")) {
+    match round.inspect_err(|error| tracing::debug!(%error, "shard work is postponed")) {
         Ok(Pace::Busy) => tokio::task::yield_now().await,
         Ok(Pace::Idle) | Err(_) => sleep(ROUND_INTERVAL).await,
     }

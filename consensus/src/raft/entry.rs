@@ -48,7 +48,7 @@ pub(super) fn to_log(entry: &Entry) -> Bytes {
             payload.extend_from_slice(&entry.data);
             payload.into()
         }
-        EntryType::EntryConfChange => unreachable!("changes of voters are proposed in their second version only"),
+        EntryType::EntryConfChange => unreachable!("configuration changes are proposed only as ConfChangeV2"),
     }
 }
 

@@ -363,7 +363,7 @@ impl Group {
             && log.persisted == log.last_index()
             && let Err(error) = self.raw.campaign()
         {
-            tracing::warn!(%error, "an election could not begin");
+            tracing::warn!(%error, "could not start an election");
         }
     }
 
@@ -382,7 +382,7 @@ impl Group {
         }
         self.truncate_append(&mut message);
         if let Err(error) = self.raw.step(message) {
-            tracing::debug!(%error, "a message was not taken");
+            tracing::debug!(%error, "Raft rejected a message");
         }
         // raft-rs 0.7.0 may set the next entry for a follower at or below one that it is known to have (its #557).
         for (_, progress) in self.raw.raft.mut_prs().iter_mut() {
@@ -403,7 +403,7 @@ impl Group {
             if front.number > number && front.writes {
                 break;
             }
-            let front = self.unsynced.pop_front().expect("it was looked at");
+            let front = self.unsynced.pop_front().expect("the entry was just inspected");
             durable = Some(front.number);
             messages.extend(front.messages);
         }
@@ -450,5 +450,5 @@ impl Group {
 
 fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("a panic without words").to_owned()
+    text.unwrap_or("a panic without a message").to_owned()
 }

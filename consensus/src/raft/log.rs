@@ -132,7 +132,7 @@ impl Storage for RaftStorage {
         if low <= self.first.0 {
             return Err(StorageError::Compacted.into());
         }
-        assert!(high <= self.last.0 + 1, "entries up to {high} are asked for, the last is {}", self.last.0);
+        assert!(high <= self.last.0 + 1, "entries up to {high} were requested, but the last is {}", self.last.0);
         let entries = match max_size.into() {
             // In raft-rs 0.7.0, reads for replication are async-capable; the other bounded reads fetch entries to
             // apply.

@@ -107,7 +107,7 @@ impl Group {
             let mut state = None;
             for single in change.changes {
                 let change = ConfChangeV2 { changes: vec![single].into(), ..ConfChangeV2::default() };
-                state = Some(group.raw.apply_conf_change(&change).expect("a leader proposes only what can be made"));
+                state = Some(group.raw.apply_conf_change(&change).expect("a leader proposes only valid changes"));
             }
             group.trace_reconfigured(&before);
             let mut state = state.expect("a leader proposes one step at least");

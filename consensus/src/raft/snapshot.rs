@@ -53,7 +53,7 @@ impl Group {
             let snapshot = match log::snapshot(meta) {
                 Ok(snapshot) => snapshot,
                 Err(reason) => {
-                    tracing::error!(%reason, "a checkpoint has no configuration that can be read");
+                    tracing::error!(%reason, "a checkpoint has no readable configuration");
                     return false;
                 }
             };
@@ -62,7 +62,7 @@ impl Group {
             message.to = group.options.node;
             message.set_snapshot(snapshot);
             if let Err(error) = group.raw.step(message) {
-                tracing::debug!(%error, "a checkpoint was not taken");
+                tracing::debug!(%error, "Raft rejected a checkpoint");
             }
             group.raw.snap().is_some()
         })

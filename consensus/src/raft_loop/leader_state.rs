@@ -103,7 +103,7 @@ impl LeaderState {
             tracing::warn!(
                 ahead_s = ahead / 1_000_000,
                 "the newest commit is later than this node's clock: one of the clocks was wrong when it was written, or this one is \
-                 now. Until it gets there, commits carry the wrong time"
+                 now. Until the clock catches up, commits carry the wrong time"
             );
             sometimes("versions are ahead of the clock");
         }

@@ -21,6 +21,6 @@ pub(crate) struct NoPeers;
 
 impl MessageSink for NoPeers {
     fn send(&self, group: GroupId, message: Message) {
-        tracing::debug!(group = group.0, to = message.to(), "no way to a peer");
+        tracing::debug!(group = group.0, to = message.to(), "no transport to a peer");
     }
 }

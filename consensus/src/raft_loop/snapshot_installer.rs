@@ -126,7 +126,7 @@ impl SnapshotInstaller {
         if group.offer_snapshot(required, &fetched.meta)? {
             (self.completed, self.taken) = (None, true);
         } else {
-            tracing::info!(index = fetched.meta.position.index, "a checkpoint came that is of no use any more");
+            tracing::info!(index = fetched.meta.position.index, "discarding an obsolete checkpoint");
             self.discard();
         }
         Ok(())
@@ -138,7 +138,7 @@ impl SnapshotInstaller {
             && let Err(error) = fetcher.folder.discard()
         {
             // It is tried again before the next one is fetched.
-            tracing::warn!(%error, "a checkpoint that is of no use could not be removed");
+            tracing::warn!(%error, "could not remove an obsolete checkpoint");
         }
     }
 }

@@ -116,7 +116,7 @@ async fn first_map(node: &Arc<RunningNode>, transaction: &mut Transaction) -> Re
     let mut survey = node.shards.survey(0, None, |_| false).await?;
     let silent: Vec<u64> = ids.iter().copied().filter(|id| !survey.0.contains_key(id)).collect();
     if !silent.is_empty() {
-        return refuse(&silent, "every node must be reachable when data is first spread; start or remove these");
+        return refuse(&silent, "every node must be reachable when data is first sharded; start or remove these");
     }
     transaction.require_level(FeatureLevel::SHARDS)?;
     let mut placement = |id: &u64| Some((*id, Placement { zone: survey.0.remove(id)?.zone, is_leaving: false }));

@@ -74,7 +74,7 @@ impl Mover {
         // Among equals, different nodes take different sources.
         let best = offers.max_by_key(|(peer, held)| (held.len(), id.wrapping_sub(*peer)));
         let Some((source, shards)) = best else { return Ok(Pace::Idle) };
-        tracing::info!(source, %shards, "shards are copied");
+        tracing::info!(source, %shards, "copying shards");
         fatal(node, node.shards.assign(|holdings| holdings.held | shards))?;
         self.source = Some(source);
         Ok(Pace::Busy)
@@ -98,7 +98,7 @@ impl Mover {
                 ChunkOutcome::TooNew(index) => node.progress.wait_for_index(index, deadline).await?,
                 ChunkOutcome::Completed => {
                     sometimes("shards are copied");
-                    tracing::info!(%shards, "shards have arrived");
+                    tracing::info!(%shards, "finished copying shards");
                     return Ok(Pace::Busy);
                 }
                 ChunkOutcome::Imported | ChunkOutcome::Stale => return Ok(Pace::Busy),
@@ -133,7 +133,7 @@ async fn release(node: &Arc<RunningNode>) -> Result<Pace> {
         return Ok(Pace::Idle);
     }
     sometimes("shards are released");
-    tracing::info!(%shards, "shards are released");
+    tracing::info!(%shards, "releasing shards");
     fatal(node, node.shards.assign(|holdings| holdings.held - shards)).map(|()| Pace::Busy)
 }
 

@@ -73,7 +73,7 @@ impl Planner {
             if ends_copy && next_step(map, &recently_healthy).as_ref() != Some(&step) {
                 break;
             }
-            tracing::debug!(?step, "the shard map changes");
+            tracing::debug!(?step, "changing the shard map");
             map.apply(&step);
         }
     }

@@ -32,7 +32,7 @@ pub(crate) async fn fetch_store(fetcher: &SnapshotFetcher, options: &NodeOptions
         return Ok(false);
     }
     let Some((at_least, reason)) = required_snapshot(folder, options)? else { return Ok(false) };
-    tracing::error!(%reason, at_least, ?peers, "the store is fetched from a peer");
+    tracing::error!(%reason, at_least, ?peers, "fetching the store from a peer");
     let fetched = fetch(fetcher, peers, at_least, &reason).await?;
     let index = fetched.meta.position.index;
     adopt(folder, options, fetched).await?;
@@ -77,14 +77,14 @@ async fn fetch(fetcher: &SnapshotFetcher, peers: &[u64], at_least: u64, reason: 
             match fetcher.fetch(required, &AtomicU64::new(*peer)).await {
                 Ok(fetched) => return Ok(fetched),
                 Err(error) => {
-                    tracing::warn!(peer, %error, "a peer gave no checkpoint");
+                    tracing::warn!(peer, %error, "a peer did not supply a checkpoint");
                     last = format!("node {peer}: {error}");
                 }
             }
         }
         sleep(RETRY_INTERVAL).await;
     }
-    Err(Error::Stopped(format!("{reason}; no peer gave a checkpoint in its place, the last being {last}")))
+    Err(Error::Stopped(format!("{reason}; no peer supplied a checkpoint to replace it; last error: {last}")))
 }
 
 /// Sets an unreadable store aside, and commits to the fetched snapshot with a checkpoint record.
@@ -107,6 +107,6 @@ async fn adopt(folder: &Arc<DataFolder>, options: &NodeOptions, fetched: Fetched
     wal.append(GROUP, records, Box::new(move |written| drop(done.send(written))));
     let written = durable.await;
     wal.close();
-    written.map_err(|_| Error::Stopped("the log has ended".to_owned()))??;
+    written.map_err(|_| Error::Stopped("the log is closed".to_owned()))??;
     Ok(())
 }

@@ -69,8 +69,8 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
 pub(crate) fn lost_log_and_secret(folder: &DataFolder, node: u64) -> Result<()> {
     let Some(reason) = missing_log(folder)? else { return Ok(()) };
     Err(crate::Error::Refused(format!(
-        "its log, {reason}; so is its secret, by which the nodes of its cluster know each other. Is a disk not mounted? \
-         Otherwise no file of another node makes up for it: run `vivarium cluster remove {node}` where the cluster is served, \
+        "its log, {reason}; so is its secret, which authenticates the nodes of its cluster. Is a disk not mounted? \
+         Otherwise no file of another node can replace it: run `vivarium cluster remove {node}` where the cluster is served, \
          and let a new, empty folder join"
     )))
 }
@@ -99,7 +99,7 @@ pub(super) fn missing_log_advice(folder: &DataFolder, identity: Option<Identity>
             super::salvage::advice(folder)
         )
     } else {
-        "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise what is not in a backup is lost: choose a new, \
+        "Bring it back if it is elsewhere (is a disk not mounted?). Otherwise any data not in a backup is lost: choose a new, \
          empty folder, and restore the backup there"
             .to_owned()
     })

@@ -56,7 +56,7 @@ pub(crate) fn identify(folder: &DataFolder, runtime: &Runtime) -> Result<Identit
         }
         Some(Leftovers::Joining) => {
             return Err(crate::Error::Refused(
-                "it was to join a cluster and has not done so: run `vivarium cluster join` with it again, or choose another folder"
+                "it has not finished joining a cluster: run `vivarium cluster join` with it again, or choose another folder"
                     .to_owned(),
             ));
         }
@@ -84,7 +84,7 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
     let dir = dir.display();
     Err(crate::Error::Refused(format!(
         "it is empty, and --cluster-listen is for a node of a cluster. Is its disk not mounted? A new cluster begins with \
-         `vivarium cluster init --data {dir}`, and a new node of one that is there with `vivarium cluster join --data {dir}`. \
+         `vivarium cluster init --data {dir}`, and a new node of an existing one with `vivarium cluster join --data {dir}`. \
          If a member's data was here and is lost, first run `vivarium cluster remove` with its number, or it still counts as a voter"
     )))
 }
@@ -199,7 +199,7 @@ fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &Recover
             Err(error @ Error::Corrupt { .. }) => {
                 // If it had a checkpoint record, the consistency check will find the store behind the log.
                 let aside = Store::set_aside(&incoming)?;
-                tracing::error!(%error, aside = %aside.display(), "a checkpoint that came is corrupt");
+                tracing::error!(%error, aside = %aside.display(), "a received checkpoint is corrupt");
             }
             Err(error) => return Err(error.into()),
         }
@@ -231,13 +231,13 @@ fn rebuild(dir: &Path, options: &StoreOptions, recovered: &Recovered, error: Err
         return Err(corrupt(
             dir,
             format!(
-                "{error}; it cannot be built anew, since the log begins at entry {}: restore a backup",
+                "{error}; it cannot be rebuilt, since the log begins at entry {}: restore a backup",
                 recovered.first.0 + 1
             ),
         ));
     }
     let aside = Store::set_aside(dir)?;
-    tracing::warn!(%error, aside = %aside.display(), "the store is corrupt and is built anew from the log");
+    tracing::warn!(%error, aside = %aside.display(), "the store is corrupt; rebuilding it from the log");
     Ok(Store::open(dir, options.clone())?)
 }
 

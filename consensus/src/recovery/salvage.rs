@@ -54,7 +54,7 @@ impl SalvageAssessment {
         let mut next = self.position.index + 1;
         while next <= self.last {
             let entries = log.entries(next..self.last + 1, COPIED_BYTES_MAX)?;
-            assert!(!entries.is_empty(), "all entries behind a gap are left");
+            assert!(!entries.is_empty(), "all entries after a gap are readable");
             next += entries.len() as u64;
             take(entries)?;
         }
@@ -126,7 +126,7 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
     let salvageable = match assess_salvage(folder, options, node)? {
         Some(salvageable) if salvageable.is_sole_voter(node) => salvageable,
         None if peer_count(folder, node)? == 0 => {
-            let advice = "Its store cannot be used either, or has nothing: restore a backup to a new folder";
+            let advice = "Its store cannot be used either, or is empty: restore a backup to a new folder";
             return Err(with_advice(damage, advice).into());
         }
         // A cluster member is replaced instead.
@@ -135,7 +135,7 @@ pub(super) fn salvage_if_lossless(folder: &DataFolder, options: &NodeOptions, no
     if salvageable.lost != Some(0) {
         return Err(with_advice(damage, &advice(folder)).into());
     }
-    tracing::error!(%damage, "the log is damaged; the store has all that was acknowledged, and the node goes on with it");
+    tracing::error!(%damage, "the log is damaged; the store has every acknowledged commit, so the node continues with it");
     install_salvaged_log(folder, options, &salvageable)?;
     sometimes("a node that decides alone goes on with its store");
     Ok(())
@@ -151,7 +151,7 @@ fn with_advice(damage: Error, advice: &str) -> Error {
 pub(super) fn advice(folder: &DataFolder) -> String {
     let dir = folder.dir().display();
     format!(
-        "`vivarium cluster recover --data {dir}` says what its store has and what is lost, and with --force lets the node go on \
+        "`vivarium cluster recover --data {dir}` reports what its store has and what is lost, and with --force lets the node continue \
          with that"
     )
 }

@@ -261,7 +261,7 @@ impl LeaderClient {
             }
         };
         let response = Response::decode(&bytes).map_err(|error| {
-            tracing::warn!(to, error, "an answer cannot be read");
+            tracing::warn!(to, error, "cannot decode a response");
             CallError::OutcomeUnknown
         })?;
         match response.into_result() {

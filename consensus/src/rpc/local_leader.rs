@@ -37,7 +37,7 @@ impl LeaderClient {
             | Request::Probe(_)
             | Request::FeatureLevel
             | Request::Clock => {
-                unreachable!("these are answered elsewhere")
+                unreachable!("these requests are handled elsewhere")
             }
         }
         Ok(Response::Done)

@@ -279,7 +279,7 @@ impl From<RpcError> for Error {
             RpcError::Refused(reason) => Error::Refused(reason),
             // The peer failed before accepting the request; a later failure is reported as an unknown outcome.
             RpcError::Broken(reason) => {
-                tracing::warn!(reason, "another node could not do what it was asked");
+                tracing::warn!(reason, "a request failed on another node");
                 Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }
             }
         }

@@ -15,8 +15,8 @@ pub(crate) fn snapshot_client(transport: Transport) -> SnapshotClient {
             match Response::decode(&response) {
                 Ok(Response::Bytes(part)) => Ok(part),
                 Ok(Response::Failed(failure)) => Err(RequestError::NotSent(format!("{failure:?}"))),
-                Ok(_) => Err(RequestError::NotSent("the peer answers something else".to_owned())),
-                Err(error) => Err(RequestError::NotSent(format!("the answer cannot be read: {error}"))),
+                Ok(_) => Err(RequestError::NotSent("the peer sent an unexpected response".to_owned())),
+                Err(error) => Err(RequestError::NotSent(format!("the response cannot be decoded: {error}"))),
             }
         })
     })

@@ -92,7 +92,7 @@ impl RunningNode {
                 false => opened,
             },
             Either::Right(_) => Err(Error::Stopped(
-                "it was closed while its store was fetched from another node; a restart goes on".to_owned(),
+                "it was closed while its store was fetched from another node; a restart retries the fetch".to_owned(),
             )),
         }
     }
@@ -268,7 +268,7 @@ impl RunningNode {
                 }
             }
             // The other voters are stopping too.
-            tracing::info!("leadership is not handed over: no other voter is there any more");
+            tracing::info!("leadership is not handed over: no other voter is reachable");
         }
     }
 
@@ -324,7 +324,7 @@ impl RunningNode {
         }
         let seconds = STORE_RELEASE_TIME_MAX.as_secs();
         Err(Error::Stopped(format!(
-            "a checkpoint is to be installed, but after {seconds} s something still reads the store that it replaces; a restart completes it"
+            "cannot install a checkpoint: the old store is still being read after {seconds} s; a restart completes it"
         )))
     }
 }

@@ -88,7 +88,7 @@ impl EncodedCommit {
             Some(([FORMAT, COMMIT, ..], body)) => Body::decode(body)?,
             Some(([FORMAT, DECISION, ..], body)) => Body::decode(split_prepared(body)?.1)?,
             Some(([FORMAT, WATERMARK, ..], _)) => return Err("only a leader moves the watermark".into()),
-            _ => return Err(format!("{} bytes that are no commit", bytes.len())),
+            _ => return Err(format!("{} bytes are not a valid commit", bytes.len())),
         };
         let written: Result<_, String> =
             body.writes.into_iter().map(|(tag, key, _)| Ok((space(tag)?, key.0.into()))).collect();
@@ -145,7 +145,7 @@ impl Command {
     /// # Errors
     /// The bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Command, String> {
-        let version = version(bytes).ok_or_else(|| format!("{} bytes that are no command", bytes.len()))?;
+        let version = version(bytes).ok_or_else(|| format!("{} bytes are not a valid command", bytes.len()))?;
         let body = &bytes[HEADER_BYTES..];
         match bytes[1] {
             COMMIT => Commit::decode(version, body).map(Command::Commit),
@@ -174,7 +174,7 @@ impl Commit {
 }
 
 fn split_prepared(body: &[u8]) -> Result<(Prepared, &[u8]), String> {
-    let (head, rest) = body.split_at_checked(PREPARED_BYTES).ok_or("a decision is cut short")?;
+    let (head, rest) = body.split_at_checked(PREPARED_BYTES).ok_or("a decision is truncated")?;
     let id = u128::from_le_bytes(*head.first_chunk().expect("it has more than 16 bytes"));
     Ok((Prepared { id, expires: Version(read(&head[16..])) }, rest))
 }

@@ -73,7 +73,7 @@ impl IdempotencyRecord {
                 path: PathBuf::from("store"),
                 detail: format!("{} bytes in format {:?}", bytes.len(), bytes.first()),
             })?;
-        let number = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("the header is whole"));
+        let number = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("the header is complete"));
         let outcome = Outcome { version: Version(number(1)), answer: answer.to_vec() };
         Ok(IdempotencyRecord { outcome, expiry: Version(number(9)) })
     }

@@ -77,7 +77,7 @@ impl PartLog {
             };
             self.append(Record::Entry { term: 0, index: number, payload }, on_written);
         }
-        Ok(written.await.map_err(|_| Error::Stopped("the log has ended".to_owned()))??)
+        Ok(written.await.map_err(|_| Error::Stopped("the log is closed".to_owned()))??)
     }
 
     /// The bytes that were stored since the last call.

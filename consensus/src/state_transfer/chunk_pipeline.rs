@@ -67,7 +67,7 @@ impl ChunkPipeline {
                     *slot = Slot::Answered(answer);
                 }
             }
-            match self.requests.pop_front().expect("something was asked for") {
+            match self.requests.pop_front().expect("a request is outstanding") {
                 Slot::Answered(answer) => Poll::Ready(answer),
                 waiting => {
                     self.requests.push_front(waiting);

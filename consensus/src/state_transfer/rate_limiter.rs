@@ -31,7 +31,7 @@ impl RateLimiter {
     /// # Panics
     /// If the rate is zero.
     pub fn new(bytes_per_second_max: u64) -> RateLimiter {
-        assert!(bytes_per_second_max > 0, "something is sent in a second");
+        assert!(bytes_per_second_max > 0, "the rate must be positive");
         RateLimiter { bytes_per_second_max, free_at: Mutex::new(None) }
     }
 

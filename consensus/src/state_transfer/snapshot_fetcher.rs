@@ -92,7 +92,7 @@ impl SnapshotFetcher {
             && let Err(error) = self.folder.remove_leftovers()
         {
             // The next start removes the leftovers.
-            tracing::warn!(%error, "what came of a checkpoint could not be removed");
+            tracing::warn!(%error, "could not remove a partial checkpoint");
         }
         fetched
     }
@@ -102,7 +102,7 @@ impl SnapshotFetcher {
         required: SnapshotRequired,
         newest: &AtomicU64,
     ) -> Result<FetchedSnapshot, String> {
-        tracing::info!(from = required.from, at_least = required.at_least, "a checkpoint is fetched");
+        tracing::info!(from = required.from, at_least = required.at_least, "fetching a checkpoint");
         let (mut part, mut failures, mut pause) = (None, 0, PAUSE_MIN);
         loop {
             let chunks = part.as_ref().map_or(0, |part: &PartialSnapshot| part.restore.next_number());
@@ -110,14 +110,14 @@ impl SnapshotFetcher {
                 Ok(fetched) => return Ok(fetched),
                 Err(FetchError::Permanent(reason)) => return Err(reason),
                 Err(FetchError::Transient(reason)) => {
-                    tracing::debug!(%reason, from = required.from, "a checkpoint is broken off");
+                    tracing::debug!(%reason, from = required.from, "a checkpoint transfer was interrupted");
                     if part.as_ref().is_some_and(|part| part.restore.next_number() > chunks) {
                         (failures, pause) = (0, PAUSE_MIN);
                     }
                     failures += 1;
                     let failures_max = if part.is_some() { FAILURES_MAX } else { BEGIN_FAILURES_MAX };
                     if failures >= failures_max || newest.load(Ordering::Acquire) != required.from {
-                        return Err(format!("after {failures} tries: {reason}"));
+                        return Err(format!("after {failures} attempts: {reason}"));
                     }
                 }
             }
@@ -148,7 +148,9 @@ impl SnapshotFetcher {
                 let fetched = FetchedSnapshot { meta, term };
                 *part = Some(PartialSnapshot { transfer_id, fetched, restore: self.restore()? });
             }
-            TransferResponse::Status(status) => return Err(FetchError::Transient(format!("the peer says {status:?}"))),
+            TransferResponse::Status(status) => {
+                return Err(FetchError::Transient(format!("the peer responded with {status:?}")));
+            }
             TransferResponse::Chunk(_) => {
                 return Err(FetchError::Transient("the peer sent an unexpected chunk".to_owned()));
             }
@@ -161,7 +163,7 @@ impl SnapshotFetcher {
         // Returning cancels the outstanding requests.
         let mut pipeline = ChunkPipeline::new();
         loop {
-            let part = slot.as_mut().expect("it was begun");
+            let part = slot.as_mut().expect("the transfer has begun");
             if part.restore.is_complete() {
                 break;
             }
@@ -169,7 +171,7 @@ impl SnapshotFetcher {
             let chunk =
                 |number: u32| self.start_call(from, TransferRequest::Chunk { transfer_id: part.transfer_id, number });
             while pipeline.has_capacity() {
-                pipeline.push(chunk(next + u32::try_from(pipeline.len()).expect("few are under way")));
+                pipeline.push(chunk(next + u32::try_from(pipeline.len()).expect("few requests are in flight")));
             }
             let body = pipeline.first().await.map_err(|error| FetchError::Transient(error.to_string()))?;
             let received = match TransferResponse::decode(&body) {
@@ -177,7 +179,7 @@ impl SnapshotFetcher {
                 TransferResponse::Status(status) => {
                     // The sender has released the snapshot, so the transfer cannot be resumed.
                     *slot = None;
-                    return Err(FetchError::Transient(format!("the peer says {status:?}")));
+                    return Err(FetchError::Transient(format!("the peer responded with {status:?}")));
                 }
             };
             match part.restore.take(&received) {
@@ -187,7 +189,7 @@ impl SnapshotFetcher {
                 }
                 Err(error @ Error::Corrupt { .. }) => {
                     damaged += 1;
-                    tracing::warn!(%error, from, "a chunk came damaged");
+                    tracing::warn!(%error, from, "received a corrupt chunk");
                     if damaged > DAMAGED_MAX {
                         return Err(FetchError::Permanent(error.to_string()));
                     }
@@ -196,11 +198,11 @@ impl SnapshotFetcher {
                 Err(error) => return Err(FetchError::Permanent(error.to_string())),
             }
         }
-        let PartialSnapshot { fetched, restore, .. } = slot.take().expect("it was just whole");
+        let PartialSnapshot { fetched, restore, .. } = slot.take().expect("the snapshot is complete");
         match restore.finish() {
             Ok(position) if position == fetched.meta.position => Ok(fetched),
             Ok(position) => {
-                let reason = format!("it was said to end at {:?} and ends at {position:?}", fetched.meta.position);
+                let reason = format!("it was announced to end at {:?} but ends at {position:?}", fetched.meta.position);
                 Err(FetchError::Permanent(reason))
             }
             Err(error) => Err(FetchError::Permanent(error.to_string())),

@@ -120,7 +120,7 @@ impl SnapshotSender {
         // Read after the snapshot was taken: what is in it was committed in this term or an earlier one.
         let term = self.term.load(Ordering::Acquire);
         let transfer_id = self.runtime.random();
-        tracing::info!(node, index = meta.position.index, "a checkpoint is sent");
+        tracing::info!(node, index = meta.position.index, "sending a checkpoint");
         let stream =
             ChunkStream { export: Some(snapshot.export().only_shards(shards)), next: 0, kept: VecDeque::new() };
         let stream = Arc::new(Mutex::new(stream));

@@ -223,6 +223,6 @@ impl<'a> RoutedReader<'a> {
 }
 
 fn malformed() -> Error {
-    let detail = "it does not fit the request".to_owned();
+    let detail = "it does not match the request".to_owned();
     vivarium_storage::Error::Corrupt { what: "answer of a replica", path: "store".into(), detail }.into()
 }

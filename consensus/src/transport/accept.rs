@@ -90,7 +90,7 @@ impl InboundConnections {
         connections.retain(|other, older| {
             let replaced = from != 0 && older.from == from && *other < number;
             if replaced && older.remote.ip() != remote.ip() && self.throttle.is_due(from, "two addresses") {
-                tracing::warn!(from, %remote, earlier = %older.remote, "a peer calls from another address: is its data \
+                tracing::warn!(from, %remote, earlier = %older.remote, "a peer connected from another address: is its data \
                      directory used by two processes?");
             }
             !replaced
@@ -104,9 +104,9 @@ impl InboundConnections {
             DisconnectReason::Closed | DisconnectReason::Broken(_) | DisconnectReason::IdleTimeout(_)
         );
         if plain {
-            tracing::debug!(from, %remote, reason = %disconnect, "a connection of a peer ended");
+            tracing::debug!(from, %remote, reason = %disconnect, "an inbound peer connection closed");
         } else if self.throttle.is_due(from, disconnect.key()) {
-            tracing::warn!(from, %remote, reason = %disconnect, "a connection to the peer port was ended");
+            tracing::warn!(from, %remote, reason = %disconnect, "closed a connection to the peer port");
         }
     }
 }
@@ -118,7 +118,7 @@ pub(super) async fn listen(inbound: Arc<InboundConnections>, listener: TcpListen
             match listener.accept().await {
                 Ok(inbound) => break inbound,
                 Err(error) => {
-                    tracing::debug!(%error, "no connection can be accepted");
+                    tracing::debug!(%error, "cannot accept connections");
                     sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -260,12 +260,12 @@ async fn read_loop(
                     state.open
                 });
                 if open > IN_FLIGHT_MAX {
-                    return DisconnectReason::UnexpectedFrame("more requests at once than are taken");
+                    return DisconnectReason::UnexpectedFrame("too many concurrent requests");
                 }
                 handlers.retain(|task| !task.is_finished());
                 // Handlers of recently closed connections may briefly still hold permits.
                 let Ok(_permit) = inbound.handlers.clone().try_acquire_owned() else {
-                    return DisconnectReason::UnexpectedFrame("more requests at once than are taken");
+                    return DisconnectReason::UnexpectedFrame("too many concurrent requests");
                 };
                 let open = InFlightRequest { responses: responses.clone(), number, answered: false, _permit };
                 let response = open.respond(inbound.receiver.request(from, body));
@@ -278,7 +278,7 @@ async fn read_loop(
                 }
                 return refusal.refused(&inbound.local, from);
             }
-            Ok(_) => return DisconnectReason::UnexpectedFrame("something else than messages or requests"),
+            Ok(_) => return DisconnectReason::UnexpectedFrame("a frame other than messages or requests"),
             Err(disconnect) => return disconnect,
         }
     }

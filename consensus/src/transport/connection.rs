@@ -88,7 +88,7 @@ impl Incoming {
         if !self.buffer.starts_with(&MAGIC) {
             let shown = &self.buffer[..self.buffer.len().min(16)];
             if TLS_RECORDS.iter().any(|record| shown.starts_with(record)) {
-                return Err(DisconnectReason::Tls("the other side has it, this node has not".to_owned()));
+                return Err(DisconnectReason::Tls("the other side uses it, but this node does not".to_owned()));
             }
             return Err(DisconnectReason::ForeignProtocol(format!("\"{}\"", shown.escape_ascii())));
         }

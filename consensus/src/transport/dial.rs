@@ -103,7 +103,7 @@ impl Peer {
     pub fn not_sent(&self) -> RequestError {
         let state = self.state();
         let reason = match &state.last_error {
-            _ if state.connected => "too much is under way to it",
+            _ if state.connected => "too many requests to it are in flight",
             Some(error) => error,
             None => "not connected yet",
         };
@@ -236,12 +236,12 @@ async fn read_loop(local: &Credentials, peer: &Peer, incoming: &mut Incoming) ->
         match incoming.frame(FRAME_BYTES_MAX).await {
             Ok(Frame::Response { number, body }) => {
                 if !peer.queue.respond(number, body) {
-                    return DisconnectReason::UnexpectedFrame("an answer to nothing");
+                    return DisconnectReason::UnexpectedFrame("a response without a request");
                 }
             }
             Ok(Frame::Pong) => {}
             Ok(Frame::Refusal(refusal)) => return refusal.refused(local, peer.node),
-            Ok(_) => return DisconnectReason::UnexpectedFrame("something else than an answer"),
+            Ok(_) => return DisconnectReason::UnexpectedFrame("a frame other than a response"),
             Err(disconnect) => return disconnect,
         }
     }

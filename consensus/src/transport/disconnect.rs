@@ -10,7 +10,7 @@ use vivarium_storage::Epoch;
 use vivarium_storage::runtime::{Instant, now};
 
 /// Advice for a node of an earlier epoch, whose folder may hold the only copy of acknowledged writes.
-const REJOIN_ADVICE: &str = "move its data folder aside, keep that until its writes are known to be elsewhere, and join anew \
+const REJOIN_ADVICE: &str = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
     with an empty one";
 
 /// Why a connection ended.
@@ -18,13 +18,13 @@ const REJOIN_ADVICE: &str = "move its data folder aside, keep that until its wri
 pub(super) enum DisconnectReason {
     #[error("cannot connect: {0}")]
     Unreachable(String),
-    #[error("no {0} within {1:?}: is this the peer address of a node that runs?")]
+    #[error("no {0} within {1:?}: is this the peer address of a running node?")]
     TimedOut(&'static str, Duration),
     #[error("the other side closed the connection")]
     Closed,
     #[error("the connection broke: {0}")]
     Broken(String),
-    #[error("nothing was heard for {0:?}")]
+    #[error("nothing was received for {0:?}")]
     IdleTimeout(Duration),
     #[error(
         "the other side does not speak Vivarium's peer protocol, it began with {0}: give the peer address of a node"
@@ -37,7 +37,7 @@ pub(super) enum DisconnectReason {
     Tls(String),
     #[error("the other side sent {0}")]
     MalformedFrame(#[from] MalformedFrame),
-    #[error("the other side sent {0} out of turn")]
+    #[error("the other side sent {0} unexpectedly")]
     UnexpectedFrame(&'static str),
     /// The other side refuses us.
     #[error("{1}")]
@@ -155,7 +155,7 @@ impl Reason {
                 instant(hello.epoch)
             ),
             Reason::Removed => format!("node {from} was removed from this cluster"),
-            Reason::MalformedFrame | Reason::Unknown(_) => "what it sent cannot be understood".to_owned(),
+            Reason::MalformedFrame | Reason::Unknown(_) => "its message cannot be decoded".to_owned(),
         };
         DisconnectReason::Refusing(refusal(self, local), text)
     }

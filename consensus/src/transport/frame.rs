@@ -84,13 +84,13 @@ pub(super) enum Frame {
 /// Why bytes are not a valid frame.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum MalformedFrame {
-    #[error("a frame of {0} bytes where at most {1} are taken")]
+    #[error("a frame of {0} bytes where at most {1} are allowed")]
     Length(u32, usize),
     #[error("a checksum does not match its frame")]
     Checksum,
     #[error("a frame of the unknown kind {0}")]
     Kind(u8),
-    #[error("a {0} that ends too early or too late")]
+    #[error("a {0} of the wrong length")]
     Body(&'static str),
 }
 

@@ -198,14 +198,14 @@ async fn dialer_handshake(
     let challenge = match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
         Frame::Challenge(challenge) => challenge,
         Frame::Refusal(refusal) => return Err(refusal.refused(local, to)),
-        _ => return Err(DisconnectReason::UnexpectedFrame("something else than the answer to the handshake")),
+        _ => return Err(DisconnectReason::UnexpectedFrame("a frame other than the handshake response")),
     };
     let proof = local.respond(&hello, &challenge)?;
     outgoing.write(&Frame::Proof(proof).bytes()).await?;
     match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
         Frame::Welcome => Ok(challenge.node),
         Frame::Refusal(refusal) => Err(refusal.refused(local, to)),
-        _ => Err(DisconnectReason::UnexpectedFrame("something else than the end of the handshake")),
+        _ => Err(DisconnectReason::UnexpectedFrame("a frame other than the end of the handshake")),
     }
 }
 
@@ -232,7 +232,7 @@ async fn acceptor_handshake(
     // Send the magic first, so that the peer can decode a refusal.
     outgoing.write(&MAGIC).await?;
     let Frame::Hello(hello) = incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? else {
-        return Err(DisconnectReason::UnexpectedFrame("something else than a hello"));
+        return Err(DisconnectReason::UnexpectedFrame("a frame other than a hello"));
     };
     local.loopback.observe(&hello);
     let challenge = local.challenge(&hello)?;
@@ -240,7 +240,7 @@ async fn acceptor_handshake(
     let proof = match incoming.frame(HANDSHAKE_FRAME_BYTES_MAX).await? {
         Frame::Proof(proof) => proof,
         Frame::Refusal(refusal) => return Err(refusal.refused(local, hello.from)),
-        _ => return Err(DisconnectReason::UnexpectedFrame("something else than a proof")),
+        _ => return Err(DisconnectReason::UnexpectedFrame("a frame other than a proof")),
     };
     if !local.verify(Side::Dialer, &hello, &challenge, &proof) {
         return Err(Reason::WrongSecret.refusing(&hello, local));
@@ -343,7 +343,7 @@ mod tests {
         let (here, _) = refused(Hello { protocol_min: 0, protocol_max: 0, ..hello.clone() });
         assert_eq!(here, "node 1 speaks the peer protocols 0 to 0, this node 1 to 1: upgrade node 1");
         let before = "belongs to the cluster before its recovery of 2026-11-18T11:06:40Z";
-        let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join anew \
+        let anew = "move its data folder aside, keep that until its writes are known to be elsewhere, and join again \
                     with an empty one";
         let (here, there) = refused(Hello { epoch: Epoch(0), ..hello.clone() });
         assert_eq!(here, format!("node 1 {before}: stop node 1, {anew}"));

@@ -113,7 +113,7 @@ pub(crate) enum RequestError {
     #[error("not sent: {0}")]
     NotSent(String),
     /// It may have reached the peer.
-    #[error("sent, and the answer is lost")]
+    #[error("sent, but the response was lost")]
     Unknown,
     /// It is larger than a frame. It was not sent.
     #[error("larger than a frame")]

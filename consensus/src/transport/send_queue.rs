@@ -147,7 +147,7 @@ impl SendQueue {
         }
         let bytes = state.waiting_bytes + body.len();
         if state.waiting.len() >= WAITING_MAX || bytes > WAITING_BYTES_MAX {
-            return Err(RequestError::NotSent("too many requests wait for this node".to_owned()));
+            return Err(RequestError::NotSent("too many requests are queued for this node".to_owned()));
         }
         state.number_last += 1;
         let number = state.number_last;

@@ -99,5 +99,5 @@ pub fn invalid_token() -> ApiError {
 
 /// The answer to an unknown login and to a wrong password alike.
 pub fn wrong_password() -> ApiError {
-    ApiError::new(Code::Unauthenticated, "Address or password is wrong.")
+    ApiError::new(Code::Unauthenticated, "The address or password is incorrect.")
 }

@@ -205,6 +205,6 @@ fn foreign_cursor() -> ApiError {
 fn unknown_version(version: Version) -> ApiError {
     ApiError::new(
         Code::BadUserInput,
-        format!("Prefer-Version is {version}, which no commit has: send the Vivarium-Version of an answer."),
+        format!("Prefer-Version is {version}, which no commit has: send the Vivarium-Version of a response."),
     )
 }

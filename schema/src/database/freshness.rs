@@ -29,7 +29,7 @@ impl Freshness {
             let mut cursors = bound.cursors();
             let first = cursors.next();
             if cursors.any(|other| Some(other) != first) {
-                let message = "The cursors are of pages of two snapshots: ask for each list by itself.";
+                let message = "The cursors belong to different snapshots: query each list separately.";
                 return Err(ApiError::new(Code::InvalidCursor, message));
             }
             return Ok(first.map_or(Freshness::Newest, Freshness::Snapshot));

@@ -98,13 +98,13 @@ pub enum Error {
     #[error("the schema has {} errors", .0.len())]
     Schema(Vec<SchemaError>),
     /// These changes lose data or break clients, and were neither accepted nor forced. Nothing was applied.
-    #[error("nothing was applied, for this breaks clients or loses data:{}", lines(.0))]
+    #[error("nothing was applied, because this breaks clients or loses data:{}", lines(.0))]
     Breaking(Vec<Change>),
     /// The data does not fit the change. Nothing was applied.
     #[error("{0}")]
     Refused(String),
     /// Another client changed the schema in between.
-    #[error("the schema is at version {found}, not {expected}: look at the difference again")]
+    #[error("the schema is at version {found}, not {expected}: review the diff again")]
     VersionMismatch {
         /// The version that the caller had seen.
         expected: u32,

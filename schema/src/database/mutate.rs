@@ -268,7 +268,7 @@ fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, Transactio
 }
 
 pub(super) fn unreadable(error: &postcard::Error) -> TransactionError {
-    ApiError::new(Code::InternalServerError, format!("a remembered answer cannot be used: {error}")).into()
+    ApiError::new(Code::InternalServerError, format!("a stored response cannot be used: {error}")).into()
 }
 
 /// The operation's idempotency key, scoped to its database and its caller.

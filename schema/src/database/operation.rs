@@ -184,7 +184,7 @@ pub(super) fn too_large(limits: &Limits) -> ApiError {
 }
 
 fn larger_than(limit: usize, setting: &str) -> ApiError {
-    let message = format!("The answer is larger than {limit} bytes ({setting}): ask for smaller pages.");
+    let message = format!("The response is larger than {limit} bytes ({setting}): ask for smaller pages.");
     ApiError::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 

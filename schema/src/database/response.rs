@@ -147,8 +147,8 @@ fn error(request: &Request, failure: &ApiError) -> Value {
     let mut error = Map::new();
     if failure.code == Code::InternalServerError {
         // The details go to the log only: they may contain what the client must not see.
-        tracing::error!(request = %request.request_id, reason = %failure.message, "a request failed inside");
-        let message = format!("Something went wrong inside. The log has it under the request {}.", request.request_id);
+        tracing::error!(request = %request.request_id, reason = %failure.message, "a request failed with an internal error");
+        let message = format!("An internal error occurred. See the server log for request {}.", request.request_id);
         error.insert("message".to_owned(), message.into());
     } else {
         error.insert("message".to_owned(), failure.message.clone().into());
@@ -218,16 +218,16 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         .with("retryAfterMs", REOPENING_MS),
         Error::Reopened => ApiError::new(
             Code::Unavailable,
-            "This node is just being brought up to date. Nothing was written: send it again later.",
+            "This node is catching up. Nothing was written: send it again later.",
         )
         .with("retryAfterMs", REOPENING_MS),
         Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,
-            "It is not known whether the operation was committed. Look, or send it again with its idempotency key.",
+            "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",
         )
         .with("outcome", "UNKNOWN"),
         Error::DeadlineExceeded => {
-            ApiError::new(Code::DeadlineExceeded, "The operation took longer than it may. Nothing was written.")
+            ApiError::new(Code::DeadlineExceeded, "The operation exceeded its deadline. Nothing was written.")
         }
         Error::TooLarge { bytes, limit } => ApiError::new(
             Code::QueryTooComplex,
@@ -265,7 +265,7 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         ),
         // Why it stopped names folders of the server: that is for its log and its operators, not for clients.
         Error::Stopped(_) => {
-            ApiError::new(Code::Unavailable, "This node has stopped and answers nothing more. Its log says why.")
+            ApiError::new(Code::Unavailable, "This node has stopped serving requests. See its log for the reason.")
         }
         Error::Refused(reason) => ApiError::new(Code::BadUserInput, format!("Refused: {reason}.")),
         // The last two belong to how nodes start; an operation never meets them.

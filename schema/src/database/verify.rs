@@ -307,7 +307,7 @@ impl<'c> Verification<'c> {
         for (id, path, target, to) in references {
             if cells.get(&at(target, to)).is_none() {
                 let to = GlobalId { collection: target, document: to };
-                self.problem(format!("{} refers with {path} to {to}, which is not there.", name(collection, id)));
+                self.problem(format!("{} refers with {path} to {to}, which does not exist.", name(collection, id)));
             }
         }
         Ok(())
@@ -333,12 +333,12 @@ impl<'c> Verification<'c> {
             for ((key, cell), id) in rows.iter().zip(ids) {
                 let of = format!("The index {} of {}", index.name, collection.name);
                 let Some(id) = id else {
-                    self.problem(format!("{of} has an entry that leads nowhere: {}.", hex(key)));
+                    self.problem(format!("{of} has a dangling entry: {}.", hex(key)));
                     continue;
                 };
                 let document = cells.get(&key::document(self.database, collection.id, id));
                 let Some(document) = document.and_then(|cell| Document::open(&cell.value).ok()) else {
-                    self.problem(format!("{of} has an entry for {}, which is not there.", name(collection, id)));
+                    self.problem(format!("{of} has an entry for {}, which does not exist.", name(collection, id)));
                     continue;
                 };
                 let entries = of_document(self.catalog, self.database, collection, index, id, document);
@@ -387,10 +387,10 @@ impl<'c> Verification<'c> {
             for link in links {
                 let (from, to) = (name(near, link.0), name(far, link.1));
                 if documents.get(&key::document(database, near.id, link.0)).is_none() {
-                    self.problem(format!("{of} links {from}, which is not there, to {to}."));
+                    self.problem(format!("{of} links {from}, which does not exist, to {to}."));
                 }
                 if documents.get(&key::document(database, far.id, link.1)).is_none() {
-                    self.problem(format!("{of} links {from} to {to}, which is not there."));
+                    self.problem(format!("{of} links {from} to {to}, which does not exist."));
                 }
                 if inverses.get(&inverse(&link)).is_none() {
                     self.problem(format!("{of} links {from} to {to}, but not back."));

@@ -139,6 +139,6 @@ impl JsonWriter<'_> {
 
 /// The error for a sum or an average that overflows its type.
 fn overflow(what: &str, scalar: &str) -> ApiError {
-    let message = format!("The {what} is no {scalar}: it has too many digits. Filter to fewer records.");
+    let message = format!("The {what} overflows {scalar}: it has too many digits. Filter to fewer records.");
     ApiError::new(Code::BadUserInput, message)
 }

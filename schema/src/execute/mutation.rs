@@ -197,8 +197,7 @@ impl MutationAttempt<'_> {
         {
             return Ok(id);
         }
-        let message =
-            format!("What is created is not the {} that \"by\" names: give both the same key.", collection.name);
+        let message = format!("The created {} does not match \"by\": give both the same key.", collection.name);
         Err(ApiError::new(Code::BadUserInput, message).with("inputPath", vec!["create"]).into())
     }
 

@@ -209,7 +209,7 @@ impl Binder<'_> {
     fn bulk_targets(&self, slot: &BulkWriteSlot, warnings: &mut Vec<String>) -> Result<SelectPlan, ApiError> {
         let collection = self.collection(slot.collection);
         let Some(filter) = self.filter(collection, Some(&slot.filter), "where")? else {
-            return Err(bad_input("A write of several records says which: give it a where.", &[name("where")]));
+            return Err(bad_input("A bulk write needs a filter: give it a where.", &[name("where")]));
         };
         let at_most = |message: String| bad_input(&message, &[name("maxAffected")]);
         let count = match slot.at_most.as_ref().and_then(|at_most| at_most.bind(self.variables)).as_deref() {

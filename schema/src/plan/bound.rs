@@ -73,7 +73,7 @@ impl Bound {
             return Ok(());
         }
         let message =
-            format!("The operation may answer {cost} records, more than {limit} ({setting}): ask for smaller pages.");
+            format!("The operation may return {cost} records, more than {limit} ({setting}): ask for smaller pages.");
         Err(ApiError::new(Code::QueryTooComplex, message).with("cost", cost).with("limit", limit))
     }
 

@@ -134,7 +134,7 @@ impl<'d> Builder<'d> {
             "__typename" => Root::Typename(json_string("Query")),
             "__schema" | "__type" | SERVICE => {
                 if self.conditions.operation.is_mutation() {
-                    let message = "Introspection is answered in queries only: ask for it apart from the mutation.";
+                    let message = "Introspection is only allowed in queries: send it separately from the mutation.";
                     let mut failure = ApiError::new(Code::GraphqlValidationFailed, message);
                     failure.locations = vec![super::selection::location(self.lines, field)];
                     return Err(failure);

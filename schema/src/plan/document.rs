@@ -172,7 +172,7 @@ fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<
                 format!("The document has no operation {name}, but {}.{meant}", known.join(", "))
             }
             None => {
-                format!("The document has several operations: say with operationName which, {}.", known.join(" or "))
+                format!("The document has several operations: set operationName to {}.", known.join(" or "))
             }
         };
         ApiError::new(Code::OperationResolutionFailure, short(&message))

@@ -50,8 +50,9 @@ impl GroupBinder<'_> {
         });
         if first > self.limits.page_max {
             let limit = self.limits.page_max;
-            let message =
-                format!("A page holds at most {limit} groups (limits.page_max): ask for fewer and go on with offset.");
+            let message = format!(
+                "A page holds at most {limit} groups (limits.page_max): ask for fewer and continue with offset."
+            );
             let failure = ApiError::new(Code::PageTooLarge, message);
             return Err(failure.with("limit", limit).with("inputPath", vec!["first"]));
         }
@@ -90,7 +91,7 @@ impl GroupBinder<'_> {
         let input = self.given("by", Some(by))?.unwrap_or(Cow::Owned(Input::Null));
         let elements = one_or_many(&input);
         if elements.is_empty() {
-            let message = "Say what to group by, or ask for the aggregate of all records.";
+            let message = "Specify what to group by, or ask for the aggregate of all records.";
             return Err(bad_input(message, &[name("by")]));
         }
         if elements.len() > KEYS_MAX {
@@ -116,7 +117,7 @@ impl GroupBinder<'_> {
         let (field, form) = found.ok_or_else(|| format!("There is no field \"{field_name}\" to group by."))?;
         let bucket = match (form, value) {
             (KeyForm::Same, Input::Bool(true)) => None,
-            (KeyForm::Same, _) => return Err("Say true to group by it, or leave it out.".to_owned()),
+            (KeyForm::Same, _) => return Err("Pass true to group by it, or leave it out.".to_owned()),
             (form, Input::Enum(word) | Input::String(word)) => {
                 let known = Bucket::named(word).filter(|bucket| form == KeyForm::DateTime || *bucket != Bucket::Hour);
                 Some(known.ok_or_else(|| format!("There is no bucket {word}."))?)

@@ -149,11 +149,11 @@ impl<'d> Hints<'d> {
         let at = self.text.get(offset..).unwrap_or_default();
         let name = first_word(at);
         if message.contains("must have a subselection set") {
-            return format!("`{name}` has fields of its own: select what you want of them, as in {name} {{ ... }}.");
+            return format!("`{name}` has fields of its own: select some of them, as in {name} {{ ... }}.");
         }
         if let Some((_, ty)) = message.strip_suffix("` must not have subselections").and_then(|it| it.rsplit_once('`'))
         {
-            return format!("`{name}` is of type `{ty}`, which has no fields: select nothing of it.");
+            return format!("`{name}` is of type `{ty}`, which has no fields: remove its selection.");
         }
         let wanted = message.strip_prefix("expected value of type ").and_then(|rest| rest.split(", found").next());
         let hint = match wanted.and_then(|wanted| self.schema.types.get(named(wanted))) {

@@ -79,6 +79,6 @@ fn cursor(
         Some(Input::String(text)) => {
             Cursor::parse(order, text).map(Some).map_err(|failure| failure.with("inputPath", vec![name]))
         }
-        Some(_) => Err(bad_argument(name, &format!("{name} is a cursor that a page gave."))),
+        Some(_) => Err(bad_argument(name, &format!("{name} must be a cursor returned with a page."))),
     }
 }

@@ -217,7 +217,7 @@ impl Coercion<'_> {
                 other => {
                     let values: Vec<&str> = definition.values.keys().map(Name::as_str).collect();
                     let meant = did_you_mean(other.as_str().unwrap_or_default(), values.iter().copied());
-                    let message = format!("is {}, which is no value of {name}: use one of", shown(other));
+                    let message = format!("is {}, which is not a value of {name}: use one of", shown(other));
                     Err(self.failure(format!("{message} {}.{meant}", values.join(", "))))
                 }
             },
@@ -252,7 +252,7 @@ impl Coercion<'_> {
                 Some(known) => self.value(&known.ty, value),
                 None => {
                     let meant = input_field(self.schema, definition, field);
-                    Err(self.failure(format!("is no field of {name}.{meant}")))
+                    Err(self.failure(format!("is not a field of {name}.{meant}")))
                 }
             };
             fields.extend(wrong.take(read).map(|value| (field.clone(), value)));

@@ -56,12 +56,12 @@ impl Cursor {
     pub(crate) fn parse(order: &Order, text: &str) -> Result<Cursor, ApiError> {
         let invalid = |message: &str| ApiError::new(Code::InvalidCursor, message);
         if text.len() > CURSOR_CHARS_MAX {
-            return Err(invalid("This is not a cursor of this server: use one that a page gave."));
+            return Err(invalid("This is not a cursor of this server: use one returned with a page."));
         }
         let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
         let (Some(&(FORMAT | SIGNED_FORMAT)), Some(header)) = (bytes.first(), bytes.first_chunk::<HEADER_BYTES>())
         else {
-            return Err(invalid("This is not a cursor of this server: use one that a page gave."));
+            return Err(invalid("This is not a cursor of this server: use one returned with a page."));
         };
         let number = |at: usize| u64::from_be_bytes(*header[at..].first_chunk().expect("a header has 17 bytes"));
         if number(1) != order.hash {

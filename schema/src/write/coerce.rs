@@ -243,7 +243,7 @@ impl<'a> Coercer<'a> {
                 None => Ok(Value::Null),
             },
             None if field.required && field.is_stored() => {
-                Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required: say what it is.", field.name)))
+                Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required: give it a value.", field.name)))
             }
             None => Ok(Value::Null),
         }
@@ -269,7 +269,7 @@ impl<'a> Coercer<'a> {
             Input::List(items) => {
                 let mut item = |(at, item): (usize, &Input)| match item {
                     Input::Null if list.element_required => {
-                        let message = format!("{owner}.{} takes no null among its elements.", field.name);
+                        let message = format!("{owner}.{} does not accept null elements.", field.name);
                         Err(path.at(at).fail(Code::BadUserInput, message))
                     }
                     Input::Null => Ok(Value::Null),

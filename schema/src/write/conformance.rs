@@ -14,7 +14,7 @@ pub(crate) fn fits(catalog: &Catalog, collection: &Collection, document: Documen
         Ok(differing) if differing.is_empty() || !complete => Ok(()),
         Ok(differing) => {
             let names = differing.iter().filter_map(|(id, _)| collection.field(*id)).map(|field| field.name.as_str());
-            Err(format!("holds something else than what is computed in {}", names.collect::<Vec<_>>().join(", ")))
+            Err(format!("holds a value that differs from the computed one in {}", names.collect::<Vec<_>>().join(", ")))
         }
         Err((field, fragment)) => Err(format!("has no {}, which cannot be computed: {fragment}", field.name)),
     }

@@ -255,7 +255,7 @@ fn each<T>(
 ) -> Result<Vec<T>, ApiError> {
     match input {
         Input::Null => {
-            let message = "null is no list here: leave it out, or use an empty list.";
+            let message = "null is not a valid list here: leave it out, or use an empty list.";
             Err(path.fail(Code::BadUserInput, message))
         }
         Input::List(items) => {

@@ -115,7 +115,7 @@ impl<'a> Restorer<'_, 'a> {
         }
         if is_overdue(working_set, collection, &revision.cell()) {
             let message = format!(
-                "This version of the {} has expired, so restoring it would delete the record. Prolong it with an update \
+                "This version of the {} has expired, so restoring it would delete the record. Extend it with an update \
                  later in the same mutation.",
                 collection.name
             );

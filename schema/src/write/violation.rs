@@ -202,7 +202,7 @@ pub(super) fn too_many_affected(collection: &Collection, id: DocumentId, limit: 
 /// Too many links to remove during a schema change.
 pub(super) fn too_many_links(collection: &Collection, id: DocumentId) -> ApiError {
     let message = format!(
-        "{} {} has too many links to take them away while the schema is being changed: try again when that is done.",
+        "{} {} has too many links to remove while the schema is being changed: try again when that is done.",
         collection.name,
         global(collection, id)
     );
@@ -241,14 +241,14 @@ pub(super) fn unrelated(owner: &Collection, field: &Field, target: &Collection, 
 
 /// What is written of one record contradicts itself.
 pub(super) fn contradiction(what: &str, target: &Collection, id: DocumentId) -> ApiError {
-    let message = format!("{} {} {what}: say one of them.", target.name, global(target, id));
+    let message = format!("{} {} {what}: choose one of them.", target.name, global(target, id));
     ApiError::new(Code::BadUserInput, message).with("records", vec![global(target, id)])
 }
 
 /// A record's own nested writes delete it.
 pub(super) fn self_deleted(collection: &Collection, id: DocumentId) -> ApiError {
     let message = format!(
-        "{} {} itself goes with what is deleted here: delete it with {}.",
+        "{} {} would itself be deleted by this nested delete: delete it with {}.",
         collection.name,
         global(collection, id),
         collection.delete_field()

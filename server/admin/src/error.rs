@@ -25,23 +25,24 @@ pub fn unexpected(error: &database::Error) -> Error {
 pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
     use vivarium_consensus::Error as Node;
     let (code, message) = match error {
-        Node::Unavailable { .. } => (
-            Code::Unavailable,
-            "No leader can be reached now. Look with `vivarium cluster status`, and try again.".into(),
-        ),
+        Node::Unavailable { .. } => {
+            (Code::Unavailable, "No leader is reachable. Check `vivarium cluster status` and try again.".into())
+        }
         Node::ShardsUnavailable(shards) => (
             Code::Unavailable,
-            format!("Too few replicas of {shards} can be reached. Look with `vivarium cluster shards`, and try again."),
+            format!("Too few replicas of {shards} are reachable. Check `vivarium cluster shards` and try again."),
         ),
-        Node::Reopened => (Code::Unavailable, "This node is just being brought up to date. Try again.".into()),
+        Node::Reopened => (Code::Unavailable, "This node is catching up. Try again.".into()),
         Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),
         Node::DeadlineExceeded => {
-            (Code::DeadlineExceeded, "It was not done in time. Look whether it was, and try again.".into())
+            (Code::DeadlineExceeded, "The request timed out. Check whether it took effect before retrying.".into())
         }
-        Node::Conflict => (Code::TransactionConflict, "Others kept changing the same. Try again.".into()),
+        Node::Conflict => {
+            (Code::TransactionConflict, "The request kept conflicting with concurrent changes. Try again.".into())
+        }
         error => {
             tracing::error!(%error, "control plane request failed");
-            (Code::InternalServerError, format!("It failed: {error}."))
+            (Code::InternalServerError, format!("The request failed: {error}."))
         }
     };
     coded(message, code)

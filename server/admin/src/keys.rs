@@ -115,7 +115,7 @@ impl KeyMutation {
         if is_saved {
             match std::fs::remove_file(key_file(context)?) {
                 Ok(()) => {
-                    tracing::warn!("deleted the revoked admin key from the data folder: local commands need another")
+                    tracing::warn!("deleted the revoked admin key from the data folder: local commands need a new key")
                 }
                 Err(error) => tracing::warn!(%error, "cannot delete the revoked admin key from the data folder"),
             }

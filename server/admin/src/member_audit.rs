@@ -32,7 +32,10 @@ pub fn audit_members(state: AppState) -> BoxFuture<'static, ()> {
                 match record(database, &current.1).await {
                     Ok(()) => recorded = Some(current),
                     Err(abort) => {
-                        tracing::debug!(reason = abort.into_failure().message, "cannot audit the members yet")
+                        tracing::debug!(
+                            reason = abort.into_failure().message,
+                            "cannot record the membership in the audit log yet"
+                        )
                     }
                 }
             }

@@ -41,7 +41,7 @@ impl ImportParams {
     /// When they are invalid.
     pub fn options(&self) -> Result<ReadOptions, String> {
         match &self.options {
-            Some(text) => serde_json::from_str(text).map_err(|error| format!("The options cannot be read: {error}.")),
+            Some(text) => serde_json::from_str(text).map_err(|error| format!("The options are invalid: {error}.")),
             None => Ok(ReadOptions::default()),
         }
     }

@@ -23,7 +23,7 @@ impl BackupWriter {
         let (name, (to, file)) = match out {
             Some(path) if path != Path::new("-") => (path, open_file(path)?),
             None if io::stdout().is_terminal() => {
-                let message = "Say where the backup goes: --out FILE, or --out - for standard output.";
+                let message = "Specify the destination: --out FILE, or --out - for standard output.";
                 return Err(CliError::new(Exit::Usage, message));
             }
             _ => (Path::new("standard output"), (Box::new(io::stdout()) as Box<dyn Write>, None)),
@@ -63,10 +63,10 @@ impl BackupWriter {
     /// A sentence that describes the destination's state after a failure.
     pub fn failure_note(&self) -> &'static str {
         match self.file {
-            Some(_) => "Nothing was kept, and an older backup is as it was.",
+            Some(_) => "Nothing was saved, and any previous backup is unchanged.",
             // A shell has emptied the file before the command began.
             None => {
-                "What was written is not a whole backup. With --out FILE an older one stays until the new one is whole."
+                "The output is not a complete backup. With --out FILE, the previous backup is kept until the new one is complete."
             }
         }
     }

@@ -57,7 +57,7 @@ impl Check {
     /// `Exit::Found` when something is wrong, `Exit::Folder` when the folder is locked or no data folder.
     pub fn run(self) -> Result<(), CliError> {
         if !self.data.is_dir() {
-            let message = format!("There is no data folder {}.", self.data.display());
+            let message = format!("The data folder {} does not exist.", self.data.display());
             return Err(CliError::new(Exit::Folder, message));
         }
         let failed = |error: Storage| folder_failure(&self.data, &error.into());
@@ -91,7 +91,7 @@ impl Check {
             return Ok(());
         }
         let message = format!(
-            "{} is damaged: {} problems. Nothing was changed. Keep a copy of the folder, and look at the disk. {}",
+            "{} is damaged: {} problems. Nothing was changed. Keep a copy of the folder, and check the disk. {}",
             self.data.display(),
             report.problems.len(),
             report.advice
@@ -112,9 +112,10 @@ impl Check {
             return Err(self.empty());
         }
         let copy = tempfile::tempdir()
-            .map_err(|error| CliError::new(Exit::File, format!("Cannot make a folder: {error}.")))?;
+            .map_err(|error| CliError::new(Exit::File, format!("Cannot create a folder: {error}.")))?;
         folder.shadow(copy.path()).map_err(|error| {
-            let message = format!("Cannot copy to {}: {error}. TMPDIR names another place.", copy.path().display());
+            let message =
+                format!("Cannot copy to {}: {error}. Set TMPDIR to use another folder.", copy.path().display());
             CliError::new(Exit::File, message)
         })?;
         let options = NodeOptions { dir: copy.path().into(), ..settings.node() };
@@ -123,7 +124,7 @@ impl Check {
             if report.problems.is_empty() {
                 report
                     .advice
-                    .push_str("Copy the file `secret` from another node of its cluster, with the same rights.");
+                    .push_str("Copy the file `secret` from another node of its cluster, with the same permissions.");
             }
             report.problems.push(problem);
         }
@@ -170,9 +171,9 @@ impl Check {
         if !report.problems.is_empty() {
             let is_repaired = node.store().is_ok_and(|store| store.snapshot().verify().is_intact());
             report.advice = if is_repaired {
-                "A server that opens it repairs what the log and the store make up for, and sets the damaged part aside.".to_owned()
+                "On startup, the server repairs what it can from the log and the store, and sets the damaged part aside.".to_owned()
             } else {
-                "Restore a backup; a node of a cluster fetches what is damaged from the others.".to_owned()
+                "Restore a backup; a cluster node fetches the damaged data from its peers.".to_owned()
             };
         }
         node.close().await.map(|()| report).map_err(|error| failed(&error))

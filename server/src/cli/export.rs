@@ -157,7 +157,7 @@ impl CopyError {
             CopyError::Server(error) => CliError::new(
                 Exit::Unreachable,
                 format!(
-                    "The server broke off the export: {error}. Nothing of it is kept. Its log has the reason, unless the connection failed."
+                    "The server aborted the export: {error}. The partial output is discarded. Its log has the reason, unless the connection failed."
                 ),
             ),
             CopyError::Target(error) => CliError::new(Exit::File, format!("Cannot write {target}: {error}.")),

@@ -75,7 +75,7 @@ impl Import {
     pub fn run(self) -> Result<(), CliError> {
         let is_url = |file: &PathBuf| file.starts_with("postgres:") || file.starts_with("postgresql:");
         if self.files.iter().any(is_url) {
-            return Err(CliError::new(Exit::Usage, "A database is no file. Name it with --from URL."));
+            return Err(CliError::new(Exit::Usage, "A database is not a file. Specify it with --from URL."));
         }
         let client = self.server.client()?;
         let mut rejected = 0;
@@ -91,14 +91,14 @@ impl Import {
             }
             (true, _) => self.import_postgres(&client, &mut tell)?,
             (false, true) => {
-                return Err(CliError::new(Exit::Usage, "--dry-run and --strict are for a dump, or for --from."));
+                return Err(CliError::new(Exit::Usage, "--dry-run and --strict apply only to a dump or --from."));
             }
             (false, false) => self.import_files(client, &mut tell)?,
         }
         let message = match rejected {
             0 => return Ok(()),
-            1 => "1 line did not fit. It is in the rejects file, with its reason.".to_owned(),
-            _ => format!("{rejected} lines did not fit. They are in the rejects files, each with its reason."),
+            1 => "1 line was rejected. The rejects file has the line and the reason.".to_owned(),
+            _ => format!("{rejected} lines were rejected. The rejects files have each line and its reason."),
         };
         Err(CliError::new(Exit::Refused, message))
     }
@@ -128,8 +128,8 @@ impl Import {
             let source = ImportSource::open(file, &self.label)?;
             if let Some((other, _)) = known.iter().find(|(_, identity)| *identity == source.identity) {
                 let message = format!(
-                    "{other} and {} would be known as one file, and their equal lines as one record. Import them one by one, each \
-                     with a --label of its own.",
+                    "{other} and {} would be treated as one file, and their identical lines as one record. Import them separately, each \
+                     with its own --label.",
                     source.name
                 );
                 return Err(CliError::new(Exit::Usage, message));
@@ -160,7 +160,7 @@ impl Import {
         let name = match &self.collection {
             Some(name) => name.clone(),
             None if file == Path::new("-") => {
-                return Err(CliError::new(Exit::Usage, "Say with --collection what standard input holds."));
+                return Err(CliError::new(Exit::Usage, "Specify the collection for standard input with --collection."));
             }
             None => read::stem(file),
         };
@@ -188,13 +188,13 @@ impl Import {
         ));
         if *there > 0 && *created > 0 && *is_known_by_lines {
             output::print_info(&format!(
-                "{collection} has no unique key here, so lines are known by their file and content: one that was changed since it was \
-                 imported is another record, and --label NAME imports equal lines as others."
+                "{collection} has no unique key here, so lines are identified by file and content: a line changed since its \
+                 import becomes a new record, and --label NAME imports identical lines as new records."
             ));
         }
         if *differ > 0 {
             output::print_info(&format!(
-                "{differ} of those that were there have other values: --on-conflict update writes the file's."
+                "{differ} existing records have different values: --on-conflict update overwrites them."
             ));
         }
         Ok(())
@@ -222,7 +222,8 @@ pub fn fetch_catalog(client: &Client) -> Result<Catalog, CliError> {
         return Err(CliError::new(Exit::Refused, message));
     }
     sdl::declare(&declared.schema.sdl, None).map_err(|_| {
-        let message = "The server's schema has words that this release does not know. Use the server's own release.";
+        let message =
+            "The server's schema uses syntax that this release does not support. Use the server's own release.";
         CliError::new(Exit::Refused, message)
     })
 }
@@ -231,8 +232,7 @@ pub fn fetch_catalog(client: &Client) -> Result<Catalog, CliError> {
 pub fn unknown_collection(name: &str, catalog: &Catalog) -> String {
     let names: Vec<&str> = catalog.collections.iter().map(|collection| collection.name.as_str()).collect();
     if names.is_empty() {
-        return "The schema has no collection: write @collection behind the name of a type whose records are stored."
-            .to_owned();
+        return "The schema has no collection: add @collection after the name of each type to store.".to_owned();
     }
-    format!("There is no collection {name}. Say which with --collection; there are {}.", names.join(", "))
+    format!("There is no collection {name}. Specify one with --collection; available: {}.", names.join(", "))
 }

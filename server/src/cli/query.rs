@@ -64,8 +64,7 @@ impl Query {
         let client = self.server.client()?.with_view_as(self.view_as);
         let answer = client.graphql(body.as_bytes(), None)?;
         let read: Response = serde_json::from_slice(&answer.body).map_err(|_| {
-            let message =
-                format!("{} did not answer as a GraphQL server does (status {}).", client.url(), answer.status);
+            let message = format!("{} did not return a GraphQL response (status {}).", client.url(), answer.status);
             CliError::new(Exit::Unreachable, message)
         })?;
         if self.json {

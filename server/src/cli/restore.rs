@@ -53,7 +53,7 @@ impl Restore {
         }
         let dir = self.data.display();
         output::print_info(&format!(
-            "{}, restored to {dir}. Serve it:\n\n    vivarium serve --data {dir}\n\nor begin a cluster with it:\n\n    \
+            "{}, restored to {dir}. Serve it:\n\n    vivarium serve --data {dir}\n\nor start a cluster with it:\n\n    \
              vivarium cluster init --data {dir}",
             contents.summary()
         ));
@@ -162,7 +162,7 @@ fn folder_failure(dir: &Path, error: &Error) -> CliError {
     match error {
         Error::Storage(Storage::Foreign { detail, .. }) => {
             let message = format!(
-                "A backup is restored to a new or an empty folder, and {name} is none: {detail}. Nothing was changed. Choose \
+                "A restore needs a new or empty folder, and {name} is neither: {detail}. Nothing was changed. Choose \
                  another folder with --data."
             );
             CliError::new(Exit::Folder, message)
@@ -171,7 +171,7 @@ fn folder_failure(dir: &Path, error: &Error) -> CliError {
             CliError::new(Exit::Folder, format!("The folder {name} is in use by another process. Nothing was changed."))
         }
         error => {
-            let message = format!("Cannot restore to {name}: {error}. What came of it is deleted.");
+            let message = format!("Cannot restore to {name}: {error}. The partial restore was deleted.");
             CliError::new(Exit::File, message)
         }
     }

@@ -178,8 +178,8 @@ const APPLY: &str = "mutation ($sdl: String!, $dryRun: Boolean!, $force: Boolean
     ... on VersionMismatch { expected found } } }";
 
 /// Advice for a schema change whose response was lost.
-const LOST_RESPONSE_ADVICE: &str = "The change may go on without this command. Apply the same file again, to any node of the cluster: that waits \
-                       for the change, and says what became of it.";
+const LOST_RESPONSE_ADVICE: &str = "The change may continue without this command. Apply the same file again, to any node of the cluster: this waits \
+                       for the change and reports its outcome.";
 
 impl Diff {
     fn run(self) -> Result<(), CliError> {
@@ -234,7 +234,7 @@ impl Apply {
         }
         output::data(&table(&changes))?;
         output::print_info(&if self.dry_run {
-            format!("Nothing was kept (dry run). The schema would be at version {version}.")
+            format!("Nothing was applied (dry run). The schema would be at version {version}.")
         } else {
             format!("The schema is at version {version}. Index entries were written for {backfilled} documents.")
         });
@@ -248,13 +248,13 @@ fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> CliError {
         ChangeResult::InvalidSchema { errors } => diagnostic::render(&name, sdl, &errors),
         ChangeResult::RefusedChange { reason, changes } if changes.is_empty() => reason,
         ChangeResult::RefusedChange { changes, .. } => {
-            format!("{}\nTo accept all, whatever they are: --force", changes::refusal(&changes))
+            format!("{}\nTo accept all changes: --force", changes::refusal(&changes))
         }
         ChangeResult::VersionMismatch { expected, found } => format!(
             "The schema is at version {found}, not {expected}: another client changed it. Run `vivarium schema diff` again."
         ),
         ChangeResult::SchemaDiff { .. } | ChangeResult::AppliedSchema { .. } => {
-            "The server answered another question than the one that was asked.".to_owned()
+            "The server returned an unexpected response.".to_owned()
         }
     };
     CliError::new(Exit::Refused, message)

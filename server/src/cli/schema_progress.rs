@@ -19,7 +19,7 @@ pub fn follow<T: Send + 'static>(
 ) -> Result<T, CliError> {
     let describe = || {
         let ProgressResponse { progress } = client.admin(PROGRESS, &json!({}))?;
-        Ok(progress.as_ref().map_or_else(|| "The schema is being changed".to_owned(), Progress::sentence))
+        Ok(progress.as_ref().map_or_else(|| "Changing the schema".to_owned(), Progress::sentence))
     };
     progress::follow(client, ask, describe, gone)
 }

@@ -59,7 +59,7 @@ impl Status {
             output::data(&response.status.iter().map(line).collect::<String>())?;
         }
         if let Some(failure) = unknown {
-            output::print_info(&format!("The version of the schema is not known: {failure}"));
+            output::print_info(&format!("The schema version is unknown: {failure}"));
         }
         Ok(())
     }

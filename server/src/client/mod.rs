@@ -167,7 +167,7 @@ impl Client {
     /// # Errors
     /// When the server is unreachable or returns an error.
     pub fn admin<T: DeserializeOwned>(&self, query: &str, variables: &impl Serialize) -> Result<T, CliError> {
-        self.ask((query, variables), Some(ANSWER_MAX), "What was asked for may have been done.")
+        self.ask((query, variables), Some(ANSWER_MAX), "The request may have taken effect.")
     }
 
     /// As [`Client::admin`], returning the value of the operation's only root field.
@@ -324,7 +324,7 @@ impl Client {
 
     fn post(&self, path: &str, body: &[u8], idempotency_key: Option<&str>) -> Result<Response, CliError> {
         self.send(path, body, idempotency_key, Some(ANSWER_MAX))
-            .map_err(|error| self.lost(&error, "What was asked for may have been done."))
+            .map_err(|error| self.lost(&error, "The request may have taken effect."))
     }
 
     fn send(
@@ -351,7 +351,7 @@ impl Client {
 
     /// The failure for a server that stopped responding.
     pub fn silent(&self, advice: &str) -> CliError {
-        CliError::new(Exit::Unreachable, format!("{} does not answer any more. {advice}", self.target.base))
+        CliError::new(Exit::Unreachable, format!("{} stopped responding. {advice}", self.target.base))
     }
 
     /// The failure for a request without a response: either it never arrived, or its outcome is unknown.
@@ -371,7 +371,8 @@ impl Client {
         if !broke {
             return self.unreachable(error);
         }
-        let message = format!("The connection to {} ended before the answer came: {error}. {advice}", self.target.base);
+        let message =
+            format!("The connection to {} closed before the response arrived: {error}. {advice}", self.target.base);
         CliError::new(Exit::Unreachable, message)
     }
 
@@ -392,13 +393,14 @@ impl Client {
             }
             (Some(_), _) => "If the server does not use TLS, write the URL with http://.",
             (None, ureq::Error::Protocol(_)) => "If the server uses TLS, write the URL with https://.",
-            (None, _) => "Is the server running? Name it with --url.",
+            (None, _) => "Is the server running? Specify it with --url.",
         };
         CliError::new(exit, format!("Cannot reach {}: {error}. {advice}", self.target.base))
     }
 
     fn not_vivarium(&self, status: u16) -> CliError {
-        let message = format!("{} answered with status {status} and not as a Vivarium server does.", self.target.base);
+        let message =
+            format!("{} returned status {status} and does not look like a Vivarium server.", self.target.base);
         CliError::new(Exit::Unreachable, message)
     }
 }

@@ -48,7 +48,7 @@ impl ResultStream<'_> {
             if !matches!(self.lines.by_ref().take(ANSWER_BYTES_MAX).read_line(&mut line), Ok(1..)) {
                 return Err(CliError::new(
                     Exit::Unreachable,
-                    format!("The connection to {} ended.", self.client.url()),
+                    format!("The connection to {} closed.", self.client.url()),
                 ));
             }
         }

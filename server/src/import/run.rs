@@ -120,15 +120,15 @@ impl ImportError {
     /// The failure with location and advice. `records` were imported before it.
     pub fn failure(self, records: u64) -> CliError {
         let resume = match records {
-            0 => "Nothing is in yet.".to_owned(),
-            _ => format!("{records} records are in; run the same command again and none of them is imported twice."),
+            0 => "Nothing has been imported yet.".to_owned(),
+            _ => format!("{records} records are imported; running the same command again does not duplicate them."),
         };
         match self {
             ImportError::Row(problem, name, option) => {
                 let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
                 let way_out = match option {
                     Some(_) => String::new(),
-                    None => "Correct the line where it stands, or collect such lines with --keep-going. ".to_owned(),
+                    None => "Correct the line in place, or collect such lines with --keep-going. ".to_owned(),
                 };
                 let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
                 CliError::new(Exit::Refused, message)

@@ -206,7 +206,7 @@ pub fn with_retries<T: DeserializeOwned>(
             return Err(SendError::Fatal(failure));
         }
         if tried == TRIES_QUIET {
-            crate::terminal::output::print_info(&format!("{failure} Trying again for a minute."));
+            crate::terminal::output::print_info(&format!("{failure} Retrying for a minute."));
         }
         wait = (wait * 2).min(WAIT_MAX);
     }
@@ -215,7 +215,7 @@ pub fn with_retries<T: DeserializeOwned>(
 
 fn not_understood(client: &Client, status: u16) -> SendError {
     let message = format!(
-        "{} answered with status {status} and not as a server of this release does. Use the server's own release of vivarium.",
+        "{} returned status {status} and does not look like a server of this release. Use the server's own release of vivarium.",
         client.url()
     );
     SendError::Fatal(CliError::new(Exit::Unreachable, message))

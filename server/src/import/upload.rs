@@ -47,7 +47,7 @@ pub async fn upload(Upload { file, params, database, session, catalog }: Upload)
             Err((ended, records)) => ended.question(records),
         });
     });
-    answer.await.map_err(|_| "The import ended early: the server's log says why.".to_owned())?
+    answer.await.map_err(|_| "The import ended early: see the server's log.".to_owned())?
 }
 
 fn summarize(summary: &Summary, rejects: Option<&Rejects>) -> UploadSummary {

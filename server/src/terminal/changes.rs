@@ -60,7 +60,7 @@ pub fn refusal(changes: &[Change]) -> String {
     let mut coordinates: Vec<&str> = changes.iter().map(|change| change.coordinate.as_str()).collect();
     coordinates.dedup();
     let accepts: Vec<String> = coordinates.iter().map(|coordinate| format!("--accept {coordinate}")).collect();
-    let what = if accepts.len() == 1 { "this" } else { "these, or only those that you mean" };
+    let what = if accepts.len() == 1 { "this" } else { "these, or only those that you intend" };
     out.push_str(&format!("\nTo accept {what}: {}", accepts.join(" ")));
     out
 }

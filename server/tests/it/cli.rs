@@ -177,7 +177,7 @@ fn failures_have_their_documented_exit_codes() {
     assert!(fail(2, &["serve", "--config", &wrong]).contains("line 2"));
     assert!(fail(2, &["serve", "--listen", "0.0.0.0:4000"]).contains("access keys"));
     assert!(fail(2, &["serve", "--dev"]).contains("--schema"));
-    assert!(fail(5, &["check", "--data", &test_dir.text("nothing")]).contains("no data folder"));
+    assert!(fail(5, &["check", "--data", &test_dir.text("nothing")]).contains("nothing does not exist"));
     assert!(!test_dir.path("nothing").exists(), "a check creates nothing");
     assert!(succeed(&["--help"]).contains("Exit codes"));
     assert!(succeed(&["--version"]).starts_with("vivarium "));

@@ -376,9 +376,9 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     let join = format!("vivarium cluster join --data n --cluster-listen h:1 --member {leader} --token-file token");
     assert_eq!((&shown["join"], &shown["token"]), (&json!(join), &json!(null)), "{shown}");
     let refused = fail(2, &["cluster", "add", "--cluster-key", "k", "--url", &url]);
-    assert!(refused.contains("The nodes of this cluster have no TLS"), "{refused}");
+    assert!(refused.contains("The nodes of this cluster do not use TLS"), "{refused}");
     let refused = fail(5, &["cluster", "add", "--data", &foreign.text("data"), "--url", &url]);
-    assert!(refused.contains("the server is of cluster"), "{refused}");
+    assert!(refused.contains("the server belongs to cluster"), "{refused}");
 
     // The token of another cluster, a token with a slip, a member that is not there.
     let refused = cluster.try_join("new", &free_address(), 1, stranger.trim());
@@ -509,7 +509,7 @@ fn the_demo_starts_nodes_that_can_be_killed_and_leaves_none_behind() {
     signal("-INT", &demo.id().to_string());
     assert!(demo.wait().unwrap().success());
     let words = words.join().unwrap();
-    for text in ["Any node takes any request", "kill -9 ", "cluster status --url", "Node 1 ended"] {
+    for text in ["Any node accepts any request", "kill -9 ", "cluster status --url", "Node 1 exited"] {
         assert!(words.contains(text), "{text}: {words}");
     }
     assert!(words.ends_with("Stopping the nodes."), "nodes that stop together do not complain: {words}");

@@ -107,7 +107,7 @@ fn a_standalone_node_survives_a_corrupt_log() {
     let logs = files(&test_dir.path("data/log"));
     let (log, at) = logs.iter().find_map(|log| Some((log, find(log, "needle-0007")?))).expect("the note is in the log");
     damage(log, at);
-    assert_found(&test_dir, "A server that opens it repairs");
+    assert_found(&test_dir, "On startup, the server repairs");
     let server = test_dir.serve();
     assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], 20);
     create(&server, 20);
@@ -123,7 +123,7 @@ fn a_standalone_node_survives_a_corrupt_log() {
     let asked = run(&["cluster", "recover", "--data", &test_dir.text("data")]);
     let words = String::from_utf8(asked.stderr).unwrap();
     assert!(
-        asked.status.success() && words.contains("Nothing was changed") && words.contains("cannot be told"),
+        asked.status.success() && words.contains("Nothing was changed") && words.contains("An unknown number"),
         "{words}"
     );
     succeed(&["cluster", "recover", "--force", "--data", &test_dir.text("data")]);
@@ -160,7 +160,7 @@ fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
     for table in tables() {
         damage(&table, table.metadata().unwrap().len() / 2);
     }
-    assert_found(&test_dir, "A server that opens it repairs");
+    assert_found(&test_dir, "On startup, the server repairs");
     let server = serve();
     let all = "query ($after: String) { notes(first: 1000, after: $after) { nodes { number text } pageInfo { hasNextPage endCursor } } }";
     let (mut found, mut after) = (0, serde_json::Value::Null);

@@ -160,7 +160,7 @@ fn a_copied_address_evicts_no_member_and_another_token_opens_no_folder() {
     let copy = site.try_serve(3, &list, &["--advertise", &site.addresses[1]]).unwrap();
     site.assert_waits(3, &copy, "has this node's address");
     assert!(second.stop().0.success());
-    site.assert_waits(3, &copy, "does not lead here");
+    site.assert_waits(3, &copy, "does not reach this process");
     await_voters(&first, &[1, 2, 3]);
 
     site.dir.write("token", &succeed(&["cluster", "token", "--new"]));

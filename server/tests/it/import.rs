@@ -131,7 +131,7 @@ fn lines_that_do_not_fit_are_collected_when_asked_and_a_second_run_collects_the_
     test_dir.write("Note.jsonl", &(lines.join("\n") + "\n"));
     for _ in 0..2 {
         let words = fail(4, &["import", "--url", &server.url, "--keep-going", &notes]);
-        assert!(words.contains("4 lines did not fit"), "{words}");
+        assert!(words.contains("4 lines were rejected"), "{words}");
         let rejects = std::fs::read_to_string(test_dir.path("Note.jsonl.rejects.jsonl")).unwrap();
         let mut rejected: Vec<u64> = rejects
             .lines()
@@ -555,7 +555,7 @@ fn a_line_that_was_refused_is_taken_once_it_is_mended() {
     let rest = "{\"slug\":\"b\",\"parent\":\"a\"}\n{\"slug\":\"lone\",\"parent\":\"typo\"}\n";
     let file = test_dir.write("Cat.jsonl", &format!("{{\"slug\":\"a\",\"parent\":\"typo\"}}\n{rest}"));
     let words = fail(4, &["import", "--url", &server.url, "--keep-going", &file]);
-    assert!(words.contains("2 lines did not fit"), "{words}");
+    assert!(words.contains("2 lines were rejected"), "{words}");
     let rejects = std::fs::read_to_string(test_dir.path("Cat.jsonl.rejects.jsonl")).unwrap();
     assert!(rejects.contains("others refer to it"), "{rejects}");
     let there = lines(&server, "Cat");
@@ -619,7 +619,7 @@ fn truncated_files_and_duplicate_members_are_refused() {
     let test_dir = TestDir::new();
     let server = linked(&test_dir);
     let cut = test_dir.write("Tag.json", "[{\"slug\":\"a\"},{\"slug\":\"b\"},\n");
-    assert!(fail(4, &["import", "--url", &server.url, &cut]).contains("cut short"));
+    assert!(fail(4, &["import", "--url", &server.url, &cut]).contains("truncated"));
     for twice in [r#"{"slug":"a","Slug":"b"}"#, r#"{"slug":"a","slug":"b"}"#] {
         let twice = test_dir.write("Tag.jsonl", twice);
         assert!(fail(4, &["import", "--url", &server.url, &twice]).contains("wo members are"));

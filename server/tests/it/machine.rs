@@ -14,9 +14,9 @@ fn idle_connections_leave_the_store_its_files() {
     let mut program = with_file_limit(&vivarium(), FILES);
     program.args(["serve", "--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
     let server = Server::launch(program, None).unwrap();
-    let said = server.await_log("taken of the machine");
+    let said = server.await_log("resource limits");
     assert!(said.contains(&format!("files={FILES}")), "{said}");
-    assert!(server.await_log("fewer connections than").contains("ulimit -n"));
+    assert!(server.await_log("connections are limited to fewer than").contains("ulimit -n"));
 
     let idle: Vec<_> = (0..FILES / 2).map(|_| server.connect()).collect();
     let text = "x".repeat(10_000);

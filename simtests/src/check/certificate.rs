@@ -192,8 +192,10 @@ fn check_refusal(
     if right || refused_meanwhile(history, call, &codes) {
         return Ok(());
     }
-    let detail =
-        format!("{:?} was refused with {:?}; the model does it at every version then", call.action, reply.errors);
+    let detail = format!(
+        "{:?} was refused with {:?}; the model accepts it at every version during the call",
+        call.action, reply.errors
+    );
     Err(violation("wrongly-refused", detail))
 }
 

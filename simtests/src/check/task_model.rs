@@ -50,7 +50,7 @@ impl TaskState {
         let maps = [("accounts", "balance", &mut state.accounts), ("registers", "value", &mut state.registers)];
         for (what, value, map) in maps {
             for node in nodes(what)? {
-                let (name, value) = named(node, value).ok_or_else(|| format!("{node} is none of {what}"))?;
+                let (name, value) = named(node, value).ok_or_else(|| format!("{node} is not one of {what}"))?;
                 if map.insert(name, value).is_some() {
                     return Err(format!("two of {what} have one name: {node}"));
                 }

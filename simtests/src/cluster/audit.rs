@@ -72,7 +72,7 @@ impl Cluster {
             }
             if now() - since > RECOVERY_TIME_MAX {
                 let versions: Vec<_> = dumps.iter().map(|(name, dump)| (name, dump.version)).collect();
-                let detail = format!("in quiet the nodes stay at different versions: {versions:?}");
+                let detail = format!("idle nodes stay at different versions: {versions:?}");
                 return muted_checkers::unless_muted(Err(Violation::new("replica", "behind", detail))).map(|_| ());
             }
             sleep(POLL_INTERVAL).await;

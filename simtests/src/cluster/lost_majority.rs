@@ -103,7 +103,7 @@ impl Cluster {
                 Ok(Ok(())) if !is_cut => break,
                 Ok(Err(reason)) if !is_cut => return Err(Violation::new("recovery", "not-recovered", reason)),
                 Err(TryRecvError::Closed) if !is_cut => {
-                    return Err(Violation::new("recovery", "not-recovered", "the command ended without a word"));
+                    return Err(Violation::new("recovery", "not-recovered", "the command ended without a result"));
                 }
                 Err(TryRecvError::Empty) if !is_cut && now() - since < HANG_TIMEOUT => {}
                 _ if now() - since >= HANG_TIMEOUT => {

@@ -140,7 +140,7 @@ impl Cluster {
         Err(Violation::new(
             "liveness",
             "hangs",
-            format!("after {SETTLE_TIME_MAX:?} in quiet, it is not so that {what}"),
+            format!("after {SETTLE_TIME_MAX:?} without faults, this still does not hold: {what}"),
         ))
     }
 }

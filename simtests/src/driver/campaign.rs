@@ -100,7 +100,7 @@ impl Totals {
             *outcomes.entry(outcome).or_default() += count;
         }
         let (kinds, ended) = (kinds.len(), self.stats.kinds.len());
-        print_info(&format!("{kinds:>10}  kinds of operations, {ended} with how they ended"));
+        print_info(&format!("{kinds:>10}  kinds of operations, {ended} counting their outcomes"));
         for (outcome, count) in outcomes {
             print_info(&format!("{count:>10}  operations ended: {outcome}"));
         }
@@ -177,7 +177,7 @@ fn save_plan(plan: &Plan, folder: &Path) -> String {
     let kept = fs::create_dir_all(folder).and_then(|()| fs::write(&path, plan.print()));
     match kept {
         Ok(()) => format!("vivarium-sim replay {} --trace full", path.display()),
-        Err(error) => format!("(the plan was not kept: {error}) vivarium-sim run --seed {}", plan.seed),
+        Err(error) => format!("(the plan was not saved: {error}) vivarium-sim run --seed {}", plan.seed),
     }
 }
 
@@ -186,7 +186,7 @@ fn save_page(plan: &Plan, folder: &Path, repeat: &str) {
     let page = folder.join(format!("{}.html", plan.seed));
     match html_report::write(plan, repeat, &page) {
         Ok(_) => print_info(&format!("  look     {}", page.display())),
-        Err(error) => print_info(&format!("  (there is no page: {error})")),
+        Err(error) => print_info(&format!("  (no HTML report: {error})")),
     }
 }
 
@@ -212,8 +212,8 @@ pub fn check(check: &Check) -> Result<bool, String> {
     match &checked {
         Ok(()) => {
             let proof = match history.is_black_box() {
-                true => "it names no versions; the black-box checkers find no violation",
-                false => "strictly serializable, as the model says",
+                true => "the history has no versions; the black-box checkers find no violation",
+                false => "strictly serializable, and consistent with the model",
             };
             print_info(&format!("{calls} calls, {} answered: {proof}", history.answered()));
         }

@@ -84,7 +84,7 @@ fn seconds(text: &str) -> Result<u64, String> {
     };
     let seconds = number.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
     let within = seconds.filter(|seconds| (1..=TIME_S_MAX).contains(seconds));
-    within.ok_or_else(|| format!("say a time from 1s to {TIME_S_MAX}s, such as 60s or 2m"))
+    within.ok_or_else(|| format!("specify a time from 1s to {TIME_S_MAX}s, such as 60s or 2m"))
 }
 
 /// Which runs, and how.
@@ -160,7 +160,7 @@ impl Source {
         match (&self.plan, self.seed) {
             (Some(path), _) => Plan::read(path),
             (None, Some(seed)) => Ok(Plan::draw(seed, &self.scenario.options(&self.mutant, self.images))),
-            (None, None) => Err("name a plan or a seed".into()),
+            (None, None) => Err("specify a plan or a seed".into()),
         }
     }
 

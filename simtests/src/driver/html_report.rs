@@ -53,7 +53,7 @@ impl TempFiles {
         let read = |path: &Path| {
             let text = fs::read_to_string(path);
             let _ = fs::remove_file(path);
-            text.map_err(|error| format!("the run left no record: {}: {error}", path.display()))
+            text.map_err(|error| format!("the run wrote no recording: {}: {error}", path.display()))
         };
         let timeline = read(&self.timeline).and_then(|text| {
             serde_json::from_str(&text).map_err(|error| format!("{}: {error}", self.timeline.display()))

@@ -33,7 +33,7 @@ pub(super) fn of_workload(workload: Workload) -> Option<Vec<String>> {
 }
 
 fn groups() -> BTreeMap<String, Vec<String>> {
-    toml::from_str(include_str!("../../marks.toml")).expect("the file is part of this program")
+    toml::from_str(include_str!("../../marks.toml")).expect("the embedded file is valid")
 }
 
 #[cfg(test)]

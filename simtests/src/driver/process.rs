@@ -30,7 +30,7 @@ pub fn run(plan: &Plan, limit: Duration, outputs: &Outputs) -> Report {
     let began = Instant::now();
     let verdict = match start(plan, outputs) {
         Ok(child) => wait(child, began, limit, outputs.trace),
-        Err(error) => Err(format!("the worker does not start: {error}")),
+        Err(error) => Err(format!("the worker failed to start: {error}")),
     };
     let mut report = verdict.unwrap_or_else(|reason| Report::without_output(plan.seed, Verdict::Unknown { reason }));
     report.wall_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -50,13 +50,13 @@ fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Child> {
         command.arg("--record").arg(path);
     }
     let mut child = command.spawn()?;
-    let mut stdin = child.stdin.take().expect("it was asked to be piped");
+    let mut stdin = child.stdin.take().expect("the stream is piped");
     stdin.write_all(plan.print().as_bytes())?;
     Ok(child)
 }
 
 fn wait(mut child: Child, began: Instant, limit: Duration, trace: bool) -> Result<Report, String> {
-    let mut stdout = child.stdout.take().expect("it was asked to be piped");
+    let mut stdout = child.stdout.take().expect("the stream is piped");
     let reader = std::thread::spawn(move || {
         let mut text = String::new();
         let _ = stdout.read_to_string(&mut text);
@@ -82,7 +82,7 @@ fn wait(mut child: Child, began: Instant, limit: Duration, trace: bool) -> Resul
     }
     serde_json::from_str(last).map_err(|error| {
         let _ = std::fs::remove_dir_all(format!("/dev/shm/vivarium-sim-{}", child.id()));
-        format!("the worker ended with {status} and said nothing that can be read: {error}")
+        format!("the worker exited with {status} and no valid report: {error}")
     })
 }
 

@@ -23,7 +23,7 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     let report = process::run(&plan, campaign::REPLAY_LIMIT, &Outputs::default());
     let Verdict::Fail { violation } = &report.verdict else {
         print_failure(&report, "this command");
-        return Err("only a plan that fails can be made smaller".into());
+        return Err("only a failing plan can be minimised".into());
     };
     let Found { small, runs } = shrink(&plan, &report, violation, Duration::from_secs(arguments.budget));
     let output = arguments.output.clone().unwrap_or_else(|| arguments.plan.with_extension("min.toml"));
@@ -34,9 +34,9 @@ pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     print_info(&format!("  kept    {}", output.display()));
     print_info(&format!("  repeat  vivarium-sim replay {} --trace full", output.display()));
     print_info(&format!("  draw    vivarium-sim report {} -o report.html", output.display()));
-    print_info("To keep it for ever, before the fix:");
+    print_info("To keep it as a regression test, before the fix:");
     print_info(&format!("  cp {} simtests/regress/NAME.toml", output.display()));
-    print_info("  and open the file with a comment that says what it guards");
+    print_info("  and start the file with a comment that says what it guards");
     if arguments.print {
         print_info(&small.print());
     }

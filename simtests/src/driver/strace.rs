@@ -43,9 +43,9 @@ pub fn strace(arguments: &Strace) -> Result<bool, String> {
 fn unavailable() -> Option<String> {
     let probe = Command::new("strace").args(["-o", "/dev/null", "true"]).stdin(Stdio::null()).output();
     match probe {
-        Err(error) => Some(format!("strace does not start: {error}")),
+        Err(error) => Some(format!("strace failed to start: {error}")),
         Ok(output) if !output.status.success() => {
-            Some(format!("strace may not look here: {}", String::from_utf8_lossy(&output.stderr).trim()))
+            Some(format!("strace is not permitted here: {}", String::from_utf8_lossy(&output.stderr).trim()))
         }
         Ok(_) => None,
     }
@@ -58,11 +58,11 @@ fn run(plan: &Plan, log: &Path) -> Result<(), String> {
     command.arg(program).args(["worker", "--trace"]);
     // Only strace's log is read; the worker's own output is discarded.
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-    let mut child = command.spawn().map_err(|error| format!("strace does not start: {error}"))?;
-    let mut stdin = child.stdin.take().expect("it was asked to be piped");
+    let mut child = command.spawn().map_err(|error| format!("strace failed to start: {error}"))?;
+    let mut stdin = child.stdin.take().expect("the stream is piped");
     let told = stdin.write_all(plan.print().as_bytes());
     drop(stdin);
     let status = child.wait().map_err(|error| error.to_string())?;
     told.map_err(|error| error.to_string())?;
-    if status.success() { Ok(()) } else { Err(format!("the worker under strace ended with {status}")) }
+    if status.success() { Ok(()) } else { Err(format!("the worker under strace exited with {status}")) }
 }

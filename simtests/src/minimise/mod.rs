@@ -102,7 +102,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         let candidates: Vec<Plan> = (0..seeds).map(with_seed).collect();
         match (self.trial)(&candidates) {
             Trial::Fails(place) => {
-                self.plan = candidates.into_iter().nth(place).expect("the place is one of theirs");
+                self.plan = candidates.into_iter().nth(place).expect("the index is that of a candidate");
                 true
             }
             Trial::Holds => false,

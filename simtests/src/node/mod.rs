@@ -396,7 +396,8 @@ async fn change_schema(database: &Database, declaration: Declaration) -> Result<
     let Declaration { number, toggles, accepted } = declaration;
     let unknown = |error: String| ("UNAVAILABLE", error);
     let (sdl, version) = database.schema().await.map_err(|error| unknown(error.to_string()))?;
-    let current = Revision::parse(&sdl).ok_or_else(|| unknown(format!("this is no schema of ours: {sdl}")))?;
+    let current =
+        Revision::parse(&sdl).ok_or_else(|| unknown(format!("this is not a schema of the workload: {sdl}")))?;
     let next = if current.number == number { current } else { current.toggled(number, &toggles) };
     let sdl = next.sdl();
     let mut options = ApplyOptions { force: !accepted, expected_version: Some(version), ..ApplyOptions::default() };

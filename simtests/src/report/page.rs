@@ -5,7 +5,7 @@ use super::PageData;
 /// The whole page.
 pub fn page(page_data: &PageData) -> String {
     // `<` could close the element that holds the data.
-    let data = serde_json::to_string(page_data).expect("a picture is plain data").replace('<', "\\u003c");
+    let data = serde_json::to_string(page_data).expect("the page data is serializable").replace('<', "\\u003c");
     let script = concat!(include_str!("scene.js"), include_str!("details.js"), include_str!("page.js"));
     let parts = [
         ("/*styles*/", include_str!("page.css")),

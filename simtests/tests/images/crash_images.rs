@@ -93,7 +93,7 @@ fn record(base: &Path, memtable_bytes: u64, commits: u64, bytes: Bytes, met: Run
             if met(&root) {
                 break;
             }
-            assert!(round < ROUNDS_MAX, "the node does not do what this test is about");
+            assert!(round < ROUNDS_MAX, "the node never reached the state that this test needs");
         }
         drive.cut();
         node.close().await.unwrap();
@@ -151,7 +151,7 @@ fn run(name: &str, load: &Load, images: u64, places: impl Fn(&[Op]) -> Vec<usize
     let (recording, acknowledged) = record(&base, memtable_bytes, commits, bytes, met);
     let mut rng = Rng::stream(7, name);
     let interesting = places(&recording.ops);
-    assert!(!interesting.is_empty(), "the record lacks what this test is about");
+    assert!(!interesting.is_empty(), "the recording lacks the state that this test needs");
     let mut chosen: Vec<usize> = (0..images).map(|_| *rng.pick(&interesting)).collect();
     chosen.sort_unstable();
     let mut disk = recording.before.clone();

@@ -22,7 +22,7 @@ pub struct Error {
 
 /// What an error can name in a field of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum Object {
     Table,
     Column,

@@ -149,7 +149,7 @@ pub enum Filter {
 
 /// `=`, `<>`, `<`, `<=`, `>` or `>=`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names say it")]
+#[expect(missing_docs, reason = "the names are self-explanatory")]
 pub enum Comparison {
     Equal,
     NotEqual,

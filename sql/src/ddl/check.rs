@@ -52,7 +52,7 @@ impl Schema {
             None => &mut self.item(table).directives,
         };
         let is_it = |each: &Directive| each.name == "check" && each.argument("expr") == Some(&check.filter);
-        let at = directives.iter().rposition(is_it).expect("names follow the text");
+        let at = directives.iter().rposition(is_it).expect("names are in sync with the SDL");
         directives.remove(at);
     }
 }
@@ -149,7 +149,7 @@ impl Translator<'_> {
     fn matches(&mut self, column: &Expr, (operator, pattern): (&str, String), case: Case) -> Result<Input> {
         let slot = self.column(column)?;
         if slot.sql.ty.category() != 'S' {
-            return Err(Error::new("42883", format!("column \"{}\" is no text", slot.sql.name)));
+            return Err(Error::new("42883", format!("column \"{}\" is not of a text type", slot.sql.name)));
         }
         let mut filter = vec![(operator.to_owned(), Input::String(pattern))];
         filter.extend((case == Case::Ignored).then(|| ("ignoreCase".to_owned(), Input::Bool(true))));

@@ -115,7 +115,7 @@ impl Schema {
     }
 
     fn input(&self, table: &str, field: &str, ty: Type, value: &Value) -> Result<Input> {
-        let item = self.definition(&self.tables[table].type_name).expect("names follow the text");
+        let item = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
         let declared = item.members.iter().find(|it| it.name == field).and_then(|it| self.definition(named_type(it)));
         match (value, declared.filter(|declared| declared.keyword == "enum")) {
             (Value::Array(array), _) => {
@@ -214,7 +214,7 @@ fn parse(constant: &Constant, ty: Type) -> Result<Value> {
         (Constant::List(items), Some(element)) => {
             items.iter().map(|item| parse(item, element)).collect::<Result<Vec<_>>>().map(Value::array)
         }
-        (Constant::List(_), None) => Err(Error::new("42804", format!("an array is no value of type {ty}"))),
+        (Constant::List(_), None) => Err(Error::new("42804", format!("an array is not a valid value of type {ty}"))),
     }
 }
 

@@ -21,7 +21,7 @@ impl Schema {
     ) -> Result<()> {
         let Some(ast::UserDefinedTypeRepresentation::Enum { labels }) = kind else {
             return Err(
-                Error::unsupported("a type that is no enum").with_hint("Use jsonb, or an embedded type of the SDL.")
+                Error::unsupported("a type other than an enum").with_hint("Use jsonb, or an embedded type of the SDL.")
             );
         };
         self.create_enum(&unqualified(name)?, &Vec::from_iter(labels.iter().map(|label| label.value.clone()))).map(drop)

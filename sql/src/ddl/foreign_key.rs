@@ -195,13 +195,13 @@ impl Schema {
             return refuse("a column that has a check");
         }
         if entry.indexes.iter().any(|index| overlaps(&index.columns) && !is_whole(&index.columns)) {
-            return refuse("columns of which a key or an index has only some");
+            return refuse("columns that a key or an index covers only partly");
         }
         if self.leads_to((&key.target, &key.target_columns), (table, &key.columns)) {
             return refuse("the columns that it refers to");
         }
         let fields = key.columns.iter().map(|column| self.own_field(table, column)).collect::<Result<Vec<_>>>()?;
-        let item = self.definition(&entry.type_name).expect("names follow the text");
+        let item = self.definition(&entry.type_name).expect("names are in sync with the SDL");
         let mut directives = item.members.iter().filter(|it| fields.contains(&it.name)).flat_map(|it| &it.directives);
         let is_default =
             |it: &Directive| it.name == "default" || it.name == "column" && it.argument("default").is_some();
@@ -271,12 +271,12 @@ impl Schema {
         let was_numbered = old.directive("autoIncrement").is_some();
         old.replace(member);
         if was_numbered {
-            self.notices.push(format!("column \"{}\" is a foreign key, and is not numbered", key.columns[0]));
+            self.notices.push(format!("column \"{}\" is a foreign key, and does not auto-increment", key.columns[0]));
         }
         for other in &fields[1..] {
             let members = &self.item(table).members;
             // The reference may have taken the name of one of them.
-            let at = members.iter().rposition(|member| member.name == *other).expect("names follow the text");
+            let at = members.iter().rposition(|member| member.name == *other).expect("names are in sync with the SDL");
             self.item(table).remove(at);
         }
         let replace = |directive: &mut Directive, argument: &str| {

@@ -43,13 +43,13 @@ impl Schema {
 
     /// The first of `wanted` that a new field of a type can be called, or else the last with a number.
     pub(super) fn field_name(&self, type_name: &str, wanted: &[String]) -> String {
-        let item = self.definition(type_name).expect("names follow the text");
+        let item = self.definition(type_name).expect("names are in sync with the SDL");
         first_free(wanted, |name| is_free_member(item, name))
     }
 
     /// As [`Schema::field_name`], for a relation. The API has types that begin with its type's name and its own.
     pub(super) fn relation_name(&self, type_name: &str, wanted: &[String], replaced: &[String]) -> String {
-        let (item, stems) = (self.definition(type_name).expect("names follow the text"), self.stems());
+        let (item, stems) = (self.definition(type_name).expect("names are in sync with the SDL"), self.stems());
         first_free(wanted, |name| {
             (is_free_member(item, name) || replaced.iter().any(|each| each == name))
                 && !stems.contains(&format!("{type_name}{}", capitalize(name)))
@@ -58,7 +58,7 @@ impl Schema {
 
     /// The root fields of a collection, for one and for many.
     pub(super) fn root_names(&self, type_name: &str) -> (String, String) {
-        root_names(self.definition(type_name).expect("names follow the text"))
+        root_names(self.definition(type_name).expect("names are in sync with the SDL"))
     }
 
     fn new_definition(&mut self, stem: &str, suffix: &str, make: impl Fn(&str) -> Item) -> Result<Item> {
@@ -171,7 +171,7 @@ fn is_free_member(item: &Item, name: &str) -> bool {
 fn first_free(wanted: &[String], is_free: impl Fn(&str) -> bool) -> String {
     let last = wanted.last().expect("some name is wanted");
     let mut candidates = wanted.iter().cloned().chain((2..).map(|number| format!("{last}{number}")));
-    candidates.find(|name| is_free(name)).expect("numbers do not end")
+    candidates.find(|name| is_free(name)).expect("the candidates are infinite")
 }
 
 fn singular(name: &str) -> String {

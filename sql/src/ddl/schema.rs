@@ -156,7 +156,7 @@ impl Schema {
     }
 
     pub(super) fn definition_mut(&mut self, name: &str) -> &mut Item {
-        self.outline.definitions.iter_mut().find(|item| item.name == name).expect("names follow the text")
+        self.outline.definitions.iter_mut().find(|item| item.name == name).expect("names are in sync with the SDL")
     }
 
     /// The type of a table that is known to exist.
@@ -167,19 +167,19 @@ impl Schema {
 
     /// A field that is known to exist.
     pub(super) fn member(&mut self, table: &str, field: &str) -> &mut Item {
-        self.item(table).members.iter_mut().find(|member| member.name == field).expect("names follow the text")
+        self.item(table).members.iter_mut().find(|member| member.name == field).expect("names are in sync with the SDL")
     }
 
     pub(super) fn remove_definition(&mut self, name: &str) {
         let at = self.outline.definitions.iter().position(|item| item.name == name);
-        self.outline.remove(at.expect("names follow the text"));
+        self.outline.remove(at.expect("names are in sync with the SDL"));
         self.dropped.insert(name.to_owned());
     }
 
     pub(super) fn remove_member(&mut self, type_name: &str, field: &str) {
         let item = self.definition_mut(type_name);
         let at = item.members.iter().position(|member| member.name == field);
-        item.remove(at.expect("names follow the text"));
+        item.remove(at.expect("names are in sync with the SDL"));
         self.dropped.insert(format!("{type_name}.{field}"));
     }
 
@@ -222,7 +222,7 @@ impl Schema {
     /// Declares a type that has only these fields of a table, bare, and what `edit` adds. The whole text takes too long
     /// to declare for each statement.
     pub(super) fn probe(&self, table: &str, fields: &[String], edit: impl FnOnce(&mut Item)) -> Result<(), String> {
-        let original = self.definition(&self.tables[table].type_name).expect("names follow the text");
+        let original = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
         let (mut outline, mut item) = (Outline::default(), collection("Probe"));
         for member in original.members.iter().filter(|member| fields.contains(&member.name)) {
             item.push(Item::member(&member.name, &member.field_type));

@@ -347,11 +347,11 @@ fn refuse_variants(create: &ast::CreateTable) -> Result<()> {
         return refuse("CREATE TABLE AS", "Create the table with its columns, and fill it with INSERT ... SELECT.");
     }
     if create.or_replace || create.like.is_some() || create.clone.is_some() || create.inherits.is_some() {
-        return refuse("a table that is made of another", "List its columns.");
+        return refuse("a table derived from another table", "List its columns.");
     }
     // The parser takes `(LIKE other)` for a column.
     if create.columns.iter().any(|each| each.name.quote_style.is_none() && identifier(&each.name) == "like") {
-        return refuse("a table that is made of another", "List its columns.");
+        return refuse("a table derived from another table", "List its columns.");
     }
     Ok(())
 }

@@ -237,7 +237,7 @@ impl ColumnMapping {
                 })
             }
         };
-        value.ok_or_else(|| format!("Its field cannot hold \"{}\". One of type String can.", excerpt(text)))
+        value.ok_or_else(|| format!("Its field cannot hold \"{}\". A field of type String can.", excerpt(text)))
     }
 }
 
@@ -263,7 +263,10 @@ impl Builder<'_> {
             None => Shape::Keyed,
             Some(_) if references.len() == 2 && source.is_links(at) => Shape::Links,
             Some(_) => {
-                return Err(format!("Its table {} holds links, and the source's has more than that.", here.name));
+                return Err(format!(
+                    "Its table {} is a link table, but the source's table has other data too.",
+                    here.name
+                ));
             }
         };
         let is_leaf = |own: usize| source.tables.iter().all(|other| other.parent != Some(own));
@@ -310,7 +313,7 @@ impl Builder<'_> {
         table.foreign_keys.iter().find_map(matching).map(Some).ok_or_else(|| {
             let (columns, target) = (here.column_list(&key.columns), &key.target_table);
             format!(
-                "Its {}({columns}) is a relation, and no foreign key to the primary key of {target} at the source.",
+                "Its {}({columns}) is a relation, but not a foreign key to the primary key of {target} at the source.",
                 here.name
             )
         })

@@ -41,7 +41,7 @@ pub enum Error {
     Io(std::io::Error),
     /// It lacks pg_dump's first comment.
     #[error(
-        "This is no dump of pg_dump, which begins with \"-- PostgreSQL database dump\". Run other SQL through the SQL port."
+        "This is not pg_dump output, which begins with \"-- PostgreSQL database dump\". Run other SQL through the SQL port."
     )]
     NoDump,
     /// It is of pg_dumpall.

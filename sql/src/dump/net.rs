@@ -50,7 +50,7 @@ impl<'m> NetChanges<'m> {
     /// A sentence, when the change is not one of the tables that were imported, or does not say which row it is of.
     pub fn add(&mut self, message: Message) -> Result<(), String> {
         let no_identity =
-            |name| format!("A change of {name} does not say which row it is of: the table had no replica identity.");
+            |name| format!("A change of {name} does not identify its row: the table had no replica identity.");
         let (name, old, new) = match message {
             Message::Begin | Message::Commit | Message::Custom => return Ok(()),
             Message::Truncate(names) => return self.truncate(&names),
@@ -118,7 +118,7 @@ impl<'m> NetChanges<'m> {
             let table = &self.mapping.tables[at];
             if !table.partitions.iter().all(|partition| names.contains(partition)) {
                 return Err(format!(
-                    "A part of {} was truncated, and its records do not know their partitions.",
+                    "A partition of {} was truncated, but imported records do not track their partition.",
                     table.name
                 ));
             }

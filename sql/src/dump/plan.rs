@@ -80,7 +80,7 @@ impl<'m> Plan<'m> {
         let field = |reference: &usize| table.references[*reference].field.clone();
         let fields = |cells: &[Datum]| {
             let wrong =
-                |(column, reason)| format!("A row of {} cannot be taken, column {column}: {reason}", table.name);
+                |(column, reason)| format!("A row of {} cannot be imported, column {column}: {reason}", table.name);
             mapping.fields(*at, cells).map_err(wrong)
         };
         let cells = |id| changes.rows[id].cells.as_deref().expect("only rows that are there are put");

@@ -315,7 +315,7 @@ impl Source {
         if is_ordinary && !statement.has("WHERE") {
             self.plain_index(at, name, is_unique, statement);
         } else if self.tables[at].parent.is_none() {
-            self.remark("index", name, "left out: it is partial, or no B-tree");
+            self.remark("index", name, "left out: it is partial, or not a B-tree");
         }
         Some(())
     }

@@ -63,7 +63,7 @@ pub fn translate(source: &Source, catalog: &Catalog, timestamps: Timestamps) -> 
     let columns = || source.tables.iter().flat_map(|table| &table.columns);
     let is_used = |name: &Name| columns().any(|column| column.sequence.as_ref() == Some(name));
     let unused = source.sequences.keys().filter(|name| !is_used(name));
-    let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column takes its numbers"));
+    let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column uses it"));
     let translator = Translator {
         source,
         timestamps,
@@ -209,7 +209,7 @@ impl Translator<'_> {
     fn foreign_key(&self, place: usize, key: &ForeignKey) -> Result<String, String> {
         let target = self.target(key).ok_or("it does not refer to the primary key of an imported table")?;
         if target >= place && key.columns.iter().any(|name| self.table(place).key.contains(name)) {
-            return Err("it is part of the primary key, and of a circle".to_owned());
+            return Err("it is part of the primary key, and of a reference cycle".to_owned());
         }
         let on_delete = if key.on_delete == "SET DEFAULT" { "RESTRICT" } else { key.on_delete };
         let (columns, target, target_columns) =
@@ -275,7 +275,7 @@ impl Translator<'_> {
         };
         self.remarks.extend(outcome.map(|outcome| Remark::new("column type", &object, outcome)));
         if column.not_null && !self.is_required(place, column) && !column.has_json_null {
-            self.remark("constraint", format!("NOT NULL of {object}"), "left out: the references form a circle");
+            self.remark("constraint", format!("NOT NULL of {object}"), "left out: the references form a cycle");
         }
         if column.sequence.is_some() && self.start(place, column).is_none() {
             self.remark("default", &object, "left out: its sequence cannot be @autoIncrement");

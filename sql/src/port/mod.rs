@@ -131,7 +131,7 @@ impl Port {
         let mut backends = self.backends();
         // Clients read the id as a positive `int4`.
         let mut ids = std::iter::repeat_with(|| (self.runtime.random() >> 33) as u32);
-        let id = ids.find(|id| *id != 0 && !backends.contains_key(id)).expect("the draws have no end");
+        let id = ids.find(|id| *id != 0 && !backends.contains_key(id)).expect("the iterator is infinite");
         let backend = Arc::new(Backend {
             id,
             secret: self.runtime.random() as u32,

@@ -84,7 +84,7 @@ impl Context {
         match turn.cost_max.filter(|limit| turn.cost > *limit) {
             Some(limit) => Err(Error::new(
                 "54000",
-                format!("the statement reads more than {limit} rows, the database's quota of cost"),
+                format!("the statement reads more than {limit} rows, the database's cost quota"),
             )),
             None => Ok(()),
         }

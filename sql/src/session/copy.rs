@@ -138,7 +138,7 @@ impl Session<'_> {
     pub(super) fn copy_in(&mut self, statement: &Rc<Statement>) -> Result<(), Fault> {
         self.refuse_if_read_only()?;
         let plan = statement.plan(&self.snapshot(Mode::ReadWrite)?)?;
-        let Plan::Copy(copy) = &*plan else { unreachable!("a plan is that of its statement") };
+        let Plan::Copy(copy) = &*plan else { unreachable!("the plan matches its statement") };
         self.wire.output.copy_response(b'G', copy.width());
         self.send()?;
         let (mut data, bytes_max) = (Vec::new(), self.context.held_bytes_max());
@@ -175,7 +175,7 @@ impl Session<'_> {
         let source = self.snapshot_to_write()?;
         let plan = statement.plan(&source)?;
         let Plan::Copy(copy @ Copy { direction: Direction::In { table, columns, insert }, .. }) = &*plan else {
-            unreachable!("a plan is that of its statement")
+            unreachable!("the plan matches its statement")
         };
         let table = source.schema.table(&[table])?;
         let rows = copy.read(data, table, columns, &source)?;

@@ -62,7 +62,7 @@ impl CopyFormat {
             delimiter => matches!(delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9'),
         };
         if is_reserved || format.null.bytes().any(|byte| [format.delimiter, b'\n', b'\r'].contains(&byte)) {
-            return Err(Error::new("22023", "COPY cannot tell this delimiter from quotes, escapes or nulls"));
+            return Err(Error::new("22023", "COPY cannot distinguish this delimiter from quotes, escapes or nulls"));
         }
         Ok(format)
     }

@@ -149,7 +149,7 @@ impl Session<'_> {
                 Outcome::done("DECLARE CURSOR")
             }
             (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
-            (Plan::Declare(_), _) => unreachable!("a plan is that of its statement"),
+            (Plan::Declare(_), _) => unreachable!("the plan matches its statement"),
         })
     }
 

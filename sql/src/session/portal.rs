@@ -261,6 +261,6 @@ fn missing(name: &str) -> Error {
 }
 
 fn too_large() -> Error {
-    Error::new("53200", "out of memory: the rows that wait for the client exceed limits.answer_bytes_max")
-        .with_hint("Fetch fewer at once, and close cursors before you write or commit.")
+    Error::new("53200", "out of memory: the rows buffered for the client exceed limits.answer_bytes_max")
+        .with_hint("Fetch fewer rows at a time, and close cursors before you write or commit.")
 }

@@ -19,7 +19,7 @@ pub(crate) fn of_abort(abort: Abort) -> Error {
         }
         Abort::Consensus(NodeError::UnknownOutcome) => {
             Error::new("08007", "it is not known whether the transaction was committed")
-                .with_hint("Look at the data before you run it again.")
+                .with_hint("Check the data before you retry it.")
         }
         Abort::Consensus(NodeError::DeadlineExceeded) => timed_out(),
         Abort::Consensus(NodeError::VersionGone { .. }) => Error::new("72000", "snapshot too old"),
@@ -60,7 +60,7 @@ pub(crate) fn of_failure(failure: Failure) -> Error {
         | Code::OperationResolutionFailure
         | Code::PersistedQueryNotFound
         | Code::PersistedQueryNotSupported => {
-            tracing::error!(reason = failure.message, "an SQL statement failed inside");
+            tracing::error!(reason = failure.message, "an SQL statement failed with an internal error");
             return Error::new("XX000", "the server failed").with_hint("Its log has the reason.");
         }
     };
@@ -81,7 +81,6 @@ pub(crate) fn of_schema_change(error: SchemaError) -> Error {
 }
 
 pub(crate) fn timed_out() -> Error {
-    Error::new("57014", "canceling statement due to statement timeout").with_hint(
-        "statement_timeout and the server's limits.timeout_ms bound it. A cursor reads a long result in steps.",
-    )
+    Error::new("57014", "canceling statement due to statement timeout")
+        .with_hint("statement_timeout and the server's limits.timeout_ms limit it. Use a cursor to read a long result.")
 }

@@ -243,8 +243,8 @@ impl Session<'_> {
 
     fn warn_of_applied(&mut self, since: usize) {
         if self.transaction.schema_changes > since {
-            let warning = Error::new("01000", "the changes of the schema are not rolled back")
-                .with_detail("They were applied before the first other statement that followed them.");
+            let warning = Error::new("01000", "the schema changes are not rolled back")
+                .with_detail("They were applied before the first non-DDL statement that followed them.");
             self.notify(Severity::Warning, &warning);
         }
     }

@@ -85,6 +85,6 @@ impl Scope {
 
     fn take_numbered(&mut self, name: &str, others: impl Iterator<Item = String>) -> String {
         let mut candidates = [name.to_owned()].into_iter().chain(others);
-        candidates.find(|candidate| self.0.insert(candidate.clone())).expect("numbers do not end")
+        candidates.find(|candidate| self.0.insert(candidate.clone())).expect("the candidates are infinite")
     }
 }

@@ -172,7 +172,7 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         Value::Timestamp(micros) => text(Scalar::DateTime, ValueRef::DateTime(*micros)),
         Value::Time(_) => Input::String(value.to_text(Type::Time, &Utc)?),
         Value::Interval(interval) if interval.months != 0 => {
-            return Err(beyond("22015", "an interval with months or years").with_hint("Give it in days."));
+            return Err(beyond("22015", "an interval with months or years").with_hint("Specify it in days."));
         }
         Value::Interval(interval) => {
             let micros = i64::try_from(interval.span()).map_err(|_| beyond("22015", "an interval that long"))?;

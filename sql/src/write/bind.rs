@@ -173,7 +173,7 @@ fn assignments(
     binder: &mut Binder<'_>,
 ) -> Result<Assignments> {
     if table.links.is_some() {
-        return Err(Error::unsupported("updating a table of links").with_hint("Delete the row, and insert another."));
+        return Err(Error::unsupported("updating a link table").with_hint("Delete the row, and insert another."));
     }
     let (mut names, mut values) = (Vec::new(), Vec::new());
     for ast::Assignment { target, value } in given {
@@ -232,7 +232,7 @@ fn relation(name: String, table: &Table) -> Relation {
 
 fn column_name(name: &ast::ObjectName) -> Result<&Ident> {
     let single = if let [part] = &name.0[..] { part.as_ident() } else { None };
-    single.ok_or_else(|| Error::new("42703", format!("{name} is no column: name it without its table")))
+    single.ok_or_else(|| Error::new("42703", format!("{name} is not a column name: omit the table name")))
 }
 
 fn other_dialect() -> Error {

@@ -47,8 +47,9 @@ impl Target<'_> {
         let mut members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, None)?;
         if let Some(id @ Value::Text(text)) = self.table.id_column.and_then(|at| cells[at].as_ref()) {
             if document_id(self.table.collection, id).is_none() {
-                let error = Error::new("22P02", format!("\"{text}\" is no id of table \"{}\"", self.table.name));
-                return Err(error.with_hint("Leave the column out, and the server makes an id."));
+                let error =
+                    Error::new("22P02", format!("\"{text}\" is not a valid id of table \"{}\"", self.table.name));
+                return Err(error.with_hint("Omit the column to let the server generate an id."));
             }
             members.push(("id".to_owned(), Input::String(text.to_string())));
         }

@@ -30,7 +30,7 @@ fn mistakes_are_explained() {
         (user("", r#"a: Int @column(type: "real")"#), "The type real is for fields of Float"),
         (user("", r#"a: Int @column(type: "money")"#), "one of smallint, real, timestamp, time, json"),
         (user("", r#"a: Int @default(value: 1) @column(default: "2")"#), "is filled otherwise"),
-        (user("", r#"a: Int @column(references: "a")"#), "is no reference to one record"),
+        (user("", r#"a: Int @column(references: "a")"#), "is not a to-one reference"),
         (user("", r#"a: Int boss: User @column(references: "a")"#), "add @unique to User.a."),
         (user("", r#"boss: User staff: [User!]! @relation(field: "boss") @column(name: "x")"#), "has no column"),
         (r#"type Size @table(name: "s") { a: Int }"#.to_owned(), "an embedded value, which has no table"),

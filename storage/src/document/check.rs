@@ -17,11 +17,11 @@ pub(super) fn document(bytes: &[u8]) -> Result<()> {
 
 fn structure(bytes: &[u8]) -> Checked<()> {
     if bytes.len() < HEADER_BYTES + CHECKSUM_BYTES || bytes.len() > DOCUMENT_BYTES_MAX {
-        return Err("its length is that of no document");
+        return Err("its length is invalid");
     }
-    let (body, checksum) = bytes.split_last_chunk().ok_or("it is cut short")?;
+    let (body, checksum) = bytes.split_last_chunk().ok_or("it is truncated")?;
     if crc32c::crc32c(body) != u32::from_le_bytes(*checksum) {
-        return Err("its checksum does not fit its bytes");
+        return Err("its checksum does not match");
     }
     if body[0] != FORMAT || body[1] != 0 {
         return Err("its format is unknown to this release");
@@ -30,7 +30,7 @@ fn structure(bytes: &[u8]) -> Checked<()> {
 }
 
 fn fields(count: usize, bytes: &[u8], depth: usize) -> Checked<()> {
-    let (rows, values) = bytes.split_at_checked(count * ROW_BYTES).ok_or("a table is cut short")?;
+    let (rows, values) = bytes.split_at_checked(count * ROW_BYTES).ok_or("a table is truncated")?;
     let (rows, _) = rows.as_chunks();
     if !rows.is_sorted_by(|a, b| view::id(a) < view::id(b)) {
         return Err("the fields of a table do not ascend");
@@ -38,7 +38,7 @@ fn fields(count: usize, bytes: &[u8], depth: usize) -> Checked<()> {
     let mut start = 0;
     for row in rows {
         let end = view::end(row);
-        let bytes = values.get(start..end).ok_or("a field lies outside its table")?;
+        let bytes = values.get(start..end).ok_or("a field is outside its table")?;
         if bytes == [TAG_NULL] {
             return Err("a field that is present is null");
         }
@@ -64,12 +64,12 @@ fn value(bytes: &[u8], depth: usize) -> Checked<()> {
         TAG_LIST => return list(body, depth + 1),
         TAG_MAP => return map(body, depth + 1),
         TAG_RECORD => {
-            let (count, rest) = body.split_first_chunk().ok_or("a record is cut short")?;
+            let (count, rest) = body.split_first_chunk().ok_or("a record is truncated")?;
             return fields(usize::from(u16::from_le_bytes(*count)), rest, depth + 1);
         }
         _ => false,
     };
-    if fits { Ok(()) } else { Err("a value is not what its tag says") }
+    if fits { Ok(()) } else { Err("a value does not match its tag") }
 }
 
 fn decimal(body: &[u8]) -> bool {
@@ -95,14 +95,14 @@ fn map(mut bytes: &[u8], depth: usize) -> Checked<()> {
 }
 
 fn take_length(bytes: &mut &[u8]) -> Checked<usize> {
-    let (length, rest) = bytes.split_first_chunk::<3>().ok_or("a length is cut short")?;
+    let (length, rest) = bytes.split_first_chunk::<3>().ok_or("a length is truncated")?;
     *bytes = rest;
     Ok(u32::from_le_bytes([length[0], length[1], length[2], 0]) as usize)
 }
 
 fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> Checked<&'a [u8]> {
     let length = take_length(bytes)?;
-    let (measured, rest) = bytes.split_at_checked(length).ok_or("a value is cut short")?;
+    let (measured, rest) = bytes.split_at_checked(length).ok_or("a value is truncated")?;
     *bytes = rest;
     Ok(measured)
 }

@@ -23,7 +23,7 @@ pub(super) fn fields(record: &[(FieldId, Value)], depth: usize, out: &mut Vec<u8
         out[row + 2..row + ROW_BYTES].copy_from_slice(&end);
         row += ROW_BYTES;
     }
-    Ok(u16::try_from(count).expect("the last id of a field is never given out"))
+    Ok(u16::try_from(count).expect("the highest field id is never assigned"))
 }
 
 fn push(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {

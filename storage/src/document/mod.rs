@@ -140,7 +140,7 @@ impl DocumentBuilder {
         if out.len() > DOCUMENT_BYTES_MAX {
             return Err(Error::DocumentTooLong { limit: DOCUMENT_BYTES_MAX });
         }
-        debug_assert!(Document::open(&out).is_ok(), "what is written opens");
+        debug_assert!(Document::open(&out).is_ok(), "an encoded document is valid");
         Ok(out)
     }
 }

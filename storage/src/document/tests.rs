@@ -228,9 +228,9 @@ fn a_document_that_is_too_long_is_refused() {
 fn unknown_formats_and_cuts_are_named() {
     let mut newer = written(&specimen());
     newer[0] = 2;
-    assert_snapshot!(Document::open(&newer).unwrap_err(), @"corrupt document: its checksum does not fit its bytes");
+    assert_snapshot!(Document::open(&newer).unwrap_err(), @"corrupt document: its checksum does not match");
     assert_snapshot!(Document::open(&with_checksum(newer)).unwrap_err().within("doc"), @"corrupt document in doc: its format is unknown to this release");
-    assert_snapshot!(Document::open(&[]).unwrap_err(), @"corrupt document: its length is that of no document");
+    assert_snapshot!(Document::open(&[]).unwrap_err(), @"corrupt document: its length is invalid");
 }
 
 #[test]

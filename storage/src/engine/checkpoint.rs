@@ -286,7 +286,7 @@ impl Store {
     /// [`Error::Foreign`] when `dir` exists; [`Error::Io`].
     pub fn begin_restore(dir: &Path, options: &StoreOptions) -> Result<Restore> {
         if dir.exists() {
-            let detail = "a checkpoint is restored to where nothing is; set the store aside first".into();
+            let detail = "the destination of a checkpoint must not exist; set the store aside first".into();
             return Err(Error::Foreign { path: dir.into(), detail });
         }
         Ok(Restore {

@@ -111,7 +111,7 @@ impl Chunks {
             return Err(self.corrupt("fails its checksum"));
         }
         if self.ended {
-            return Err(self.corrupt("the stream goes on after its end"));
+            return Err(self.corrupt("the stream continues after its end"));
         }
         if number(chunk, 8) != self.number {
             return Err(self.corrupt("out of order"));
@@ -126,11 +126,11 @@ impl Chunks {
             }
             KIND_END if self.number > 0 && body == self.count.to_le_bytes() => Ok(Chunk::End),
             KIND_END => Err(self.corrupt("the stream does not end with the number of its rows")),
-            _ => Err(self.corrupt("the stream does not begin as a checkpoint does")),
+            _ => Err(self.corrupt("the stream does not begin with a checkpoint header")),
         }
     }
     fn begin(&self, body: &[u8]) -> Result<Chunk> {
-        let malformed = || self.corrupt("the stream does not begin as a checkpoint does");
+        let malformed = || self.corrupt("the stream does not begin with a checkpoint header");
         if body.len() != 4 + 24 + 8 {
             return Err(malformed());
         }
@@ -147,7 +147,7 @@ impl Chunks {
         let (mut rows, mut rest) = (Vec::new(), &body[1..]);
         let mut last = self.last_key.as_ref().map(|(tag, key)| (*tag, &key[..]));
         while !rest.is_empty() {
-            let (key, value, after) = split_row(rest).ok_or_else(|| self.corrupt("a row is cut short"))?;
+            let (key, value, after) = split_row(rest).ok_or_else(|| self.corrupt("a row is truncated"))?;
             if last.is_some_and(|last| (table.tag(), key) <= last) {
                 return Err(self.corrupt("its keys do not ascend"));
             }

@@ -62,7 +62,7 @@ pub(super) fn check_quarantine(dir: &Path) -> Result<()> {
     let path = marker_path(dir);
     match std::fs::read_to_string(&path) {
         Ok(reason) => {
-            let detail = format!("it was given up: {reason}");
+            let detail = format!("it was quarantined: {reason}");
             Err(Error::Corrupt { what: "store", path: dir.into(), detail })
         }
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

@@ -479,13 +479,13 @@ fn translate(error: fjall::Error, dir: &Path) -> Error {
                 // A planted bug: running out of file descriptors (EMFILE) counts as corruption.
                 || source.raw_os_error() == Some(24) && crate::runtime::mutant("files-01") =>
         {
-            corrupt("table", format!("it ends too early or makes no sense: {source}"))
+            corrupt("table", format!("it is truncated or malformed: {source}"))
         }
         fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source)) => {
             Error::Io { action: "use", path: dir.into(), source }
         }
         fjall::Error::Poisoned => {
-            Error::Stopped("an earlier write of the store failed; the log has its cause further up".into())
+            Error::Stopped("an earlier write of the store failed; see the earlier log lines for the cause".into())
         }
         fjall::Error::Locked => Error::Locked { path: dir.into() },
         fjall::Error::InvalidVersion(_) => {

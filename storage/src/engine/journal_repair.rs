@@ -47,7 +47,7 @@ pub(super) fn repair(dir: &Path) -> Result<Journal> {
         }
         report.cut_bytes = (found.data_end - found.end) as u64;
         sometimes("a torn end of a journal is cut");
-        tracing::warn!(path = %path.display(), offset = found.end, bytes = report.cut_bytes, "torn end of a journal cut");
+        tracing::warn!(path = %path.display(), offset = found.end, bytes = report.cut_bytes, "truncated the torn tail of a journal");
     }
     Ok(report)
 }

@@ -73,7 +73,7 @@ fn listed(keyspace: &Path) -> Result<Vec<u64>> {
     let current = keyspace.join("current");
     let corrupt = |detail| Error::Corrupt { what: "list of tables", path: current.clone(), detail };
     let pointer = std::fs::read(&current).map_err(io("read", &current))?;
-    let pointer: [u8; 25] = pointer.try_into().map_err(|_| corrupt("it has not 25 bytes".into()))?;
+    let pointer: [u8; 25] = pointer.try_into().map_err(|_| corrupt("it is not 25 bytes long".into()))?;
     let number = u64::from_le_bytes(pointer[..8].try_into().expect("eight bytes"));
     let expected = u128::from_le_bytes(pointer[8..24].try_into().expect("sixteen bytes"));
     let manifest = keyspace.join(format!("v{number}"));
@@ -84,7 +84,7 @@ fn listed(keyspace: &Path) -> Result<Vec<u64>> {
     if xxhash_rust::xxh3::xxh3_128(&bytes) != expected || pointer[24] != 0 {
         return Err(corrupt(format!("v{number}, which it names, fails its checksum")));
     }
-    tables_of(&bytes).ok_or_else(|| corrupt(format!("v{number}, which it names, lists no tables that can be read")))
+    tables_of(&bytes).ok_or_else(|| corrupt(format!("v{number}, which it names, has no readable table list")))
 }
 
 /// The section `tables` of a manifest is `[levels u8]`, for each `[runs u8]`, for each `[tables u32]`, for each
@@ -123,7 +123,7 @@ fn check_tables(keyspace: &Path, listed: &[u64]) -> Result<()> {
         }
         let Some((sections, bytes)) = claimed_sections(&path).map_err(io("read", &path))? else { continue };
         if sections.saturating_mul(SECTION_BYTES_MIN) > bytes {
-            let detail = format!("it says that it has {sections} sections, in {bytes} bytes");
+            let detail = format!("it declares {sections} sections in {bytes} bytes");
             return Err(Error::Corrupt { what: "table", path, detail });
         }
     }

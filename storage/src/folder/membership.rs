@@ -65,7 +65,7 @@ impl DataFolder {
         let bytes = std::fs::read(&path).map_err(io("read", &path))?;
         match Identity::parse(&String::from_utf8_lossy(&bytes)) {
             Some(identity) => Ok(Some(identity)),
-            None => Err(Error::Corrupt { what: "identity", path, detail: "its checksum does not fit".into() }),
+            None => Err(Error::Corrupt { what: "identity", path, detail: "its checksum does not match".into() }),
         }
     }
     /// The shared secret that authenticates peers; `None` for a node that has always been standalone.
@@ -75,7 +75,7 @@ impl DataFolder {
     pub fn secret(&self) -> Result<Option<[u8; 32]>> {
         let Some(text) = self.read_checked(SECRET_FILE, "secret")? else { return Ok(None) };
         let bytes = text.strip_prefix("secret ").and_then(|rest| unhex(rest.trim_end()));
-        bytes.map(Some).ok_or_else(|| self.corrupt(SECRET_FILE, "secret", "it is no secret"))
+        bytes.map(Some).ok_or_else(|| self.corrupt(SECRET_FILE, "secret", "it is not a valid secret"))
     }
     /// Saves the secret, readable by the owner only.
     ///
@@ -91,7 +91,7 @@ impl DataFolder {
     pub fn join_id(&self, make: impl FnOnce() -> [u8; 16]) -> Result<[u8; 16]> {
         if let Some(text) = self.read_checked(JOIN_ID_FILE, "card")? {
             let bytes = text.strip_prefix("card ").and_then(|rest| unhex(rest.trim_end()));
-            return bytes.ok_or_else(|| self.corrupt(JOIN_ID_FILE, "card", "it is no card"));
+            return bytes.ok_or_else(|| self.corrupt(JOIN_ID_FILE, "card", "it is not a valid join id"));
         }
         let join_id = make();
         write_atomically(&self.dir.join(JOIN_ID_FILE), with_checksum(format!("card {}\n", hex(&join_id))).as_bytes())?;
@@ -117,7 +117,7 @@ impl DataFolder {
     /// # Panics
     /// When the folder has no identity, or one of a later epoch.
     pub fn raise_epoch(&self, epoch: Epoch) -> Result<()> {
-        let before = self.identity()?.expect("only a cluster that is there is recovered");
+        let before = self.identity()?.expect("only an existing cluster is recovered");
         assert!(before.epoch < epoch, "epochs ascend");
         self.write_identity(&Identity { epoch, ..before })
     }

@@ -57,7 +57,7 @@ impl DataFolder {
         }
         let ours = dir.join(FORMAT_FILE).exists();
         if !ours && restoring::is_in_progress(dir) {
-            let detail = "a backup was being restored to it, and that has not ended; run `vivarium restore` again";
+            let detail = "a restore into it has not finished; run `vivarium restore` again";
             return Err(Error::Foreign { path: dir.into(), detail: detail.into() });
         }
         if !ours && let Some(name) = first_entry(dir)? {
@@ -158,7 +158,7 @@ fn check_format(dir: &Path) -> Result<()> {
         Some(Ok(found)) if found > FORMAT_VERSION => {
             return Err(Error::Newer { path: dir.into(), what: "folder", found, reads: FORMAT_VERSION });
         }
-        Some(_) => format!("its format is none that a release had, this one reads {FORMAT_VERSION}"),
+        Some(_) => format!("its format is invalid; this release reads {FORMAT_VERSION}"),
         None => format!("its {FORMAT_FILE} file does not name a format"),
     };
     Err(Error::Foreign { path: dir.into(), detail })

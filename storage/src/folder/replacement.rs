@@ -27,7 +27,7 @@ impl DataFolder {
     /// [`crate::Error::Corrupt`] when the marker is corrupt, [`crate::Error::Io`].
     pub fn replacement(&self) -> Result<Option<Replacement>> {
         let Some(text) = self.read_checked(FILE, "replacement")? else { return Ok(None) };
-        let replacement = parse(&text).ok_or_else(|| self.corrupt(FILE, "replacement", "it names no attempt"))?;
+        let replacement = parse(&text).ok_or_else(|| self.corrupt(FILE, "replacement", "it has no valid join id"))?;
         Ok(Some(replacement))
     }
     /// Durably marks the node for replacement. Only a forced recovery cancels it.

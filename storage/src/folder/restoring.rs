@@ -74,7 +74,7 @@ impl Drop for RestoreMarker {
         let marker = dir.join(RESTORING_FILE);
         let cleared = clear(dir).and_then(|()| std::fs::remove_file(&marker).map_err(io("delete", &marker)));
         if let Err(error) = cleared {
-            tracing::warn!(%error, "what came of a backup could not be deleted; the next attempt does it");
+            tracing::warn!(%error, "could not delete a partial restore; the next attempt will delete it");
         } else if self.created {
             // Remove the lock and the folder; files added by others keep the folder in place.
             let _ = std::fs::remove_file(dir.join(super::LOCK_FILE));
@@ -143,7 +143,7 @@ mod tests {
         assert!(matches!(RestoreMarker::begin(&dir), Err(Error::Locked { .. })));
         fill(&restoring);
         let refused = DataFolder::open(&dir).unwrap_err();
-        assert!(refused.to_string().contains("has not ended"), "{refused}");
+        assert!(refused.to_string().contains("has not finished"), "{refused}");
         assert!(DataFolder::inspect(&dir).unwrap().is_none());
         restoring.end().unwrap();
         assert_eq!(DataFolder::open(&dir).unwrap().identity().unwrap(), None);

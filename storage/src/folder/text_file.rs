@@ -19,7 +19,7 @@ impl DataFolder {
         let lines = text.rfind(CHECKSUM).map(|at| text[..at].to_owned());
         match lines.filter(|lines| with_checksum(lines.clone()) == text) {
             Some(lines) => Ok(Some(lines)),
-            None => Err(self.corrupt(file, what, "its checksum does not fit")),
+            None => Err(self.corrupt(file, what, "its checksum does not match")),
         }
     }
     pub(super) fn corrupt(&self, file: &str, what: &'static str, detail: &str) -> Error {

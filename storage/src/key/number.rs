@@ -140,7 +140,7 @@ pub(super) fn skip(tag: u8, reader: &mut Reader<'_>) -> Result<(), Malformed> {
 fn read_long(negative: bool, reader: &mut Reader<'_>) -> Result<Value, Malformed> {
     let length = reader.byte(negative)?;
     if length <= SHORT_BYTES_MAX {
-        return Err(Malformed("a number has too long a form"));
+        return Err(Malformed("a number has an overlong encoding"));
     }
     let (mut doubled, mut zero_bits) = (0u128, 0);
     let mut odd = false;
@@ -177,12 +177,12 @@ fn read_fraction(negative: bool, whole: u128, reader: &mut Reader<'_>) -> Result
             _ => return Err(Malformed("a fraction has more digits than any type")),
         }
         if pairs == 0 && digits == 0 {
-            return Err(Malformed("a fraction has too long a form"));
+            return Err(Malformed("a fraction has an overlong encoding"));
         }
         pairs += 1;
     }
     if digits == 0 || digits.is_multiple_of(100) {
-        return Err(Malformed("a fraction has too long a form"));
+        return Err(Malformed("a fraction has an overlong encoding"));
     }
     let mut places = 2 * (u32::from(leading) + pairs as u32);
     if digits.is_multiple_of(10) {
@@ -309,7 +309,7 @@ impl Number {
             return Ok(Value::Decimal(Decimal::from_i128_with_scale(integer, 0)));
         }
         if bits > 53 || bits + self.shift > 1024 {
-            return Err(Malformed("a number is greater or more exact than any type"));
+            return Err(Malformed("a number exceeds the range or precision of every type"));
         }
         let magnitude = self.whole as f64 * f64::from_bits((u64::from(self.shift) + 1023) << 52);
         Ok(Value::Float(if self.negative { -magnitude } else { magnitude }))
@@ -321,12 +321,12 @@ impl Number {
         }
         let places = self.places as usize;
         let text = format!("{}.{:0places$}", self.whole, self.digits);
-        let magnitude: f64 = text.parse().map_err(|_| Malformed("a number is no number"))?;
+        let magnitude: f64 = text.parse().map_err(|_| Malformed("a number is malformed"))?;
         let same = Number::from_float(magnitude);
         let exact =
             same.whole == self.whole && same.shift == 0 && same.digits == self.digits && same.places == self.places;
         if !exact {
-            return Err(Malformed("a number is more exact than any type"));
+            return Err(Malformed("a number exceeds the precision of every type"));
         }
         Ok(Value::Float(if self.negative { -magnitude } else { magnitude }))
     }

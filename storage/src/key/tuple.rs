@@ -244,26 +244,26 @@ pub(super) struct Reader<'a> {
 impl Reader<'_> {
     /// The next byte, inverted once more where `inverted` says so.
     pub(super) fn byte(&mut self, inverted: bool) -> std::result::Result<u8, Malformed> {
-        let (first, rest) = self.rest.split_first().ok_or(Malformed("the bytes end"))?;
+        let (first, rest) = self.rest.split_first().ok_or(Malformed("unexpected end of key"))?;
         self.rest = rest;
         Ok(first ^ self.mask ^ if inverted { 0xFF } else { 0x00 })
     }
 
     /// Skips `bytes` bytes.
     pub(super) fn pass(&mut self, bytes: usize) -> std::result::Result<(), Malformed> {
-        self.rest = self.rest.get(bytes..).ok_or(Malformed("the bytes end"))?;
+        self.rest = self.rest.get(bytes..).ok_or(Malformed("unexpected end of key"))?;
         Ok(())
     }
 
     /// Skips through the next occurrence of `byte`, inverted once more if `inverted`.
     pub(super) fn pass_through(&mut self, byte: u8, inverted: bool) -> std::result::Result<(), Malformed> {
         let wanted = byte ^ self.mask ^ if inverted { 0xFF } else { 0x00 };
-        let at = self.rest.iter().position(|byte| *byte == wanted).ok_or(Malformed("the bytes end"))?;
+        let at = self.rest.iter().position(|byte| *byte == wanted).ok_or(Malformed("unexpected end of key"))?;
         self.pass(at + 1)
     }
 
     fn array<const N: usize>(&mut self) -> std::result::Result<[u8; N], Malformed> {
-        let (first, rest) = self.rest.split_first_chunk().ok_or(Malformed("the bytes end"))?;
+        let (first, rest) = self.rest.split_first_chunk().ok_or(Malformed("unexpected end of key"))?;
         self.rest = rest;
         Ok(first.map(|byte| byte ^ self.mask))
     }
@@ -279,7 +279,7 @@ impl Reader<'_> {
                 TEXT_END => return Ok(text),
                 ESCAPE => match self.byte(false)? {
                     escaped @ (1 | 2) => text.push(escaped - 1),
-                    _ => return Err(Malformed("a string escapes what needs none")),
+                    _ => return Err(Malformed("a string has an invalid escape")),
                 },
                 byte => text.push(byte),
             }

@@ -59,7 +59,7 @@ mod threads {
         static THREADS: OnceLock<Runtime> = OnceLock::new();
         THREADS.get_or_init(|| {
             let threads = Builder::new_multi_thread().thread_name("long-request").enable_all().build();
-            threads.expect("the operating system grants a process its threads")
+            threads.expect("the operating system can create threads")
         })
     }
 

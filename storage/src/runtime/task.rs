@@ -132,7 +132,9 @@ impl Task {
     /// Why the task did not end by itself.
     pub async fn finish(mut self) -> Result<(), String> {
         match self.handle.as_mut() {
-            Some(handle) => handle.await.map_err(|error| format!("task {} did not end by itself: {error}", self.name)),
+            Some(handle) => {
+                handle.await.map_err(|error| format!("task {} did not finish normally: {error}", self.name))
+            }
             None => Ok(()),
         }
     }
@@ -167,8 +169,5 @@ impl Drop for Task {
 #[cfg(not(madsim))]
 #[allow(clippy::disallowed_methods)]
 pub fn thread(name: &'static str, body: impl FnOnce() + Send + 'static) -> std::thread::JoinHandle<()> {
-    std::thread::Builder::new()
-        .name(name.to_owned())
-        .spawn(body)
-        .expect("the operating system grants a node its threads")
+    std::thread::Builder::new().name(name.to_owned()).spawn(body).expect("the operating system can create threads")
 }

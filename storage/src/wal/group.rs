@@ -102,7 +102,7 @@ impl GroupLog {
     fn truncate(&mut self, index: u64) -> Result<(), String> {
         if index <= self.first.0 {
             if !self.first_inferred || index <= self.marked.0 {
-                return Err(format!("entry {index} is voided, but the log is purged up to {}", self.marked.0));
+                return Err(format!("entry {index} is truncated, but the log is purged up to {}", self.marked.0));
             }
             self.first = (index - 1, 0);
             self.slots.clear();
@@ -139,10 +139,7 @@ impl GroupLog {
     /// Entries are missing between the purged prefix and the first entry.
     pub fn finish_recovery(&mut self) -> Result<(), String> {
         if self.first_inferred && self.first.0 > 0 {
-            return Err(format!(
-                "entries before {} are missing, and nothing says that they were purged",
-                self.first.0 + 1
-            ));
+            return Err(format!("entries before {} are missing, and no purge record covers them", self.first.0 + 1));
         }
         self.prefix_deleted = false;
         self.first_inferred = false;

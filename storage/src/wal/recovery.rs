@@ -256,7 +256,7 @@ impl<'a> Reader<'a> {
         if let Some(last) = bytes[self.offset..].iter().rposition(|byte| *byte != 0) {
             let end = (self.offset + last + 1).next_multiple_of(BLOCK).min(bytes.len());
             sometimes("a torn end of the log is cut");
-            tracing::warn!(path = %path.display(), offset = self.offset, bytes = end - self.offset, "torn end of the log cut");
+            tracing::warn!(path = %path.display(), offset = self.offset, bytes = end - self.offset, "truncated the torn tail of the log");
             segment::fill(&file, path, self.offset as u64, end as u64)?;
         }
         file.sync_all().map_err(io("fsync", path))

@@ -114,7 +114,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     let others: BTreeSet<u64> = named.into_iter().filter(|node| *node != identity.node).collect();
     if others.is_empty() && voters == [identity.node] && !awaits_replacement {
         return Err(Error::Refused(format!(
-            "node {} is the only one of its cluster and decides alone: there is nothing to recover, start it",
+            "node {} is the only node of its cluster: there is nothing to recover, start it",
             identity.node
         )));
     }
@@ -143,7 +143,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         let position = force_single_voter(&folder, found, options, identity.node).await?;
         // Ordinary startup recovery installs the new store.
         let recovered = recovery::open_log_and_store(&folder, options)?;
-        assert!(recovered.store.position() == position, "what was decided is installed");
+        assert!(recovered.store.position() == position, "the recovered store is installed");
         recovered.wal.close();
         // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
         folder.cancel_replacement()?;
@@ -268,7 +268,7 @@ pub(super) async fn write_checkpoint_record(
     wal.append(GROUP, records, Box::new(move |written| drop(done.send(written))));
     let written = durable.await;
     wal.close();
-    written.map_err(|_| Error::Stopped("the log has ended".to_owned()))??;
+    written.map_err(|_| Error::Stopped("the log is closed".to_owned()))??;
     Ok(())
 }
 

@@ -123,7 +123,7 @@ async fn a_sole_voter_and_an_empty_folder_are_refused() {
     Node::open(options.clone()).await.unwrap().close().await.unwrap();
     let refused = recover(&options, true).await.unwrap_err();
     assert!(
-        matches!(&refused, Error::Refused(reason) if reason.contains("decides alone already") || reason.contains("decides alone")),
+        matches!(&refused, Error::Refused(reason) if reason.contains("is the only node of its cluster")),
         "{refused}"
     );
 }

@@ -155,7 +155,7 @@ impl Search<'_> {
     async fn join_through(&self, member: &str) -> std::result::Result<NodeAssignment, String> {
         // Asked again, because the round's answer may be that of a cluster which is gone.
         let Answer::Standing(Standing::Member { holder }) = probe::ask(&self.client, member).await else {
-            return Err("it stopped answering".to_owned());
+            return Err("it stopped responding".to_owned());
         };
         let (join_id, level) = (self.join_id, FeatureLevel::CURRENT);
         let address = self.client.options.address().to_owned();
@@ -168,7 +168,10 @@ impl Search<'_> {
                 // Otherwise a mistyped address would evict a member that is only restarting.
                 let own = Standing::Joining { incarnation: self.newcomer.incarnation() };
                 if probe::ask(&self.client, &address).await != Answer::Standing(own) {
-                    return Err(format!("{address} is the address of node {}, and does not lead here", holder.node));
+                    return Err(format!(
+                        "{address} is the address of node {}, and does not reach this process",
+                        holder.node
+                    ));
                 }
                 Request::Replace { node: holder.node, join_id, address, level }
             }

@@ -64,13 +64,13 @@ pub(super) async fn ask(client: &JoinClient<'_>, address: &str) -> Answer {
     match client.send(body, address, now() + PROBE_TIME_MAX).await {
         Ok(Response::Bytes(bytes)) => match postcard::from_bytes(&bytes) {
             Ok(standing) => Answer::Standing(standing),
-            Err(error) => Answer::Silent(format!("its answer cannot be read: {error}")),
+            Err(error) => Answer::Silent(format!("its response cannot be decoded: {error}")),
         },
-        Ok(_) => Answer::Silent("it answered something else than was asked".to_owned()),
+        Ok(_) => Answer::Silent("it sent an unexpected response".to_owned()),
         Err(Error::Refused(_)) => Answer::Outdated,
         Err(Error::Unavailable { .. } | Error::DeadlineExceeded) => Answer::Leaderless,
         Err(Error::Peer { reason, .. }) => Answer::Silent(reason),
-        Err(Error::UnknownOutcome) => Answer::Silent("its answer was lost".to_owned()),
+        Err(Error::UnknownOutcome) => Answer::Silent("its response was lost".to_owned()),
         Err(error) => Answer::Silent(error.to_string()),
     }
 }

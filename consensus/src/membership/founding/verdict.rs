@@ -57,7 +57,7 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[Answer], own: u64) -> V
     match incarnations.first() {
         _ if !obstacles.is_empty() => Verdict::Wait(obstacles.join("; ")),
         Some(first) if *first != own => {
-            Verdict::Wait(format!("all listed nodes are new, and the first, {}, is to found the cluster", seeds[0]))
+            Verdict::Wait(format!("all listed nodes are new, and the first, {}, will found the cluster", seeds[0]))
         }
         _ if incarnations.iter().collect::<BTreeSet<_>>().len() < 2 => Verdict::Wait(ALONE.to_owned()),
         _ => Verdict::Found(incarnations),

@@ -56,8 +56,8 @@ fn make_secret(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> R
     if has_met_others || identity.node != recovery::FIRST_NODE {
         // With a new secret, all peers would reject this node.
         return Err(Error::Refused(
-            "it has lost its secret, by which the nodes of its cluster know each other: copy the file `secret` from the data \
-             folder of another node, with the same rights, and start again"
+            "it has lost its secret, which authenticates the nodes of its cluster: copy the file `secret` from the data \
+             folder of another node, with the same permissions, and start again"
                 .into(),
         ));
     }
@@ -143,7 +143,7 @@ impl JoinClient<'_> {
             Response::Assigned { node, epoch, peers } => {
                 Ok(NodeAssignment { node, epoch: Epoch(epoch), peers: peers.into_iter().collect() })
             }
-            _ => Err(Error::Refused("the member answered something else than was asked".into())),
+            _ => Err(Error::Refused("the member sent an unexpected response".into())),
         }
     }
 
@@ -155,8 +155,8 @@ impl JoinClient<'_> {
         let Token { cluster, secret } = self.token;
         let outsider = JoiningPeer { cluster: *cluster, secret, tls: self.options.tls.as_ref(), runtime: self.runtime };
         let answer = transport::request_once(outsider, member, body, deadline).await?;
-        let response =
-            Response::decode(&answer).map_err(|error| Error::Refused(format!("the answer cannot be read: {error}")))?;
+        let response = Response::decode(&answer)
+            .map_err(|error| Error::Refused(format!("the response cannot be decoded: {error}")))?;
         response.into_result()
     }
 }

@@ -23,7 +23,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the wait is logged.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 /// Advice to the operator while no peer assigns an id.
-const UNMOUNTED_ADVICE: &str = "Is the disk of its log not mounted? Then stop this node, mount that very disk, delete the file \
+const UNMOUNTED_ADVICE: &str = "Is the disk of its log not mounted? Then stop this node, mount that same disk, delete the file \
     `replacement` in its folder, and start it; never do that for a damaged log or a copy.";
 const NO_MAJORITY_ADVICE: &str = "If a majority is lost, stop all nodes, mount their disks, compare ALL folders, this one too, \
     with `vivarium cluster recover --data DIR`, and add --force for the one that ends last";
@@ -43,7 +43,7 @@ pub(crate) fn begin_replacement(folder: &DataFolder, identity: &Identity, option
     tracing::error!(
         %reason,
         node = identity.node,
-        "the log is lost, so this node cannot go on under its number; its cluster is asked for another one"
+        "the log is lost, so this node cannot keep its number; requesting a new one from its cluster"
     );
     Ok(true)
 }
@@ -80,12 +80,7 @@ pub(crate) async fn replace(
         identity
     };
     let aside = folder.complete_replacement(&new)?;
-    tracing::warn!(
-        old,
-        new = new.node,
-        ?aside,
-        "this node takes the place of the one whose log was lost; it begins anew"
-    );
+    tracing::warn!(old, new = new.node, ?aside, "this node replaces the one whose log was lost; it starts empty");
     sometimes("a node whose log is lost gets a new number");
     Ok(new)
 }
@@ -133,7 +128,7 @@ async fn request_id(
         sleep(RETRY_INTERVAL).await;
     }
     Err(Error::Stopped(format!(
-        "its log is lost, and no majority of the other nodes has put a new node in the place of node {old}, the last being \
+        "its log is lost, and no majority of the other nodes has put a new node in the place of node {old}; last error: \
          {last}; start it again when they can be reached. {UNMOUNTED_ADVICE} {NO_MAJORITY_ADVICE}"
     )))
 }

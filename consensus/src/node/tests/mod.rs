@@ -306,7 +306,7 @@ async fn a_failed_reopen_stops_the_node_with_its_reason() {
     running.progress.wake_driver();
     drop(running);
     let reason = node.stopped().await;
-    assert!(reason.starts_with("it could not be opened again"), "{reason}");
+    assert!(reason.starts_with("it could not be reopened"), "{reason}");
     assert_eq!(node.status().stopped.as_deref(), Some(&*reason));
     assert!(matches!(node.begin(Consistency::Stale, soon()).await, Err(Error::Stopped(_))));
     assert!(matches!(node.store(), Err(Error::Stopped(_))));

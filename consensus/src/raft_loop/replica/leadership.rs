@@ -44,12 +44,12 @@ impl Replica {
             let last = self.newest_version()?;
             self.leader_state = Some(LeaderState::new(self.group.last_index(), last, now()));
             self.leader_term = self.group.term();
-            tracing::info!(group = self.id.0, term = self.leader_term, "this node leads");
+            tracing::info!(group = self.id.0, term = self.leader_term, "this node became leader");
             sometimes("a node begins to lead");
             self.group.trace_became_leader();
         } else if !leads && self.leader_state.take().is_some() {
             self.context.progress.set_sole_leader(false);
-            tracing::info!(group = self.id.0, term = self.group.term(), "this node leads no more");
+            tracing::info!(group = self.id.0, term = self.group.term(), "this node is no longer leader");
         }
         if leads {
             self.group.trace_committed();

@@ -155,7 +155,7 @@ impl Replica {
             }
             Some(NextStep::Change(change)) => {
                 if let Some(entry) = self.group.propose_change(change).map_err(fatal)? {
-                    tracing::info!(group = self.id.0, index = entry.index, ?change, "the configuration is to change");
+                    tracing::info!(group = self.id.0, index = entry.index, ?change, "proposing a configuration change");
                     sometimes("the configuration changes");
                     match change {
                         MembershipChange::Promote(_) => sometimes("a learner is promoted"),
@@ -197,7 +197,7 @@ impl Replica {
     pub fn persisted(&mut self, number: u64) -> StepResult {
         self.step(Input::Persisted(number))?;
         if self.install_number.is_some_and(|install_number| install_number <= number) {
-            tracing::info!(index = self.group.first_index(), "a checkpoint is decided");
+            tracing::info!(index = self.group.first_index(), "checkpoint installation committed");
             self.context.progress.begin_reopening();
         }
         Ok(())

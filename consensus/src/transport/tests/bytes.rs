@@ -72,8 +72,8 @@ fn a_malformed_frame_is_reported_with_its_cause() {
         [&length[..], &sum, content].concat()
     };
     assert_eq!(refused(&raw(&[99])), "a frame of the unknown kind 99");
-    assert_eq!(refused(&raw(&[19, 0])), "a ping that ends too early or too late");
-    assert_eq!(refused(&raw(&[16, 1, 0, 0, 0, 9, 0, 0, 0])), "a batch of messages that ends too early or too late");
+    assert_eq!(refused(&raw(&[19, 0])), "a ping of the wrong length");
+    assert_eq!(refused(&raw(&[16, 1, 0, 0, 0, 9, 0, 0, 0])), "a batch of messages of the wrong length");
     // A larger frame than is taken is refused before its bytes are waited for.
     assert!(Frame::take(&101u32.to_le_bytes(), 100).is_err());
 }

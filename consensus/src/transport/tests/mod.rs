@@ -256,7 +256,7 @@ async fn requests_beyond_the_in_flight_limit_are_queued() {
     else {
         panic!("it was sent")
     };
-    assert!(reason.ends_with("too much is under way to it"), "{reason}");
+    assert!(reason.ends_with("too many requests to it are in flight"), "{reason}");
     drop(held);
 }
 

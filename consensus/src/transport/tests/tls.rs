@@ -83,7 +83,7 @@ async fn tls_mismatches_are_explained() {
     let plain = told(with(1, &tls), options(2, "127.0.0.1:0")).await;
     assert!(plain.contains("TLS: tls handshake eof; all nodes of a cluster have TLS or none"), "{plain}");
     let private = told(options(1, "127.0.0.1:0"), with(2, &tls)).await;
-    assert!(private.contains("TLS: the other side has it, this node has not; "), "{private}");
+    assert!(private.contains("TLS: the other side uses it, but this node does not; "), "{private}");
 }
 
 #[tokio::test]

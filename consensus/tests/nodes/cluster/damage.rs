@@ -482,9 +482,9 @@ async fn a_member_with_missing_files_never_keeps_its_id_without_its_log() {
         (&["log", "store", "peers"], Refused("remove node 2 from its cluster")),
         (&["log", "store", "started", "peers"], Refused("remove node 2 from its cluster")),
         (&["secret"], Refused("copy the file `secret`")),
-        (&["log", "store", "secret"], Refused("no file of another node makes up for it")),
+        (&["log", "store", "secret"], Refused("no file of another node can replace it")),
         // Only FORMAT and identity are left.
-        (&["log", "store", "started", "secret", "peers"], Refused("no file of another node makes up for it")),
+        (&["log", "store", "started", "secret", "peers"], Refused("no file of another node can replace it")),
         (&["identity"], Refused("corrupt identity")),
         (&["identity", "log", "store"], Refused("corrupt identity")),
         (&["identity", "log", "store", "started"], Refused("corrupt identity")),
@@ -500,7 +500,7 @@ async fn a_member_with_missing_files_never_keeps_its_id_without_its_log() {
     let table: &[(&[&str], Comes)] = &[
         (&["secret"], Refused("copy the file `secret`")),
         (&["log", "store", "started"], Anew),
-        (&["log", "store", "started", "secret", "peers"], Refused("no file of another node makes up for it")),
+        (&["log", "store", "started", "secret", "peers"], Refused("no file of another node can replace it")),
     ];
     each_comes(&cluster, 1, true, table).await;
 }

@@ -149,7 +149,7 @@ fn arithmetic(function: Function, left: &Value, right: &Value) -> Result<Value, 
                 Function::Subtract => left.checked_sub(*right),
                 _ => left.checked_mul(*right),
             };
-            result.map(Value::Int).ok_or_else(|| "a whole number does not fit 64 bits".to_owned())
+            result.map(Value::Int).ok_or_else(|| "an integer overflows 64 bits".to_owned())
         }
         (left, right) => {
             let (left, right) = (decimal(left), decimal(right));
@@ -209,12 +209,12 @@ fn digits(number: Decimal) -> String {
 }
 
 fn whole(count: usize) -> Result<Value, String> {
-    i64::try_from(count).map(Value::Int).map_err(|_| "a whole number does not fit 64 bits".to_owned())
+    i64::try_from(count).map(Value::Int).map_err(|_| "an integer overflows 64 bits".to_owned())
 }
 
 fn whole_of(number: Decimal) -> Result<Value, String> {
     let number = i64::try_from(number.normalize().mantissa()).ok().filter(|_| number.normalize().scale() == 0);
-    number.map(Value::Int).ok_or_else(|| "a whole number does not fit 64 bits".to_owned())
+    number.map(Value::Int).ok_or_else(|| "an integer overflows 64 bits".to_owned())
 }
 
 fn decimal(number: &Value) -> Decimal {

@@ -45,7 +45,7 @@ pub(super) fn parse(text: &str) -> Result<Syntax, String> {
     let syntax = parser.disjunction()?;
     match parser.next() {
         None => Ok(syntax),
-        Some(token) => Err(format!("{} cannot stand where it does", shown(&token))),
+        Some(token) => Err(format!("{} is not allowed here", shown(&token))),
     }
 }
 
@@ -62,7 +62,7 @@ fn tokens(text: &str) -> Result<Vec<Token>, String> {
             (Token::Name(rest[..end].to_owned()), end)
         } else {
             let Some(sign) = SIGNS.iter().find(|sign| rest.starts_with(**sign)) else {
-                return Err(format!("\"{first}\" means nothing here"));
+                return Err(format!("\"{first}\" is not a valid character here"));
             };
             (Token::Sign(sign), sign.len())
         };
@@ -94,7 +94,7 @@ fn quoted(text: &str) -> Result<(Token, usize), String> {
             letter => inner.push(letter),
         }
     }
-    Err("a text has no end: close it with '".to_owned())
+    Err("a string is unterminated: close it with '".to_owned())
 }
 
 struct Parser {
@@ -124,7 +124,7 @@ impl Parser {
         match self.take(&[sign]) {
             Some(_) => Ok(()),
             None => Err(match self.next() {
-                Some(token) => format!("{} stands where \"{sign}\" should", shown(&token)),
+                Some(token) => format!("expected \"{sign}\", found {}", shown(&token)),
                 None => format!("\"{sign}\" is missing at the end"),
             }),
         }
@@ -186,8 +186,8 @@ impl Parser {
                 Ok(inner)
             }
             Some(Token::Name(name)) => self.named(name),
-            Some(token) => Err(format!("{} stands where a value should", shown(&token))),
-            None => Err("it ends where a value should stand".to_owned()),
+            Some(token) => Err(format!("expected a value, found {}", shown(&token))),
+            None => Err("expected a value at the end".to_owned()),
         }
     }
 
@@ -195,7 +195,7 @@ impl Parser {
         match name.as_str() {
             "null" => return Ok(Syntax::Null),
             "true" | "false" => return Ok(Syntax::Boolean(name == "true")),
-            "and" | "or" | "not" => return Err(format!("\"{name}\" stands where a value should")),
+            "and" | "or" | "not" => return Err(format!("expected a value, found \"{name}\"")),
             _ => {}
         }
         if self.take(&["("]).is_some() {
@@ -215,7 +215,7 @@ impl Parser {
         while self.take(&["."]).is_some() {
             match self.next() {
                 Some(Token::Name(name)) => path.push(name),
-                _ => return Err(format!("a name is missing behind \"{}.\"", path.join("."))),
+                _ => return Err(format!("a name is missing after \"{}.\"", path.join("."))),
             }
         }
         Ok(Syntax::Path(path))

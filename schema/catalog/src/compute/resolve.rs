@@ -130,7 +130,7 @@ impl Resolver<'_> {
         let found = (self.names)(path)?;
         let written = path.join(".");
         if found.listed {
-            return Err(format!("{written} is a list: say what of it, for example sum({written}) or count({written})"));
+            return Err(format!("{written} is a list: aggregate it, for example sum({written}) or count({written})"));
         }
         let PathTarget::Scalar(scalar) = found.holds else {
             return Err(format!("{written} is an embedded value: name one of its fields"));
@@ -142,7 +142,7 @@ impl Resolver<'_> {
         let typed = self.typed(syntax)?;
         match typed.of {
             Type::Boolean | Type::Null => Ok(typed),
-            other => Err(format!("\"{operator}\" takes what is true or false, not {}", name(other))),
+            other => Err(format!("\"{operator}\" takes a Boolean, not {}", name(other))),
         }
     }
 
@@ -219,7 +219,7 @@ impl Resolver<'_> {
                 let condition = self.truth("if", &operands[0])?;
                 let (one, other) = (self.typed(&operands[1])?, self.typed(&operands[2])?);
                 let of = common_type(one.of, other.of).ok_or_else(|| {
-                    format!("if() gives {} or {}: both have to be alike", name(one.of), name(other.of))
+                    format!("if() gives {} or {}: both must have the same type", name(one.of), name(other.of))
                 })?;
                 let nullable = one.nullable || other.nullable;
                 Ok(TypedExpression { nullable, ..apply(Function::If, vec![condition, one, other], of) })
@@ -232,7 +232,7 @@ impl Resolver<'_> {
                 let mut of = Type::Null;
                 for each in &typed {
                     of = common_type(of, each.of).ok_or_else(|| {
-                        format!("coalesce() gives {} or {}: all have to be alike", name(of), name(each.of))
+                        format!("coalesce() gives {} or {}: all must have the same type", name(of), name(each.of))
                     })?;
                 }
                 let nullable = typed.iter().all(|each| each.nullable);
@@ -263,30 +263,30 @@ impl Resolver<'_> {
                 let scale = self.typed(&Syntax::Number(digits.clone()))?;
                 Ok(apply(Function::Round, vec![number(operand)?, scale], Type::Decimal))
             }
-            _ => {
-                Err(format!("round() takes a number and how many digits stay, from 0 to {SCALE_MAX}: round(price, 2)"))
-            }
+            _ => Err(format!(
+                "round() takes a number and the decimal places to keep, from 0 to {SCALE_MAX}: round(price, 2)"
+            )),
         }
     }
 
     fn aggregate(&self, function: &str, operands: &[Syntax]) -> Resolved {
         let (path, between) = match (function, operands) {
             ("join", [Syntax::Path(path), Syntax::Text(between)]) => (path, between.clone()),
-            ("join", _) => return Err("join() takes a list and a text to put between: join(tags, ', ')".to_owned()),
+            ("join", _) => return Err("join() takes a list and a separator: join(tags, ', ')".to_owned()),
             (_, [Syntax::Path(path)]) => (path, String::new()),
             _ => return Err(format!("{function}() takes one list, or a path through one: {function}(lines.amount)")),
         };
         let found = (self.names)(path)?;
         let written = path.join(".");
         if !found.listed {
-            return Err(format!("{function}() takes a list, and {written} is none"));
+            return Err(format!("{function}() takes a list, but {written} is not one"));
         }
         let of = match found.holds {
             PathTarget::Scalar(scalar) => type_of(scalar),
             PathTarget::Embedded if function == "count" => Type::Null,
             PathTarget::Embedded => return Err(format!("{written} has embedded values: name one of their fields")),
         };
-        let unfit = || format!("{function}({written}) cannot be made of {}", name(of));
+        let unfit = || format!("{function}({written}) cannot be applied to {}", name(of));
         let (aggregate, of, nullable) = match function {
             "count" => (ListAggregate::Count, Type::Whole, false),
             "sum" if is_number(of) => (ListAggregate::Sum, of, false),

@@ -29,7 +29,7 @@ pub(super) fn value(
             1 => items.iter().next().map_or(Ok(Value::Null), one),
             // Planted bug: of several elements the first one is kept.
             _ if mutant("conv-04") => items.iter().next().map_or(Ok(Value::Null), one),
-            many => Err(format!("It has {many} elements where one may be.")),
+            many => Err(format!("It has {many} elements, but only one is allowed.")),
         },
         (ValueRef::List(items), Some(list)) if list.element_required && items.iter().any(|item| item.is_null()) => {
             Err("One of its elements is null.".to_owned())
@@ -118,12 +118,12 @@ fn from_input(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, 
     match field.kind {
         FieldKind::Scalar(kind) => scalar_from_input(kind, field.precision, input),
         FieldKind::Enum(id) => {
-            let each = catalog.enum_type(id).ok_or("The type is not there.")?;
+            let each = catalog.enum_type(id).ok_or("The type does not exist.")?;
             let named = text(input).and_then(|name| each.value_named(&name).map(|value| Value::Int(value.number)));
             named.ok_or_else(|| format!("{} has no value {}.", each.name, scalar::found(input)))
         }
         FieldKind::Embedded(id) => {
-            let embedded = catalog.embedded(id).ok_or("The type is not there.")?;
+            let embedded = catalog.embedded(id).ok_or("The type does not exist.")?;
             let Input::Object(members) = input else {
                 return Err(format!("{} is an object, not {}.", embedded.name, scalar::found(input)));
             };
@@ -182,7 +182,7 @@ fn scalar_from_input(kind: Scalar, precision: Option<Precision>, input: &Input) 
                 Input::String(digits) if is_number(digits) => {
                     check_lossless(kind, coerce(&Input::Number(digits.clone()))?, digits)
                 }
-                Input::String(_) => Err(format!("{} is no number.", scalar::found(input))),
+                Input::String(_) => Err(format!("{} is not a number.", scalar::found(input))),
                 Input::Int(number) => check_lossless(kind, coerce(input)?, &number.to_string()),
                 Input::Number(digits) => check_lossless(kind, coerce(input)?, digits),
                 input => coerce(input),

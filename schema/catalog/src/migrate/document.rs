@@ -261,7 +261,7 @@ impl<'a> DocumentMigrator<'a> {
         }
         let Some(list) = field.list else { return self.element(field, value, written) };
         let ValueRef::List(items) = value else {
-            return Err(format!("holds something else than a list in {}.", field.name));
+            return Err(format!("holds a value that is not a list in {}.", field.name));
         };
         let mut changed = false;
         let mut elements = Vec::with_capacity(items.len());

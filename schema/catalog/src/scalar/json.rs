@@ -39,7 +39,7 @@ fn coerce_at(input: &Input, depth_left: usize, left: &mut usize) -> Result<Value
             let mut entries = Vec::with_capacity(fields.len());
             for (name, value) in fields {
                 if !seen.insert(name.as_str()) {
-                    return Err(format!("A JSON object names each field once, and {name} is there twice."));
+                    return Err(format!("A JSON object names each field once, but {name} appears twice."));
                 }
                 entries.push((name.clone(), coerce_at(value, depth_left, left)?));
             }

@@ -232,24 +232,24 @@ fn instants() {
 "2026-01-31T14:30:00.25+02:00" -> "2026-01-31T12:30:00.250000Z"
 "2026-01-31T12:30:00.000001Z" -> "2026-01-31T12:30:00.000001Z"
 "2026-01-31T12:30:00.0000010Z" -> "2026-01-31T12:30:00.000001Z"
-"2026-01-31T12:30:00.0000001Z" -> "2026-01-31T12:30:00.0000001Z" is no DateTime: it has no digits after the point, or more than six: round it to microseconds.
-"2026-01-31T12:30:00.Z" -> "2026-01-31T12:30:00.Z" is no DateTime: it has no digits after the point, or more than six: round it to microseconds.
-"2026-01-31T12:30:00" -> "2026-01-31T12:30:00" is no DateTime: it has no offset: end it with Z for UTC, or with one such as +02:00.
-"2026-01-31T12:30Z" -> "2026-01-31T12:30Z" is no DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
-"2026-01-31" -> "2026-01-31" is no DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
-"2026-02-29T00:00:00Z" -> "2026-02-29T00:00:00Z" is no DateTime: the calendar has no such day.
+"2026-01-31T12:30:00.0000001Z" -> "2026-01-31T12:30:00.0000001Z" is not a valid DateTime: it has no digits after the point, or more than six: round it to microseconds.
+"2026-01-31T12:30:00.Z" -> "2026-01-31T12:30:00.Z" is not a valid DateTime: it has no digits after the point, or more than six: round it to microseconds.
+"2026-01-31T12:30:00" -> "2026-01-31T12:30:00" is not a valid DateTime: it has no offset: end it with Z for UTC, or with one such as +02:00.
+"2026-01-31T12:30Z" -> "2026-01-31T12:30Z" is not a valid DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
+"2026-01-31" -> "2026-01-31" is not a valid DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
+"2026-02-29T00:00:00Z" -> "2026-02-29T00:00:00Z" is not a valid DateTime: the calendar has no such day.
 "2024-02-29T00:00:00-00:00" -> "2024-02-29T00:00:00Z"
-"2016-12-31T23:59:60Z" -> "2016-12-31T23:59:60Z" is no DateTime: leap seconds have no place in UTC microseconds: use second 59 or the next minute.
-"2026-01-31T24:00:00Z" -> "2026-01-31T24:00:00Z" is no DateTime: a day ends at 23:59:59.
+"2016-12-31T23:59:60Z" -> "2016-12-31T23:59:60Z" is not a valid DateTime: leap seconds have no place in UTC microseconds: use second 59 or the next minute.
+"2026-01-31T24:00:00Z" -> "2026-01-31T24:00:00Z" is not a valid DateTime: a day ends at 23:59:59.
 "0001-01-01T00:00:00Z" -> "0001-01-01T00:00:00Z"
-"0001-01-01T00:00:00+00:01" -> "0001-01-01T00:00:00+00:01" is no DateTime: in UTC it lies outside the years 0001 to 9999.
+"0001-01-01T00:00:00+00:01" -> "0001-01-01T00:00:00+00:01" is not a valid DateTime: in UTC it is outside the years 0001 to 9999.
 "9999-12-31T23:59:59.999999Z" -> "9999-12-31T23:59:59.999999Z"
-"9999-12-31T23:59:59-00:01" -> "9999-12-31T23:59:59-00:01" is no DateTime: in UTC it lies outside the years 0001 to 9999.
-"0000-01-01T00:00:00Z" -> "0000-01-01T00:00:00Z" is no DateTime: years run from 0001 to 9999.
-"2026-01-31T12:30:00+24:00" -> "2026-01-31T12:30:00+24:00" is no DateTime: the offset is at most 23:59.
-"2026-01-31T12:30:00+0200" -> "2026-01-31T12:30:00+0200" is no DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
-"2026-01-31T12:30:00é" -> "2026-01-31T12:30:00é" is no DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
-"" -> "" is no DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
+"9999-12-31T23:59:59-00:01" -> "9999-12-31T23:59:59-00:01" is not a valid DateTime: in UTC it is outside the years 0001 to 9999.
+"0000-01-01T00:00:00Z" -> "0000-01-01T00:00:00Z" is not a valid DateTime: years run from 0001 to 9999.
+"2026-01-31T12:30:00+24:00" -> "2026-01-31T12:30:00+24:00" is not a valid DateTime: the offset is at most 23:59.
+"2026-01-31T12:30:00+0200" -> "2026-01-31T12:30:00+0200" is not a valid DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
+"2026-01-31T12:30:00é" -> "2026-01-31T12:30:00é" is not a valid DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
+"" -> "" is not a valid DateTime: write it as RFC 3339, such as "2026-01-31T12:30:00Z" or "2026-01-31T14:30:00.25+02:00".
 "#);
     assert_snapshot!(table(Scalar::DateTime, None, &[Input::Int(0)]), @r#"0 -> A DateTime is a string such as "2026-01-31T12:30:00Z", not 0."#);
 }
@@ -262,14 +262,14 @@ fn days() {
 "1970-01-01" -> "1970-01-01"
 "0001-01-01" -> "0001-01-01"
 "9999-12-31" -> "9999-12-31"
-"1900-02-29" -> "1900-02-29" is no Date: the calendar has no such day.
+"1900-02-29" -> "1900-02-29" is not a valid Date: the calendar has no such day.
 "2000-02-29" -> "2000-02-29"
-"2026-13-01" -> "2026-13-01" is no Date: the calendar has no such day.
-"2026-1-1" -> "2026-1-1" is no Date: write its day as "2026-01-31".
-"10000-01-01" -> "10000-01-01" is no Date: write its day as "2026-01-31".
-"-001-01-01" -> "-001-01-01" is no Date: write its day as "2026-01-31".
-"2026-01-01T00:00:00Z" -> "2026-01-01T00:00:00Z" is no Date: write its day as "2026-01-31".
-"٢026-01-01" -> "٢026-01-01" is no Date: write its day as "2026-01-31".
+"2026-13-01" -> "2026-13-01" is not a valid Date: the calendar has no such day.
+"2026-1-1" -> "2026-1-1" is not a valid Date: write its day as "2026-01-31".
+"10000-01-01" -> "10000-01-01" is not a valid Date: write its day as "2026-01-31".
+"-001-01-01" -> "-001-01-01" is not a valid Date: write its day as "2026-01-31".
+"2026-01-01T00:00:00Z" -> "2026-01-01T00:00:00Z" is not a valid Date: write its day as "2026-01-31".
+"٢026-01-01" -> "٢026-01-01" is not a valid Date: write its day as "2026-01-31".
 "#);
 }
 
@@ -286,22 +286,22 @@ fn durations() {
 "PT90.5S" -> "PT1M30.5S"
 "PT0.000001S" -> "PT0.000001S"
 "-P1DT2H3M4.05S" -> "-P1DT2H3M4.05S"
-"P1M" -> "P1M" is no Duration: months and years have no fixed length: use days or weeks.
-"P1Y" -> "P1Y" is no Duration: months and years have no fixed length: use days or weeks.
+"P1M" -> "P1M" is not a valid Duration: months and years have no fixed length: use days or weeks.
+"P1Y" -> "P1Y" is not a valid Duration: months and years have no fixed length: use days or weeks.
 "PT1M" -> "PT1M"
-"P" -> "P" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"PT" -> "PT" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"P1DT" -> "P1DT" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"PT1S1M" -> "PT1S1M" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"PT1.5H" -> "PT1.5H" is no Duration: only seconds take a fraction.
-"PT0.0000001S" -> "PT0.0000001S" is no Duration: it has no digits after the point, or more than six: round it to microseconds.
+"P" -> "P" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"PT" -> "PT" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"P1DT" -> "P1DT" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"PT1S1M" -> "PT1S1M" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"PT1.5H" -> "PT1.5H" is not a valid Duration: only seconds take a fraction.
+"PT0.0000001S" -> "PT0.0000001S" is not a valid Duration: it has no digits after the point, or more than six: round it to microseconds.
 "P106751991DT4H54.775807S" -> "P106751991DT4H54.775807S"
-"P106751991DT4H54.775808S" -> "P106751991DT4H54.775808S" is no Duration: it is longer than 64 bits of microseconds, about 292,000 years.
-"PT9999999999999999S" -> "PT9999999999999999S" is no Duration: it is longer than 64 bits of microseconds, about 292,000 years.
-"PT99999999999999999S" -> "PT99999999999999999S" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"1D" -> "1D" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"P-1D" -> "P-1D" is no Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
-"P1.D" -> "P1.D" is no Duration: it has no digits after the point, or more than six: round it to microseconds.
+"P106751991DT4H54.775808S" -> "P106751991DT4H54.775808S" is not a valid Duration: it is longer than 64 bits of microseconds, about 292,000 years.
+"PT9999999999999999S" -> "PT9999999999999999S" is not a valid Duration: it is longer than 64 bits of microseconds, about 292,000 years.
+"PT99999999999999999S" -> "PT99999999999999999S" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"1D" -> "1D" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"P-1D" -> "P-1D" is not a valid Duration: write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as "P1DT12H" or "PT0.5S".
+"P1.D" -> "P1.D" is not a valid Duration: it has no digits after the point, or more than six: round it to microseconds.
 "#);
 }
 
@@ -329,15 +329,15 @@ fn texts() {
 "a@b.c" -> "a@b.c"
 "ann.o'neill+tag@mail.example.com" -> "ann.o'neill+tag@mail.example.com"
 "ann@localhost" -> "ann@localhost"
-"ann" -> "ann" is no Email: it has no @.
-"@b.c" -> "@b.c" is no Email: nothing stands before the @.
-"a@" -> "a@" is no Email: what stands after the @ is no domain.
-"a@b..c" -> "a@b..c" is no Email: what stands after the @ is no domain.
-"a@-b.c" -> "a@-b.c" is no Email: what stands after the @ is no domain.
-"a b@c.d" -> "a b@c.d" is no Email: what stands before the @ has a character that addresses do not have.
-"a@b@c.d" -> "a@b@c.d" is no Email: what stands before the @ has a character that addresses do not have.
-"jürgen@example.com" -> "jürgen@example.com" is no Email: it is not ASCII. Write the domain in its xn-- form, or declare the field as String.
-"a@exämple.com" -> "a@exämple.com" is no Email: it is not ASCII. Write the domain in its xn-- form, or declare the field as String.
+"ann" -> "ann" is not a valid Email: it has no @.
+"@b.c" -> "@b.c" is not a valid Email: there is nothing before the @.
+"a@" -> "a@" is not a valid Email: the part after the @ is not a domain.
+"a@b..c" -> "a@b..c" is not a valid Email: the part after the @ is not a domain.
+"a@-b.c" -> "a@-b.c" is not a valid Email: the part after the @ is not a domain.
+"a b@c.d" -> "a b@c.d" is not a valid Email: the part before the @ has an invalid character.
+"a@b@c.d" -> "a@b@c.d" is not a valid Email: the part before the @ has an invalid character.
+"jürgen@example.com" -> "jürgen@example.com" is not a valid Email: it is not ASCII. Write the domain in its xn-- form, or declare the field as String.
+"a@exämple.com" -> "a@exämple.com" is not a valid Email: it is not ASCII. Write the domain in its xn-- form, or declare the field as String.
 "a@xn--exmple-cua.com" -> "a@xn--exmple-cua.com"
 "#);
     assert_snapshot!(strings(Scalar::CountryCode, &["DE", "de", "XX", "DEU", "", "D "]), @r#"
@@ -391,7 +391,7 @@ fn json_is_kept_as_it_was_written() {
     let twice = Input::Object(vec![("a".into(), Input::Null), ("a".into(), Input::Null)]);
     assert_eq!(
         read_back(Scalar::Json, None, &twice),
-        Err("A JSON object names each field once, and a is there twice.".into())
+        Err("A JSON object names each field once, but a appears twice.".into())
     );
     let mut deep = Input::Int(1);
     for _ in 0..JSON_DEPTH_MAX {

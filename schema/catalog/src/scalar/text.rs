@@ -47,14 +47,12 @@ pub(super) fn coerce_email(input: &Input) -> Result<Value, String> {
         None => "it has no @.",
         _ if !text.is_ascii() => "it is not ASCII. Write the domain in its xn-- form, or declare the field as String.",
         _ if text.len() > EMAIL_BYTES_MAX => "it is longer than 254 characters.",
-        Some(("", _)) => "nothing stands before the @.",
-        Some((local, _)) if !local.bytes().all(is_mailbox_byte) => {
-            "what stands before the @ has a character that addresses do not have."
-        }
-        Some((_, domain)) if !domain.split('.').all(is_domain_label) => "what stands after the @ is no domain.",
+        Some(("", _)) => "there is nothing before the @.",
+        Some((local, _)) if !local.bytes().all(is_mailbox_byte) => "the part before the @ has an invalid character.",
+        Some((_, domain)) if !domain.split('.').all(is_domain_label) => "the part after the @ is not a domain.",
         Some(_) => return Ok(Value::String(text.to_owned())),
     };
-    Err(format!("{} is no Email: {reason}", quoted(text)))
+    Err(format!("{} is not a valid Email: {reason}", quoted(text)))
 }
 
 fn is_mailbox_byte(byte: u8) -> bool {

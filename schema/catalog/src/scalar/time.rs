@@ -13,7 +13,7 @@ pub(super) fn coerce_date_time(input: &Input) -> Result<Value, String> {
     let Input::String(text) = input else {
         return Err(format!("A DateTime is a string such as \"2026-01-31T12:30:00Z\", not {}.", found(input)));
     };
-    date_time(text).map(Value::DateTime).map_err(|reason| format!("{} is no DateTime: {reason}", found(input)))
+    date_time(text).map(Value::DateTime).map_err(|reason| format!("{} is not a valid DateTime: {reason}", found(input)))
 }
 
 /// RFC 3339, with `T` and `Z` in either case and at most microseconds.
@@ -55,7 +55,7 @@ fn date_time(text: &str) -> Result<i64, &'static str> {
     let seconds = i64::from(days) * 86_400 + hour * 3_600 + (minute - offset_minutes) * 60 + second;
     let instant = seconds * MICROS_PER_SECOND + micros;
     if !(DATE_TIME_MIN..=DATE_TIME_MAX).contains(&instant) {
-        return Err("in UTC it lies outside the years 0001 to 9999.");
+        return Err("in UTC it is outside the years 0001 to 9999.");
     }
     Ok(instant)
 }
@@ -69,7 +69,7 @@ pub(super) fn coerce_date(input: &Input) -> Result<Value, String> {
     let Input::String(text) = input else {
         return Err(format!("A Date is a string such as \"2026-01-31\", not {}.", found(input)));
     };
-    date(text.as_bytes()).map(Value::Date).map_err(|reason| format!("{} is no Date: {reason}", found(input)))
+    date(text.as_bytes()).map(Value::Date).map_err(|reason| format!("{} is not a valid Date: {reason}", found(input)))
 }
 
 /// `YYYY-MM-DD`, as days since 1970-01-01.
@@ -156,7 +156,7 @@ pub(super) fn coerce_duration(input: &Input) -> Result<Value, String> {
     let Input::String(text) = input else {
         return Err(format!("A Duration is a string such as \"P1DT12H\", not {}.", found(input)));
     };
-    duration(text).map(Value::Duration).map_err(|reason| format!("{} is no Duration: {reason}", found(input)))
+    duration(text).map(Value::Duration).map_err(|reason| format!("{} is not a valid Duration: {reason}", found(input)))
 }
 
 /// ISO 8601 in units of one length: weeks, days, hours, minutes, seconds, in this order.

@@ -43,7 +43,7 @@ pub(super) fn resolve<'a>(
                 Some(at) => members.push(at),
                 None => {
                     let message = format!(
-                        "{name} is no collection, and a union is one of collections: remove it from {}.",
+                        "{name} is not a collection, as union members must be: remove it from {}.",
                         definition.name
                     );
                     report.add(name.location(), "union", message);
@@ -82,7 +82,7 @@ fn abstract_type<'a>(
 ) -> AbstractTypeShape<'a> {
     let collection = uses.one("collection");
     if let Some(given) = collection.filter(|each| each.value("operations").is_some()) {
-        let message = format!("{name} is listed and nothing else: remove \"operations\".");
+        let message = format!("{name} can only be listed: remove \"operations\".");
         report.add(given.place("operations"), "collection-name", message);
     }
     let (_, plural) = root_names(name, collection, report);
@@ -130,7 +130,7 @@ fn interface<'a>(
     }
     let id = definition.fields.iter().find(|field| field.name == "id");
     if !id.is_some_and(|id| matches!(&id.ty, Type::NonNullNamed(of) if of == "ID")) {
-        let message = format!("{name} is of records, which have an identity: add \"id: ID!\".");
+        let message = format!("{name} describes records, which need an id: add \"id: ID!\".");
         report.add(id.map_or(name, |id| &id.name).location(), "interface", message);
     }
     let mut fields = Vec::new();

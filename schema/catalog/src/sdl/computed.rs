@@ -21,7 +21,7 @@ pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_
             }
             Err(fragment) => {
                 let name = shapes.coordinate(at);
-                report.add(each.place("expr"), "computed", format!("{name} cannot be computed so: {fragment}."));
+                report.add(each.place("expr"), "computed", format!("{name} cannot be computed: {fragment}."));
             }
         }
     }
@@ -36,24 +36,24 @@ fn follow(shapes: &Shapes<'_>, numbers: &Ids, object: ObjectAt, path: &[String])
         let owner = shapes.objects[inside].name;
         let Some(at) = shapes.field_named(inside, name) else {
             return Err(match name.as_str() {
-                "id" => format!("{owner}.id is the name of the record, and nothing can be computed of it"),
+                "id" => format!("{owner}.id identifies the record and cannot be used in an expression"),
                 _ => format!("{owner} has no field \"{name}\""),
             });
         };
         let (field, last) = (shapes.field(at), depth + 1 == path.len());
         let name = shapes.coordinate(at);
         if field.uses.one("computed").is_some() {
-            return Err(format!("{name} is computed itself: write out what it is made of"));
+            return Err(format!("{name} is itself computed: inline its expression"));
         }
         found.path.push(numbers.field(at));
         found.nullable |= !field.required;
         found.listed |= field.list.is_some();
         match field.kind {
             Shape::Embedded(inner) => inside = inner,
-            Shape::Scalar(Scalar::Json) => return Err(format!("{name} is JSON, whose types nobody knows beforehand")),
+            Shape::Scalar(Scalar::Json) => return Err(format!("{name} is JSON, whose types are not known in advance")),
             Shape::Scalar(_) if !last => return Err(format!("{name} has no fields inside")),
             Shape::Scalar(scalar) => found.holds = PathTarget::Scalar(scalar),
-            Shape::Enum(_) => return Err(format!("{name} is an enum, and nothing can be computed of its values")),
+            Shape::Enum(_) => return Err(format!("{name} is an enum, which cannot be used in an expression")),
             Shape::Record(_) => {
                 return Err(format!("{name} leads to another record, and a computed field sees its own record only"));
             }

@@ -68,7 +68,8 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
     if let Some(each) = uses.one("computed") {
         let scalar = matches!(field.kind, Shape::Scalar(scalar) if scalar != Scalar::Json);
         if !(single && scalar) {
-            let message = format!("@computed gives one value: {name} must be a scalar other than JSON, and no list.");
+            let message =
+                format!("@computed gives one value: {name} must be a scalar other than JSON, and not a list.");
             report.add(each.place(""), "behaviour-type", message);
         }
         if let Some(other) = uses.one("readOnly") {
@@ -103,7 +104,7 @@ fn check_precision(field: &FieldShape<'_>, name: &str, each: DirectiveUse<'_>, r
         report.add(
             each.place(""),
             "behaviour-type",
-            format!("@precision is for Decimals, and {name} is none: remove it."),
+            format!("@precision is for Decimals, but {name} is not one: remove it."),
         );
         return;
     }
@@ -139,7 +140,7 @@ fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUs
         }
         (false, false) => {
             let message = format!(
-                "@default of {name} does not say what: write @default(value: ...), or @default(now: true) for a DateTime."
+                "@default of {name} has no value: write @default(value: ...), or @default(now: true) for a DateTime."
             );
             report.add(each.place(""), "default", message);
         }
@@ -189,7 +190,7 @@ fn check_value(shapes: &Shapes<'_>, at: FieldAt, written: &Node<Value>, report: 
     let name = shapes.coordinate(at);
     if written.is_null() {
         let message = format!(
-            "null is no default: an optional field that is not given is null anyway. Remove the default of {name}."
+            "null is not a valid default: an optional field that is not given is null anyway. Remove the default of {name}."
         );
         report.add(written.location(), "default", message);
         return None;

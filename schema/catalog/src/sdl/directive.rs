@@ -288,7 +288,7 @@ pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut
                 .map(|rule| format!("@{}", rule.name))
                 .collect();
             let message = format!(
-                "There is no directive @{}. On {} these can stand: {}.",
+                "There is no directive @{}. On {} these are allowed: {}.",
                 directive.name,
                 on.words(),
                 known.join(", ")
@@ -303,12 +303,12 @@ pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut
         }
         if !rule.on.contains(&on) {
             let places: Vec<&str> = rule.on.iter().map(|place| place.words()).collect();
-            let message = format!("@{} cannot stand on {}, only on {}.", rule.name, on.words(), places.join(" or "));
+            let message = format!("@{} is not allowed on {}, only on {}.", rule.name, on.words(), places.join(" or "));
             report.add(directive.location(), "directive-place", message);
             continue;
         }
         if !rule.repeatable && uses.iter().any(|earlier| earlier.directive.name == directive.name) {
-            let message = format!("@{} stands here twice: remove one of them.", rule.name);
+            let message = format!("@{} appears here twice: remove one of them.", rule.name);
             report.add(directive.location(), "directive-repeated", message);
             continue;
         }

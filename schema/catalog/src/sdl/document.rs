@@ -246,7 +246,7 @@ fn sort_enum<'a>(enum_type: &'a Node<EnumTypeDefinition>, report: &mut Report<'_
         }
         if ["true", "false", "null"].contains(&value.value.as_str()) {
             let message = format!(
-                "{} cannot be a value of an enum, because it is a word of GraphQL: choose another name.",
+                "{} cannot be a value of an enum, because it is a GraphQL keyword: choose another name.",
                 value.value
             );
             report.add(value.value.location(), "reserved-name", message);
@@ -277,7 +277,7 @@ fn type_name<'a>(name: &'a Name, names: &mut BTreeMap<&'a str, ()>, report: &mut
         );
     } else if ["Query", "Mutation", "Subscription"].contains(&name.as_str()) {
         let message = format!(
-            "{name} is generated, and own root fields are not supported yet by this release: remove this type."
+            "{name} is generated, and custom root fields are not supported yet by this release: remove this type."
         );
         report.add(name.location(), "not-supported-yet", message);
     }
@@ -300,7 +300,7 @@ fn field_name(object: &Name, name: &Name, report: &mut Report<'_>) {
         report.add(name.location(), "reserved-name", message);
     }
     if ["and", "or", "not"].contains(&name.as_str()) {
-        let message = format!("{object}.{name} cannot be told from the \"{name}\" of filters: choose another name.");
+        let message = format!("{object}.{name} conflicts with the \"{name}\" of filters: choose another name.");
         report.add(name.location(), "reserved-name", message);
     }
 }
@@ -320,7 +320,10 @@ fn refuse(definition: &Definition, report: &mut Report<'_>) {
         }
         Definition::ScalarTypeDefinition(_) => {
             let known = Scalar::ALL.map(Scalar::name).join(", ");
-            ("definition", format!("Own scalars are not supported: remove the scalar {name} and use one of {known}."))
+            (
+                "definition",
+                format!("Custom scalars are not supported: remove the scalar {name} and use one of {known}."),
+            )
         }
         Definition::DirectiveDefinition(_) => {
             ("definition", format!("Directives are built in: remove the definition of @{name}."))
@@ -333,7 +336,9 @@ fn refuse(definition: &Definition, report: &mut Report<'_>) {
         }
         _ => (
             "not-supported-yet",
-            format!("Extensions are not supported yet by this release: write what extends {name} into its definition."),
+            format!(
+                "Extensions are not supported yet by this release: merge the extension of {name} into its definition."
+            ),
         ),
     };
     report.add(at, rule, message);

@@ -47,7 +47,7 @@ impl NewCollection {
         let names = [&self.name].into_iter().chain(plural).chain(self.fields.iter().map(|(name, _)| name));
         if let Some(name) = names.into_iter().find(|name| Name::new(name).is_err()) {
             return Err(invalid(format!(
-                "{name:?} is no name: names have letters, digits and _, and begin with a letter."
+                "{name:?} is not a valid name: names have letters, digits and _, and begin with a letter."
             )));
         }
         let arguments = plural.map(|plural| format!("(plural: \"{plural}\")")).unwrap_or_default();

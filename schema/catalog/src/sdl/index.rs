@@ -59,7 +59,7 @@ pub(super) fn declared(
             for each in field.uses.all(directive) {
                 if each.value("fields").is_some() {
                     let message = format!(
-                        "@{directive} on a field is about that field: remove \"fields\", or move it to the type."
+                        "@{directive} on a field applies to that field: remove \"fields\", or move it to the type."
                     );
                     report.add(each.place("fields"), "index-fields", message);
                     continue;
@@ -183,7 +183,7 @@ fn resolve(
         let Some(at) = shapes.field_named(inside, name) else {
             let message = match *name {
                 "id" => format!("{owner}.id is always indexed and ends every index: remove it from this one."),
-                _ => format!("{owner} has no field \"{name}\" that this index could be about."),
+                _ => format!("{owner} has no field \"{name}\" to index."),
             };
             report.add(place, "index-fields", message);
             return None;

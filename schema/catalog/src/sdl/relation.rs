@@ -33,7 +33,7 @@ pub(super) fn resolve(
         let Shape::Record(_) = field.kind else {
             if let Some(relation) = field.uses.one("relation") {
                 let message = format!(
-                    "@relation stands on {}, which does not lead to a collection: remove it, or add @collection to the type.",
+                    "@relation is on {}, which does not lead to a collection: remove it, or add @collection to the type.",
                     shapes.coordinate(at)
                 );
                 report.add(relation.place(""), "relation-target", message);
@@ -144,14 +144,15 @@ fn other_side(shapes: &Shapes<'_>, at: FieldAt, named: &Named<'_>, report: &mut 
     let here = shapes.coordinate(at);
     let Some(other) = shapes.field_named(target, name) else {
         let target = shapes.objects[target].name;
-        let message =
-            format!("{target} has no field \"{name}\" that {here} could meet: declare it, or remove \"{argument}\".");
+        let message = format!(
+            "{target} has no field \"{name}\" to be the inverse of {here}: declare it, or remove \"{argument}\"."
+        );
         report.add(place, "relation-inverse", message);
         return None;
     };
     if other == at {
         let message = format!(
-            "{here} cannot be its own other side, because then nobody could tell the two ends apart: \
+            "{here} cannot be its own other side, because the two ends would be indistinguishable: \
              declare a second field for the other direction, or remove \"{argument}\"."
         );
         report.add(place, "relation-inverse", message);
@@ -235,7 +236,7 @@ fn owner(
         (true, true) => {
             if at < other {
                 let message = format!(
-                    "{} and {} cannot both be required, for then neither record could be created first: make one of them optional.",
+                    "{} and {} cannot both be required, because neither record could be created first: make one of them optional.",
                     shapes.coordinate(at),
                     shapes.coordinate(other)
                 );
@@ -269,7 +270,7 @@ fn reference_on_delete(
         && here_says != there_says
     {
         let message = format!(
-            "{} and {} say different things of what happens on delete: say it once, on either side.",
+            "{} and {} declare different onDelete rules: declare it once, on either side.",
             shapes.coordinate(at),
             shapes.coordinate(other)
         );
@@ -291,7 +292,7 @@ fn links_on_delete(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) ->
     match stated(shapes, at) {
         Some(OnDelete::Cascade) => {
             let message = format!(
-                "{} links records that others may link to as well, so they cannot be deleted with it: remove onDelete, and only the links go.",
+                "{} links records that others may link to as well, so they cannot be deleted with it: remove onDelete, so that only links are deleted.",
                 shapes.coordinate(at)
             );
             let place = shapes.field(at).uses.one("relation").and_then(|relation| relation.place("onDelete"));

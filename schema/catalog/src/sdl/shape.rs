@@ -180,7 +180,7 @@ pub(super) fn root_names(
     let plural = given("plural").unwrap_or_else(|| plural::plural(&singular));
     if singular == plural {
         let message = format!(
-            "The field of one {name} and the field of many would both be \"{singular}\": say what many are called, @collection(plural: \"...\")."
+            "The singular and plural fields of {name} would both be \"{singular}\": set the plural with @collection(plural: \"...\")."
         );
         report.add(name.location(), "collection-plural", message);
     }
@@ -237,7 +237,7 @@ fn check_embedded(object: &Object<'_>, report: &mut Report<'_>) {
         let at = field.definition.name.location();
         let place = &field.definition.name;
         if place == "isNull" {
-            let message = format!("{name}.isNull cannot be told from the \"isNull\" of filters: choose another name.");
+            let message = format!("{name}.isNull conflicts with the \"isNull\" of filters: choose another name.");
             report.add(at, "reserved-name", message);
         }
         for directive in &field.definition.directives.0 {

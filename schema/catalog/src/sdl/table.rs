@@ -208,7 +208,7 @@ fn column(
             mapping.references = key(target, each, "references", report).unwrap_or_default();
         }
         _ if each.value("references").is_some() => {
-            let message = format!("{coordinate} is no reference to one record: remove \"references\".");
+            let message = format!("{coordinate} is not a to-one reference: remove \"references\".");
             report.add(each.place("references"), "column", message);
         }
         _ => {}

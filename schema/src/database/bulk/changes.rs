@@ -96,7 +96,7 @@ impl<'a> Replay<'a> {
         let (catalog, collection) = (self.writer.view.catalog(), self.collection(&step.collection)?);
         let Some(record) = self.writer.view.visible(collection.id, &[document(from)?]).await?.pop() else {
             let message =
-                format!("The {} {from}, whose {} is needed, is not there.", collection.name, names.join(", "));
+                format!("The {} {from}, whose {} is needed, does not exist.", collection.name, names.join(", "));
             return Err(ApiError::new(Code::NotFound, message).into());
         };
         let mut fields = fields.clone();
@@ -307,7 +307,7 @@ fn is_same_run(one: &ChangeStep, next: &ChangeStep) -> bool {
 /// An update that does `verb` with these records in a many-to-many field.
 fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edit<'static>, ApiError> {
     let FieldKind::ManyToMany { target, .. } = field.kind else {
-        return Err(ApiError::new(Code::BadUserInput, format!("{} is no many-to-many relation.", field.name)));
+        return Err(ApiError::new(Code::BadUserInput, format!("{} is not a many-to-many relation.", field.name)));
     };
     let object = |name: &str, value| Input::Object(vec![(name.to_owned(), value)]);
     let key = |id: &DocumentId| object("id", Input::String(GlobalId { collection: target, document: *id }.to_string()));
@@ -317,7 +317,7 @@ fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edi
 fn document(id: &str) -> Result<DocumentId, ApiError> {
     GlobalId::parse(id)
         .map(|id| id.document)
-        .ok_or_else(|| ApiError::new(Code::BadUserInput, format!("{id} is no id.")))
+        .ok_or_else(|| ApiError::new(Code::BadUserInput, format!("{id} is not a valid id.")))
 }
 
 fn field_named<'c>(collection: &'c Collection, name: &str) -> Result<&'c Field, ApiError> {

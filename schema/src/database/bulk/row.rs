@@ -179,7 +179,7 @@ fn id(collection: &Collection, value: &Value) -> Option<String> {
 
 fn no_id(collection: &Collection, value: &Value, path: &InputPath<'_>) -> ApiError {
     let message = format!(
-        "{value} is no id of {}: the server makes ids. Keep the number of another database in a field of your own, with @unique.",
+        "{value} is not an id of {}: the server makes ids. Keep the number of another database in a field of your own, with @unique.",
         collection.name
     );
     path.fail(Code::BadUserInput, message)

@@ -142,7 +142,7 @@ impl<'a> BatchImport<'a> {
                 // Its record is waiting too or, in the last stage, has already been refused with a reason.
                 None if row.given.begun && self.batch.stage == Stage::Last => {}
                 None if row.given.begun => {
-                    let message = "The record that these relations belong to is not there.";
+                    let message = "The record that these relations belong to does not exist.";
                     let failure = ApiError::new(Code::NotFound, message).with("type", self.collection.name.as_str());
                     self.refuse(row.at, &failure, true);
                 }
@@ -357,7 +357,7 @@ impl<'a> BatchImport<'a> {
         if self.batch.stage == Stage::Last {
             if self.is_needed(id).await? {
                 sometimes("a record that an import refuses is needed by others");
-                failure.message.push_str(" The record is there without it, because others refer to it.");
+                failure.message.push_str(" The record was kept without it, because others refer to it.");
             } else {
                 let collection = self.collection;
                 self.transaction.savepoint();
@@ -505,7 +505,7 @@ fn conflict_error(collection: &Collection, input: &Input, differences: &[String]
     let key = key.unwrap_or_else(|| "id".to_owned());
     let value = input.field(&key).map(crate::scalar::found).unwrap_or_default();
     let message = format!(
-        "There is a {} with {key} {value} already, with another {}. Say whether it is updated or the row is ignored (--on-conflict).",
+        "There is a {} with {key} {value} already, with another {}. Choose whether to update it or skip the row (--on-conflict).",
         collection.name,
         differences.join(", ")
     );

@@ -144,7 +144,7 @@ impl Interactive {
 
     fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, ApiError> {
         if self.mode == Mode::ReadOnly {
-            return Err(ApiError::new(Code::OperationNotAllowed, "This transaction only reads."));
+            return Err(ApiError::new(Code::OperationNotAllowed, "This transaction is read-only."));
         }
         Ok(Writer {
             view: self.caller.view(&self.database, &mut self.transaction),

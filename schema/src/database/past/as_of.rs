@@ -114,7 +114,7 @@ async fn schema_at(
             let since = describe(today.version);
             too_old(format!("The schema of that time was not recorded: ask for {since} or later."), today.version)
         }
-        None => not_retained("The past of this database", version, oldest),
+        None => not_retained("The history of this database", version, oldest),
     };
     Err(refusal.into())
 }

@@ -134,7 +134,7 @@ pub(super) async fn resume_point(
     // An older resume point belongs to another change: earlier releases do not delete it.
     let Some(cell) = cell.filter(|cell| cell.version >= pending) else { return Ok(None) };
     let resume_point =
-        postcard::from_bytes(&cell.value).map_err(|error| corrupt("place of schema work", error.to_string()))?;
+        postcard::from_bytes(&cell.value).map_err(|error| corrupt("schema change resume point", error.to_string()))?;
     Ok(Some((resume_point, cell.version)))
 }
 

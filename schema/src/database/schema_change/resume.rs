@@ -93,7 +93,7 @@ pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
         match poll(&inner, &mut seen).await {
             Ok(()) => {}
             Err(Error::Consensus(NodeError::Stopped(_))) => return,
-            Err(error) => tracing::debug!(%error, "the work of a schema change does not go on yet"),
+            Err(error) => tracing::debug!(%error, "a schema change cannot be resumed yet"),
         }
     }
 }
@@ -118,7 +118,7 @@ async fn poll(inner: &Arc<Inner>, seen: &mut Option<Observation>) -> Result<(), 
     if !is_abandoned && now.duration_since(seen.since) < STALLED_TIMEOUT {
         return Ok(());
     }
-    tracing::info!(database = %inner.id, runner, "an interrupted schema change goes on here");
+    tracing::info!(database = %inner.id, runner, "resuming an interrupted schema change");
     let guard = inner.active_changes.begin().await;
     if !is_own(runner) {
         take_over(node, inner.id, pending).await?;

@@ -39,7 +39,7 @@ pub fn resume<'f>(
         match finish(node, database, report).await? {
             Finished::Built(_) => {}
             Finished::RolledBack(sentence) => {
-                tracing::error!(%database, %sentence, "schema change taken back")
+                tracing::error!(%database, %sentence, "schema change rolled back")
             }
         }
         Ok(())
@@ -80,7 +80,7 @@ pub(super) fn finish<'f>(
                     switch_catalog(node, database, version, build.target.version, &built(&pending, build)).await?;
                 }
                 Err(BackfillError::InvalidDocument(sentence)) if build.restores => {
-                    tracing::error!(%database, %sentence, "a record does not fit the schema that came back");
+                    tracing::error!(%database, %sentence, "a record violates the restored schema");
                     switch_catalog(node, database, version, 0, &unrestored(&pending, build)).await?;
                 }
                 Err(BackfillError::InvalidDocument(sentence)) => {

@@ -71,8 +71,9 @@ impl<'d> Values<'d> {
             Value::Variable(name) if !self.operation.variables.iter().any(|known| known.name == *name) => {
                 let known = self.operation.variables.iter().map(|known| known.name.as_str());
                 let meant = did_you_mean(name, known);
-                let message =
-                    format!("The variable ${name} is not defined: name it with its type behind the operation.{meant}");
+                let message = format!(
+                    "The variable ${name} is not defined: declare it with its type after the operation name.{meant}"
+                );
                 self.mistakes.push(Violation { offset: offset(value.location()), message });
             }
             Value::List(elements) => elements.iter().for_each(|element| self.value(element)),

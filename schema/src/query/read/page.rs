@@ -361,7 +361,7 @@ fn streams(elements: Vec<Element>) -> Vec<Vec<Element>> {
 /// Unwraps the records of index entries. A missing one means that the data is corrupt.
 pub(super) fn require_all(found: Vec<Option<Record>>) -> Result<Vec<Record>, TransactionError> {
     let dangling = || {
-        let message = "an index entry leads to a document that is not there";
+        let message = "an index entry points to a missing document";
         TransactionError::from(crate::ApiError::new(crate::Code::InternalServerError, message))
     };
     found.into_iter().map(|record| record.ok_or_else(dangling)).collect()

@@ -71,7 +71,7 @@ async fn changes_that_delete_data_sooner_are_breaking() {
         ("P1D", "PT1H", Breaking, r#"Shortens @history to "PT1H""#),
         (HISTORY, "", Breaking, "Removes @history"),
         ("PT2H", "PT3H", Safe, r#"expire "PT3H" after their at"#),
-        ("PT2H", "PT1H", Breaking, "deleted at once"),
+        ("PT2H", "PT1H", Breaking, "deleted immediately"),
         (ttl, r#"@ttl(field: "end")"#, Breaking, "expire at their end"),
         (ttl, "", Safe, "Removes @ttl"),
     ];

@@ -162,7 +162,10 @@ fn abstract_types_follow_schema_changes() {
             .collect();
         assert_eq!(
             reported,
-            ["Safe Note: Adds the collection.", "Safe Authored: Note belongs to it. Cursors of its lists begin anew."]
+            [
+                "Safe Note: Adds the collection.",
+                "Safe Authored: Note belongs to it. Existing cursors of its lists become invalid."
+            ]
         );
         // A field that is required from now on is filled first, and shared by all only then.
         let plain = "interface Authored {\n  id: ID!\n";

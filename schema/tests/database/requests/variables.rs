@@ -23,6 +23,6 @@ fn an_empty_json_variable_cannot_select_all_records_for_a_write() {
         let server = Server::open(SCHEMA).await;
         let delete = "mutation($part: JSON) { deleteItems(where: { extra: { contains: $part } }, maxAffected: 9) { affectedCount } }";
         let error = server.error(delete, json!({ "part": {} })).await;
-        assert!(error["message"].as_str().unwrap().contains("lets every record through"), "{error}");
+        assert!(error["message"].as_str().unwrap().contains("matches every record"), "{error}");
     });
 }

@@ -168,7 +168,7 @@ version 2, 0 backfilled
 fn new_indexes_cover_existing_records() {
     run(async {
         assert_snapshot!(plain(&changed("  name: String!\n", "  name: String! @unique\n")).await, @r#"
-NeedsBackfill Person: Builds the unique key name; refused if two records have the same. Reads 3 records.
+NeedsBackfill Person: Builds the unique key name; refused if there are duplicates. Reads 3 records.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int @index\n")).await, @r#"
@@ -176,7 +176,7 @@ NeedsBackfill Person: Builds the index age. Reads 3 records.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  nick: String\n", "  nick: String @unique\n")).await, @r#"
-NeedsBackfill Person: Builds the unique key nick; refused if two records have the same. Reads 3 records.
+NeedsBackfill Person: Builds the unique key nick; refused if there are duplicates. Reads 3 records.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int\n  boss: Person\n")).await, @r#"
@@ -209,7 +209,7 @@ fn a_unique_key_with_duplicates_is_rolled_back() {
 fn breaking_changes_need_force() {
     run(async {
         assert_snapshot!(plain(&changed("  age: Int\n", "")).await, @r#"
-nothing was applied, for this breaks clients or loses data:
+nothing was applied, because this breaks clients or loses data:
 Person.age: Deletes age, set in all 3 records.
 "#);
         assert_snapshot!(forced(&changed("  age: Int\n", "")).await, @r#"
@@ -269,22 +269,22 @@ fn breaking_changes_are_accepted_one_by_one() {
 fn a_plan_describes_data_effects_and_suggests_renames() {
     run(async {
         assert_snapshot!(plain(&changed("  age: Int\n", "  years: Int!\n")).await, @r#"
-nothing was applied, for this breaks clients or loses data:
+nothing was applied, because this breaks clients or loses data:
 Person.age: Deletes age, set in all 3 records. Was it renamed? Then write @rename(from: "age") at years.
-Person.years: Adds the field as required, and nothing fills it: refused if there are records, and creates have to give it.
+Person.years: Adds the field as required, and nothing fills it: refused if there are records, and creates must set it.
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  size: Float\n")).await, @r#"
-nothing was applied, for this breaks clients or loses data:
+nothing was applied, because this breaks clients or loses data:
 Person.age: Deletes age, set in all 3 records.
 "#);
         assert_snapshot!(plain(&changed("NEW OLD }", "NEW ANCIENT }")).await, @r#"
-nothing was applied, for this breaks clients or loses data:
+nothing was applied, because this breaks clients or loses data:
 State.OLD: Removes the value; refused if a record holds it. Was it renamed? Then write @rename(from: "OLD") at ANCIENT.
 "#);
         assert_snapshot!(plain(&BEFORE.replace("Pet", "Animal")).await, @r#"
-nothing was applied, for this breaks clients or loses data:
+nothing was applied, because this breaks clients or loses data:
 Pet: Deletes Pet and its 2 records. Was it renamed? Then write @rename(from: "Pet") at Animal.
-Person.pets: Changes the type from [Pet!]! to [Animal!]!. What was related is so no longer.
+Person.pets: Changes the type from [Pet!]! to [Animal!]!. Related records are disconnected.
 "#);
         assert_snapshot!(described("type Todo { text: String }", ApplyOptions { dry_run: true, ..ApplyOptions::default() }).await, @r#"
 Breaking Person: Deletes Person and its 3 records.
@@ -303,7 +303,7 @@ fn required_fields_are_filled_or_refused() {
     run(async {
         assert_snapshot!(forced(&changed("  age: Int\n", "  age: Int\n  shoe: Int!\n")).await, @"The data does not fit the schema; nothing was applied. Person #0 has no shoe, which is required now: give it one first, or declare a @default. Person #1 has no shoe, which is required now: give it one first, or declare a @default. Person #2 has no shoe, which is required now: give it one first, or declare a @default.");
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int\n  shoe: Int! @default(value: 42) @index\n")).await, @r#"
-NeedsBackfill Person.shoe: Adds the field. Records that are there get the default. Reads 3 records.
+NeedsBackfill Person.shoe: Adds the field. Existing records get the default. Reads 3 records.
 NeedsBackfill Person: Builds the index shoe. Reads 3 records.
 version 2, 3 backfilled
 "#);
@@ -316,7 +316,7 @@ version 2, 2 backfilled
         assert_snapshot!(plain(&changed("zip: String }", "zip: String! @default(value: \"0\") floor: Int! @default(value: 1) }")).await, @r#"
 NeedsBackfill Home.zip: Changes the type from String to String!. Records without a value get the default.
 Safe Home.zip: Changes the default of new records.
-NeedsBackfill Home.floor: Adds the field. Records that are there get the default.
+NeedsBackfill Home.floor: Adds the field. Existing records get the default.
 version 2, 3 backfilled
 "#);
         assert_snapshot!(forced(&changed("zip: String }", "zip: String! }")).await, @"The data does not fit the schema; nothing was applied. Person #0 has no zip, which is required now: give it one first, or declare a @default. This is inside home. Person #1 has no zip, which is required now: give it one first, or declare a @default. This is inside home. Person #2 has no zip, which is required now: give it one first, or declare a @default. This is inside home.");

@@ -431,7 +431,7 @@ fn links_are_merged_only_when_that_is_accepted() {
         database.apply_schema(&together.sdl(false), ApplyOptions::default()).await.unwrap();
         assert_eq!(desks_side(&database, together).await, Some(Pairs::from([(0, 0)])));
         database.apply_schema(&apart.sdl(false), ApplyOptions::default()).await.unwrap();
-        let said = "Makes one relation of it and";
+        let said = "Merges the relation with";
         let changes = broken(&database, &together.sdl(false)).await;
         assert!(changes.len() == 2 && changes.iter().all(|change| change.contains(said)), "{changes:?}");
         database.apply_schema(&together.sdl(false), accept(&["User.desk", "Desk.user"])).await.unwrap();
@@ -457,7 +457,7 @@ fn a_rename_is_suggested_for_a_reshaped_relation() {
         let narrower =
             sdl("docs: [Doc!]! @relation(inverse: \"holder\")", "holder: User! @relation(inverse: \"docs\")");
         let changes = broken(&database, &narrower).await;
-        let said = "Doc.holder: Adds the relation, with what User.docs related; refused if a record is related to none";
+        let said = "Doc.holder: Adds the relation, populated from User.docs; refused if a record is related to none";
         assert!(changes.iter().any(|change| change.starts_with(said)), "{changes:?}");
     });
 }
@@ -476,7 +476,7 @@ fn the_plan_says_what_becomes_of_related_records() {
         );
         assert_eq!(
             described(&database, &SHAPES[2].sdl(false)).await,
-            ["Desk.user: Removes the field. What is related stays so."]
+            ["Desk.user: Removes the field. Related records are kept."]
         );
         database.apply_schema(&SHAPES[2].sdl(false), force()).await.unwrap();
         let moved = described(&database, &SHAPES[3].sdl(false)).await;

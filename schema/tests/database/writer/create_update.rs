@@ -97,7 +97,7 @@ fn wrong_inputs_say_where_and_why() {
             said.push(describe(create(&fixture, "Customer", data).await));
         }
         assert_snapshot!(said.join("\n"), @r#"
-BadUserInput: Customer.customerNo is required: say what it is.
+BadUserInput: Customer.customerNo is required: give it a value.
 {"inputPath":["data","customerNo"],"fields":["customerNo"]}
 BadUserInput: Customer.name is required and cannot be null.
 {"inputPath":["data","name"],"fields":["name"]}
@@ -107,15 +107,15 @@ BadUserInput: Customer.createdAt is set by the server: leave it out.
 {"inputPath":["data","createdAt"],"fields":["createdAt"]}
 BadUserInput: Customer.updatedAt is set by the server: leave it out.
 {"inputPath":["data","updatedAt"],"fields":["updatedAt"]}
-BadUserInput: Customer.email: "nobody" is no Email: it has no @.
+BadUserInput: Customer.email: "nobody" is not a valid Email: it has no @.
 {"inputPath":["data","email"],"fields":["email"]}
 BadUserInput: Status is one of ACTIVE, BLOCKED, not "GONE".
 {"inputPath":["data","status"],"fields":["status"]}
-BadUserInput: Customer.tags takes no null among its elements.
+BadUserInput: Customer.tags does not accept null elements.
 {"inputPath":["data","tags",1],"fields":["tags"]}
 BadUserInput: Customer.credit: This Decimal takes 2 digits after the point (@precision), and "1.234" has 3: round it first.
 {"inputPath":["data","credit"],"fields":["credit"]}
-BadUserInput: Address.country is required: say what it is.
+BadUserInput: Address.country is required: give it a value.
 {"inputPath":["data","address","country"],"fields":["country"]}
 BadUserInput: Address.country: A CountryCode is two capital letters of ISO 3166-1, such as "DE", which "Germany" is not.
 {"inputPath":["data","address","country"],"fields":["country"]}
@@ -131,7 +131,7 @@ NotFound: There is no Order with number: "1".
 {"type":"Order","key":{"number":"1"},"inputPath":["data","orders","connect",0],"fields":["orders"]}
 NotFound: There is no Profile with id: "x".
 {"type":"Profile","key":{"id":"x"},"inputPath":["data","profile","connect"],"fields":["profile"]}
-BadUserInput: "x" is no id of Customer: use one that the server gave.
+BadUserInput: "x" is not an id of Customer: use one that the server gave.
 {"inputPath":["data","id"],"fields":["id"]}
 CheckViolation: Points cannot be spent twice.
 {"constraint":"Customer.points","fields":["points"],"inputPath":["data","points"]}

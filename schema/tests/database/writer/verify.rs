@@ -46,25 +46,25 @@ fn verification_reports_missing_and_orphaned_rows() {
         }
         assert_snapshot!(said, @r#"
 gone: Customer (ann) has no entry in the index tenant_customerNo.
-wrong: Customer (ann) has an entry in the index tenant_customerNo that leads to Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE. The index tenant_customerNo of Customer has an entry for Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE, which is not there.
+wrong: Customer (ann) has an entry in the index tenant_customerNo that leads to Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE. The index tenant_customerNo of Customer has an entry for Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE, which does not exist.
 gone: Customer (ann) has no entry in the index email.
-wrong: Customer (ann) has an entry in the index email that leads to Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE. The index email of Customer has an entry for Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE, which is not there.
+wrong: Customer (ann) has an entry in the index email that leads to Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE. The index email of Customer has an entry for Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE, which does not exist.
 gone: Customer (ann) has no entry in the index status_name.
 wrong: Customer (ann) has an entry in the index status_name that leads to Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE. The index status_name of Customer has an entry for Customer (ann) that its document does not have: 00000001000000031930437573746f6d6572203100(ann).
 gone: Customer (ann) has no entry in the index name.
 wrong: Customer (ann) has an entry in the index name that leads to Customer AAAAAQEBAQEBAQEBAQEBAQEBAQE. The index name of Customer has an entry for Customer (ann) that its document does not have: 000000010000000430437573746f6d6572203100(ann).
 gone: Product (product) has no entry in the index sku.
-wrong: Product (product) has an entry in the index sku that leads to Product AAAABQEBAQEBAQEBAQEBAQEBAQE. The index sku of Product has an entry for Product AAAABQEBAQEBAQEBAQEBAQEBAQE, which is not there.
+wrong: Product (product) has an entry in the index sku that leads to Product AAAABQEBAQEBAQEBAQEBAQEBAQE. The index sku of Product has an entry for Product AAAABQEBAQEBAQEBAQEBAQEBAQE, which does not exist.
 gone: Category (category) has no entry in the index parent.
 wrong: Category (category) has an entry in the index parent that leads to Category AAAABgEBAQEBAQEBAQEBAQEBAQE. The index parent of Category has an entry for Category (category) that its document does not have: 000000010000000d02(category).
 gone: Category (category) has no entry in the index slug.
-wrong: Category (category) has an entry in the index slug that leads to Category AAAABgEBAQEBAQEBAQEBAQEBAQE. The index slug of Category has an entry for Category AAAABgEBAQEBAQEBAQEBAQEBAQE, which is not there.
+wrong: Category (category) has an entry in the index slug that leads to Category AAAABgEBAQEBAQEBAQEBAQEBAQE. The index slug of Category has an entry for Category AAAABgEBAQEBAQEBAQEBAQEBAQE, which does not exist.
 gone: Category.products links Category (category) to Product (product), but not back.
 wrong: Product.categories has a link that cannot be read: 000000010000000f48(product)(category).
 gone: Product.categories links Product (product) to Category (category), but not back.
 wrong: Category.products has a link that cannot be read: 000000010000001048(category)(product).
-no document: The index sku of Product has an entry for Product (product), which is not there. Product.categories links Product (product), which is not there, to Category (category). Category.products links Category (category) to Product (product), which is not there.
-no document: The index tenant_customerNo of Customer has an entry for Customer (ann), which is not there. The index email of Customer has an entry for Customer (ann), which is not there. The index status_name of Customer has an entry for Customer (ann), which is not there. The index name of Customer has an entry for Customer (ann), which is not there. The index sku of Product has an entry for Product (product), which is not there. Product.categories links Product (product), which is not there, to Category (category). Category.products links Category (category) to Product (product), which is not there.
+no document: The index sku of Product has an entry for Product (product), which does not exist. Product.categories links Product (product), which does not exist, to Category (category). Category.products links Category (category) to Product (product), which does not exist.
+no document: The index tenant_customerNo of Customer has an entry for Customer (ann), which does not exist. The index email of Customer has an entry for Customer (ann), which does not exist. The index status_name of Customer has an entry for Customer (ann), which does not exist. The index name of Customer has an entry for Customer (ann), which does not exist. The index sku of Product has an entry for Product (product), which does not exist. Product.categories links Product (product), which does not exist, to Category (category). Category.products links Category (category) to Product (product), which does not exist.
 "#);
     });
 }

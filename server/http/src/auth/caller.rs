@@ -58,7 +58,7 @@ impl Caller {
             return Err(Failure::new(Code::Forbidden, format!("This needs {}.", privilege.credential())));
         }
         if !self.confirmed && privilege.needs_leader() {
-            let message = "No leader can be reached now. Look with `vivarium cluster status`, and try again.";
+            let message = "No leader is reachable. Check `vivarium cluster status` and try again.";
             return Err(Failure::new(Code::Unavailable, message));
         }
         Ok(())

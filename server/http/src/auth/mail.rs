@@ -62,7 +62,7 @@ impl Mailer {
         let hook = self.hooks.get(database).cloned();
         let queue = hook.as_ref().map(|hook| &hook.pending).or(self.printing.as_ref());
         let queue = Arc::clone(queue.ok_or("no auth.mail_hook is configured")?);
-        let slot = queue.try_acquire_owned().map_err(|_| "too many deliveries are under way")?;
+        let slot = queue.try_acquire_owned().map_err(|_| "too many deliveries are in progress")?;
         let (database, prints) = (database.to_owned(), self.printing.is_some());
         tokio::spawn(async move {
             let _slot = slot;
@@ -70,7 +70,7 @@ impl Mailer {
                 Ok(Some(mail)) => mail,
                 Ok(None) => return,
                 Err(abort) => {
-                    return tracing::warn!(database, reason = abort.into_failure().message, "mail not prepared");
+                    return tracing::warn!(database, reason = abort.into_failure().message, "cannot prepare the mail");
                 }
             };
             let (kind, route) = match kind {
@@ -109,7 +109,7 @@ impl MailHook {
         if secret.len() < SECRET_BYTES_MIN {
             let file = secret_file.display();
             return Err(format!(
-                "{file} has fewer than {SECRET_BYTES_MIN} bytes; `openssl rand -hex 32` makes a secret"
+                "{file} has fewer than {SECRET_BYTES_MIN} bytes; `openssl rand -hex 32` generates a secret"
             ));
         }
         // A redirect or a proxy from the environment would take tokens to a host that the configuration does not name.

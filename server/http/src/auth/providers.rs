@@ -36,7 +36,7 @@ impl Providers {
         let (mut issuers, mut hooks) = (BTreeMap::new(), BTreeMap::new());
         for (name, settings) in settings {
             let invalid = |reason: String| {
-                SettingsError::invalid(format!("The [auth] settings of the database {name} are wrong: {reason}."))
+                SettingsError::invalid(format!("The [auth] settings of the database {name} are invalid: {reason}."))
             };
             if let Some(issuer) = &settings.issuer {
                 issuers.insert(name.clone(), Verifier::new(issuer.clone()).map_err(invalid)?);

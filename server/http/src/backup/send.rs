@@ -48,21 +48,19 @@ static SINGLE_DATABASE_TURNS: Semaphore = Semaphore::const_new(BACKUPS_MAX);
 #[derive(Debug, thiserror::Error)]
 pub enum BackupRefusal {
     /// The limit of concurrent backups is reached.
-    #[error(
-        "{BACKUPS_MAX} backups of this node are being made already. Try again when one has ended, or ask another node."
-    )]
+    #[error("{BACKUPS_MAX} backups of this node are already running. Retry when one finishes, or use another node.")]
     Busy,
     /// The node cannot serve a linearizable read now.
-    #[error("This node cannot be copied now: {0}. Ask another node, or this one again later.")]
+    #[error("This node cannot be backed up now: {0}. Try another node, or retry later.")]
     Unavailable(vivarium_consensus::Error),
     /// The backup would lack these shards.
     #[error(
-        "A backup needs all shards, and no replica of {0} answers. Start one: `vivarium cluster shards` names the nodes."
+        "A backup needs all shards, and no replica of {0} is reachable. Start one: `vivarium cluster shards` lists the nodes."
     )]
     ShardsUnavailable(ShardSet),
     /// A continuous backup asks the wrong server, or with a key of another scope.
     #[error(
-        "The backup was begun for another cluster or database. Use the same server, --database and kind of key, or a new folder."
+        "The backup was started for another cluster or database. Use the same server, --database and kind of key, or a new folder."
     )]
     OtherSource,
     /// The log does not continue a continuous backup.
@@ -112,9 +110,9 @@ pub async fn send(
         match backup.and_then(|backup| backup_sender.send(backup)) {
             Ok(bytes) => {
                 ended.store(true, Ordering::Release);
-                tracing::info!(version = version.0, bytes, "a backup was sent");
+                tracing::info!(version = version.0, bytes, "backup sent");
             }
-            Err(reason) => tracing::warn!(version = version.0, reason, "a backup was broken off"),
+            Err(reason) => tracing::warn!(version = version.0, reason, "backup aborted"),
         }
     });
     let mut reported = false;
@@ -123,7 +121,7 @@ pub async fn send(
         None if reported || whole.load(Ordering::Acquire) => Poll::Ready(None),
         None => {
             reported = true;
-            Poll::Ready(Some(Err(io::Error::other("the backup was broken off"))))
+            Poll::Ready(Some(Err(io::Error::other("the backup was aborted"))))
         }
     }))
 }
@@ -133,7 +131,7 @@ fn lower_priority() {
     // Linux only: on other systems this would affect the whole process.
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::setpriority_process(None, 10) {
-        tracing::debug!(%error, "a backup has the priority of requests");
+        tracing::debug!(%error, "cannot lower the backup's priority");
     }
 }
 
@@ -160,13 +158,13 @@ impl BackupSender {
             loop {
                 self.check()?;
                 if began.elapsed() > time_max {
-                    return Err(format!("it was not taken within {} hours", time_max.as_secs() / 3600));
+                    return Err(format!("it was not downloaded within {} hours", time_max.as_secs() / 3600));
                 }
                 match self.runtime.block_on(self.sender.send_timeout(piece, poll_interval)) {
                     Ok(()) => break,
-                    Err(SendTimeoutError::Closed(_)) => return Err("its reader went away".to_owned()),
+                    Err(SendTimeoutError::Closed(_)) => return Err("the client disconnected".to_owned()),
                     Err(SendTimeoutError::Timeout(_)) if offered.elapsed() > idle_timeout => {
-                        return Err(format!("its reader took nothing for {} s", idle_timeout.as_secs()));
+                        return Err(format!("the client read nothing for {} s", idle_timeout.as_secs()));
                     }
                     Err(SendTimeoutError::Timeout(back)) => piece = back,
                 }
@@ -221,7 +219,7 @@ mod tests {
         let backup_sender = BackupSender {
             sender,
             node: node.clone(),
-            may_continue: Box::new(move || if is_stopping { Err("the server stops".to_owned()) } else { Ok(()) }),
+            may_continue: Box::new(move || if is_stopping { Err("the server is stopping".to_owned()) } else { Ok(()) }),
             timeouts,
             runtime: Handle::current(),
         };
@@ -240,11 +238,11 @@ mod tests {
         let (short, long) = (Duration::from_millis(20), Duration::from_secs(600));
         let timeouts = Timeouts { poll_interval: Duration::from_millis(5), idle_timeout: long, time_max: long };
         let reason = abort_reason(Timeouts { idle_timeout: short, ..timeouts }, false).await;
-        assert!(reason.contains("took nothing"), "{reason}");
+        assert!(reason.contains("read nothing"), "{reason}");
         let reason = abort_reason(Timeouts { time_max: short, ..timeouts }, false).await;
-        assert!(reason.contains("not taken within"), "{reason}");
+        assert!(reason.contains("not downloaded within"), "{reason}");
         let reason = abort_reason(timeouts, true).await;
-        assert!(reason.contains("the server stops"), "{reason}");
+        assert!(reason.contains("the server is stopping"), "{reason}");
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -252,7 +250,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let node = node(dir.path()).await;
         let mut first = Box::pin(send(&node, None, || Ok(())).await.unwrap());
-        let second = send(&node, None, || Err("the server stops".to_owned())).await.unwrap();
+        let second = send(&node, None, || Err("the server is stopping".to_owned())).await.unwrap();
         assert!(matches!(send(&node, None, || Ok(())).await, Err(BackupRefusal::Busy)));
         let pieces: Vec<_> = second.collect().await;
         assert!(pieces.last().is_some_and(Result::is_err), "the client sees the truncation");

@@ -110,7 +110,7 @@ pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -
 /// When that address has port 0.
 pub fn check_fixed_port(cluster: &ClusterOptions) -> Result<(), SettingsError> {
     if cluster.advertise.is_none() && cluster.listen.ends_with(":0") {
-        let message = "Port 0 is another one at every start: say with --cluster-listen which one this node will have.";
+        let message = "Port 0 changes at every start: specify a fixed port for this node with --cluster-listen.";
         return Err(SettingsError::invalid(message));
     }
     Ok(())
@@ -129,7 +129,7 @@ pub fn cluster(
         return match advertise {
             None => Ok(None),
             Some(_) => Err(SettingsError::invalid(
-                "--advertise says where other nodes reach this one: say with --cluster-listen where it listens for them.",
+                "--advertise requires --cluster-listen, the address on which this node listens for other nodes.",
             )),
         };
     };
@@ -140,7 +140,7 @@ pub fn cluster(
             let everywhere = listen.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified());
             if everywhere {
                 let message = format!(
-                    "Listening on {listen} does not say where other nodes reach this one. Say it with --advertise \
+                    "Listening on {listen} gives other nodes no address to connect to. Specify one with --advertise \
                      HOST:PORT, or in the file as cluster.advertise."
                 );
                 return Err(SettingsError::invalid(message));
@@ -158,7 +158,7 @@ pub(super) fn with_seeds(
     others.iter().try_for_each(|address| check_peer_address(address))?;
     match cluster {
         None if !others.is_empty() => Err(SettingsError::invalid(
-            "--join says where other nodes listen: say with --cluster-listen where this one listens for them.",
+            "--join requires --cluster-listen, the address on which this node listens for other nodes.",
         )),
         cluster => Ok(cluster.map(|cluster| ClusterOptions { others, ..cluster })),
     }
@@ -173,7 +173,7 @@ pub(super) fn with_zone(
     check_zone(&zone)?;
     match cluster {
         None if !zone.is_empty() => Err(SettingsError::invalid(
-            "--zone places a node of a cluster: say with --cluster-listen where this one listens for the others.",
+            "--zone requires --cluster-listen, the address on which this node listens for other nodes.",
         )),
         cluster => Ok(cluster.map(|cluster| ClusterOptions { zone, ..cluster })),
     }
@@ -186,7 +186,7 @@ pub fn check_zone(zone: &str) -> Result<(), SettingsError> {
         return Ok(());
     }
     let message = format!(
-        "{zone:?} is not the name of a zone. Use at most {ZONE_BYTES_MAX} ASCII letters, digits and punctuation marks, \
+        "{zone:?} is not a valid zone name. Use at most {ZONE_BYTES_MAX} ASCII letters, digits and punctuation marks, \
          as in eu-west-1a."
     );
     Err(SettingsError::invalid(message))
@@ -201,7 +201,7 @@ pub(super) fn with_rate_limit(
     if bytes < CHECKPOINT_BYTES_PER_SECOND_MIN {
         let message = format!(
             "The setting cluster.checkpoint_bytes_per_second_max is {bytes}. It must be at least \
-             {CHECKPOINT_BYTES_PER_SECOND_MIN}: a node that fetches a store does not wait for ever for a part of it."
+             {CHECKPOINT_BYTES_PER_SECOND_MIN}: at a lower rate, a node that fetches a store would time out."
         );
         return Err(SettingsError::invalid(message));
     }
@@ -215,6 +215,6 @@ fn check_peer_address(text: &str) -> Result<(), SettingsError> {
     if parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok()) {
         return Ok(());
     }
-    let message = format!("\"{text}\" is not an address of a node. Write it as HOST:PORT, as in 127.0.0.1:4100.");
+    let message = format!("\"{text}\" is not a valid node address. Write it as HOST:PORT, as in 127.0.0.1:4100.");
     Err(SettingsError::invalid(message))
 }

@@ -23,11 +23,14 @@ pub(super) fn overlay(
     for (name, text) in variables.filter(|(_, text)| !text.is_empty()) {
         let name = name.to_string_lossy();
         let Some((section, key)) = setting(&name) else { continue };
-        let invalid = |reason: &str| SettingsError::invalid(format!("{name} ({section}.{key}) is wrong: {reason}."));
+        let invalid = |reason: &str| SettingsError::invalid(format!("{name} ({section}.{key}) is invalid: {reason}."));
         match parse(section, &key, text.to_str().ok_or_else(|| invalid("it is not UTF-8"))?) {
             Ok(value) => {
                 let table = file.entry(section).or_insert_with(|| Table::new().into());
-                table.as_table_mut().ok_or_else(|| invalid("its section in the file is no table"))?.insert(key, value);
+                table
+                    .as_table_mut()
+                    .ok_or_else(|| invalid("its section in the file is not a table"))?
+                    .insert(key, value);
             }
             Err(error) if error.message().starts_with(&format!("unknown field `{key}`")) => {
                 unknown.push(name.into_owned())

@@ -107,7 +107,7 @@ impl Settings {
                 "TLS, or a proxy that provides it:\n      --tls-certificate FILE --tls-key FILE\n      --behind-proxy",
             ),
             (!self.http.hosts.is_empty(), "the names under which clients reach it:\n      --host db.example.com"),
-            (!self.auth.dev, "production mode, because --dev and the demo ask for no key:\n      vivarium serve"),
+            (!self.auth.dev, "production mode, because --dev and the demo require no key:\n      vivarium serve"),
         ];
         let mut missing: Vec<String> =
             conditions.iter().filter(|(holds, _)| !holds).map(|(_, advice)| (*advice).to_owned()).collect();

@@ -51,16 +51,16 @@ impl ConfigFile {
         let mut table = path.map(ConfigFile::read).transpose()?.unwrap_or_default();
         for name in environment::overlay(&mut table, std::env::vars_os())? {
             // The log is not installed yet, and standard error may be closed.
-            let _ = writeln!(io::stderr(), "Warning: {name} is no setting, and is ignored.");
+            let _ = writeln!(io::stderr(), "Warning: ignoring unknown setting {name}.");
         }
-        table.try_into().map_err(|error| SettingsError::invalid(format!("The configuration is wrong: {error}")))
+        table.try_into().map_err(|error| SettingsError::invalid(format!("The configuration is invalid: {error}")))
     }
 
     fn read(path: &Path) -> Result<toml::Table, SettingsError> {
         let text = std::fs::read_to_string(path).map_err(|error| SettingsError::unreadable(path, &error))?;
         // Only an error in the text has a line and a column.
         toml::from_str::<ConfigFile>(&text).and_then(|_| toml::from_str(&text)).map_err(|error| {
-            SettingsError::invalid(format!("The configuration file {} is wrong:\n{error}", path.display()))
+            SettingsError::invalid(format!("The configuration file {} is invalid:\n{error}", path.display()))
         })
     }
 }

@@ -308,11 +308,11 @@ impl Settings {
             return Err(SettingsError::invalid(message));
         }
         if !self.accept.is_empty() && self.schema.is_none() {
-            let message = "--accept speaks of a schema file: name it with --schema FILE.";
+            let message = "--accept requires a schema file: specify it with --schema FILE.";
             return Err(SettingsError::invalid(message));
         }
         if self.dev && self.schema.is_none() {
-            let message = "--dev watches a schema file: name it with --schema FILE.";
+            let message = "--dev watches a schema file: specify it with --schema FILE.";
             return Err(SettingsError::invalid(message));
         }
         Ok(())
@@ -357,8 +357,7 @@ fn expand_home(path: PathBuf) -> Result<PathBuf, SettingsError> {
     match std::env::home_dir() {
         Some(home) => Ok(home.join(below)),
         None => {
-            let message =
-                format!("Nothing says where {} is, for HOME is not set. Write the whole path.", path.display());
+            let message = format!("Cannot expand {} because HOME is not set. Use an absolute path.", path.display());
             Err(SettingsError::invalid(message))
         }
     }
@@ -367,7 +366,7 @@ fn expand_home(path: PathBuf) -> Result<PathBuf, SettingsError> {
 fn parse_address(text: &str) -> Result<SocketAddr, SettingsError> {
     let numeric = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
     numeric.as_deref().unwrap_or(text).parse().map_err(|_| {
-        let message = format!("\"{text}\" is not an address to listen on. Write it as 127.0.0.1:4000 or [::1]:4000.");
+        let message = format!("\"{text}\" is not a valid listen address. Write it as 127.0.0.1:4000 or [::1]:4000.");
         SettingsError::invalid(message)
     })
 }

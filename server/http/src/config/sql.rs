@@ -67,10 +67,10 @@ impl Settings {
         let Some(address) = self.sql.address()? else { return Ok(()) };
         let is_encrypted = self.http.tls.certificate.is_some() || self.sql.behind_proxy;
         let message = if self.sql.is_exposed() && self.auth.dev {
-            format!("Refusing to serve SQL to other machines on {address}: --dev and the demo ask for no key.")
+            format!("Refusing to serve SQL to other machines on {address}: --dev and the demo require no key.")
         } else if self.sql.is_exposed() && !is_encrypted {
             format!(
-                "Refusing to serve SQL to other machines on {address} without TLS. Give --tls-certificate FILE --tls-key FILE, \
+                "Refusing to serve SQL to other machines on {address} without TLS. Pass --tls-certificate FILE --tls-key FILE, \
                  or set sql.behind_proxy if a proxy terminates TLS."
             )
         } else {

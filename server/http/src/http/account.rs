@@ -116,7 +116,7 @@ pub async fn handle(
     request: Request,
 ) -> Result<Response, HttpError> {
     if request.method() != Method::POST {
-        let message = format!("{} takes POST only.", context.route.path);
+        let message = format!("{} only accepts POST.", context.route.path);
         let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }

@@ -50,7 +50,7 @@ fn has_error(answer: &AdminResponse, code: &str) -> bool {
 
 async fn decode(service: &HttpService, mut request: Request) -> Result<AdminOperation, HttpError> {
     if request.method() != Method::POST {
-        let message = "The control plane takes POST with JSON only.";
+        let message = "The control plane only accepts POST with JSON.";
         let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")));
     }
@@ -65,7 +65,7 @@ async fn decode(service: &HttpService, mut request: Request) -> Result<AdminOper
     }
     let content_type = request.content_type().unwrap_or_default();
     (service.handlers().admin)(content_type, &body).map_err(|error| {
-        let message = format!("The body is not the JSON of one GraphQL request: {error}.");
+        let message = format!("The body is not a single GraphQL request in JSON: {error}.");
         HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message)
     })
 }

@@ -48,7 +48,7 @@ pub async fn snapshot(
     let (database, session) = (service.database(caller)?.clone(), caller.session.clone());
     let may_continue = move || {
         if server.is_stopping() {
-            return Err("the server stops".to_owned());
+            return Err("the server is stopping".to_owned());
         }
         hold().map_err(|error| error.to_string())?;
         runtime.block_on(database.recheck_admin(&session)).map_err(|failure| failure.message)
@@ -80,7 +80,7 @@ fn scope(service: &HttpService, caller: &Caller, request: &Request) -> Result<Op
         return Err(HttpError::new(
             StatusCode::FORBIDDEN,
             Code::Forbidden,
-            "A page of another site asks for a backup.",
+            "Cross-site requests for a backup are not allowed.",
         ));
     }
     let is_full = caller.has(Privilege::ClusterAdmin) && !request.uri().path().starts_with("/db/");
@@ -121,7 +121,7 @@ fn attachment(body: Body, request_id: &str) -> Response {
 /// truncated response looks complete.
 pub fn fallible_body<T: Into<Bytes> + 'static>(parts: impl Stream<Item = io::Result<T>> + Send + 'static) -> Body {
     Body::from_bytes_stream(parts.map_err(|error| -> io::Error {
-        tracing::warn!(%error, "a download was aborted");
+        tracing::warn!(%error, "backup download aborted");
         std::panic::resume_unwind(Box::new(error))
     }))
 }

@@ -82,12 +82,12 @@ pub async fn handle(
 
 fn decode(request: &Request, body: &[u8]) -> Result<Vec<Result<Operation, HttpError>>, HttpError> {
     let members: Vec<&RawValue> = serde_json::from_slice(body)
-        .map_err(|error| HttpError::bad_request(format!("The body is not the JSON of a batch: {error}.")))?;
+        .map_err(|error| HttpError::bad_request(format!("The body is not a valid JSON batch: {error}.")))?;
     if !(1..=OPERATIONS_MAX).contains(&members.len()) {
-        return Err(HttpError::bad_request(format!("A batch has 1 to {OPERATIONS_MAX} operations.")));
+        return Err(HttpError::bad_request(format!("A batch must have 1 to {OPERATIONS_MAX} operations.")));
     }
     if members.len() > 1 && idempotency_key(request.headers())?.is_some() {
-        let message = "One Idempotency-Key cannot stand for several operations. Give each mutation @idempotent(key:).";
+        let message = "One Idempotency-Key cannot cover several operations. Give each mutation @idempotent(key:).";
         return Err(HttpError::bad_request(message));
     }
     Ok(members.into_iter().map(|member| Operation::from_body(member.get().as_bytes())).collect())
@@ -98,7 +98,7 @@ fn check_bounds(deadline: Instant, answers_bytes: usize) -> Result<(), HttpError
         return Err(HttpError::of(Code::DeadlineExceeded, "The batch ran out of time before this operation began."));
     }
     if answers_bytes > ANSWERS_BYTES_MAX {
-        let message = format!("The batch's answers passed {ANSWERS_BYTES_MAX} bytes before this operation began.");
+        let message = format!("The batch's responses exceeded {ANSWERS_BYTES_MAX} bytes before this operation began.");
         return Err(HttpError::of(Code::QueryTooComplex, message));
     }
     Ok(())

@@ -52,7 +52,7 @@ pub async fn export(
     request_id: &str,
 ) -> Result<Response, HttpError> {
     let Export { collection, with_ids, version, links_once } =
-        request.params().map_err(|error| HttpError::bad_request(format!("Say which collection: {error}.")))?;
+        request.params().map_err(|error| HttpError::bad_request(format!("Specify the collection: {error}.")))?;
     let options = BulkReadOptions { with_ids, version: version.map(Version), links_once };
     let read = database.bulk_read(&collection, options).await.map_err(refusal)?;
     let version = read.version();
@@ -110,7 +110,7 @@ where
         parse_time(&body),
         Box::pin(async move {
             let batch: Batch = serde_json::from_slice(&body)
-                .map_err(|error| HttpError::bad_request(format!("The body is no batch of records: {error}.")))?;
+                .map_err(|error| HttpError::bad_request(format!("The body is not a batch of records: {error}.")))?;
             drop(body);
             work(database, batch).await.map_err(refusal)
         }),
@@ -154,8 +154,9 @@ async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, Imp
         let message = "The body must be a file. Send it with Content-Type: application/octet-stream.";
         return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
     }
-    let params =
-        request.params().map_err(|error| HttpError::bad_request(format!("Say which collection and file: {error}.")))?;
+    let params = request
+        .params()
+        .map_err(|error| HttpError::bad_request(format!("Specify the collection and file: {error}.")))?;
     let body = body::read(&mut request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
     Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, params))
 }
@@ -164,7 +165,7 @@ fn only_post(request: &Request) -> Result<(), HttpError> {
     if request.method() == Method::POST {
         return Ok(());
     }
-    let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "Records are sent with POST.");
+    let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, "Send records with POST.");
     Err(refusal.with_header(header::ALLOW, HeaderValue::from_static("POST")))
 }
 

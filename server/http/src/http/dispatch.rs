@@ -150,7 +150,7 @@ fn static_file(service: &HttpService, request: &Request) -> Response {
         "/" => Some(playground::home(service.nonce())),
         path => path.strip_prefix("/playground/").and_then(|path| playground::below(path, request, || service.nonce())),
     };
-    let advice = "There is nothing here. Try /graphql, /schema.graphql, /openapi.json, /admin/graphql, /health/ready, /metrics, or / in a browser.\n";
+    let advice = "Not found. Try /graphql, /schema.graphql, /openapi.json, /admin/graphql, /health/ready, /metrics, or / in a browser.\n";
     file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, advice))
 }
 
@@ -161,14 +161,14 @@ fn refuse_preflight(context: &RequestContext<'_>) -> Response {
     } else {
         "Pages of other origins may not call this route. Let"
     };
-    let message = format!("{cause} the page's own server pass {} on (Vite: server.proxy).", route.path);
+    let message = format!("{cause} the page's own server proxy {} (Vite: server.proxy).", route.path);
     HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message)
         .with_header(header::ALLOW, HeaderValue::from_static(route.methods()))
         .into_response(ResponseMediaType::Json, context.request_id)
 }
 
 fn only_get(request: &Request) -> Response {
-    let mut response = text(StatusCode::METHOD_NOT_ALLOWED, format!("{} only takes GET.\n", request.uri().path()));
+    let mut response = text(StatusCode::METHOD_NOT_ALLOWED, format!("{} only accepts GET.\n", request.uri().path()));
     response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
     response
 }

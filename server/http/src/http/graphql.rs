@@ -120,7 +120,7 @@ pub(super) fn require_json(headers: &HeaderMap) -> Result<(), HttpError> {
     let encoding =
         headers.get(header::CONTENT_ENCODING).filter(|name| !name.as_bytes().eq_ignore_ascii_case(b"identity"));
     if encoding.is_some() {
-        let message = "The body is compressed. Send it as it is, without Content-Encoding.";
+        let message = "The body is compressed. Send it uncompressed, without Content-Encoding.";
         let refusal = HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message);
         return Err(refusal.with_header(header::ACCEPT_ENCODING, HeaderValue::from_static("identity")));
     }
@@ -153,7 +153,7 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> HttpError {
             StatusCode::PAYLOAD_TOO_LARGE,
             Code::BadUserInput,
             format!(
-                "The body is larger than {bytes_max} bytes. Send less at once, or raise http.body_bytes_max in the \
+                "The body is larger than {bytes_max} bytes. Send a smaller request, or raise http.body_bytes_max in the \
                  server's configuration."
             ),
         ),
@@ -161,7 +161,7 @@ pub(super) fn body_refusal(error: BodyError, bytes_max: usize) -> HttpError {
             HttpError::new(StatusCode::REQUEST_TIMEOUT, Code::BadUserInput, "The body did not arrive in time.")
         }
         BodyError::Broken(reason) => {
-            HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, format!("The body broke off: {reason}."))
+            HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, format!("The body is incomplete: {reason}."))
         }
     }
 }
@@ -173,7 +173,7 @@ pub(super) fn prefer_version(headers: &HeaderMap) -> Result<Option<Version>, Htt
             HttpError::new(
                 StatusCode::BAD_REQUEST,
                 Code::BadUserInput,
-                "Prefer-Version must be a number, as Vivarium-Version of an earlier answer was.",
+                "Prefer-Version must be a number, such as the Vivarium-Version of an earlier response.",
             )
         },
     )

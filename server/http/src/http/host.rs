@@ -16,7 +16,7 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), HttpError> {
     let mut given = request.headers().get_all(HOST).iter();
     let first = given.next();
     if given.next().is_some() || (first.is_none() && request.version() == Version::HTTP_11) {
-        let message = "A request has one Host header: the name under which it reaches this server.";
+        let message = "A request must have exactly one Host header, with the name of this server.";
         return Err(HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
     }
     let host = request.uri().host().or_else(|| first.and_then(|value| value.to_str().ok()).map(without_port));

@@ -92,7 +92,7 @@ async fn change(context: &RequestContext<'_>, request: &mut Request) -> Result<C
         (Method::PUT | Method::POST, _) => {
             Err(HttpError::bad_request("Store a value with PUT, or increment one with POST and ?by=NUMBER."))
         }
-        _ => Err(wrong_method(context.route.methods(), "A key takes GET, PUT, POST and DELETE.")),
+        _ => Err(wrong_method(context.route.methods(), "A key accepts GET, PUT, POST and DELETE.")),
     }
 }
 
@@ -172,7 +172,7 @@ fn missing_key() -> HttpError {
 fn read_status(headers: &HeaderMap, version: Version) -> Result<StatusCode, HttpError> {
     let matches = |name| tags(headers, name).any(|tag| tag == "*" || tag_version(tag) == Some(version));
     if headers.contains_key(header::IF_MATCH) && !matches(header::IF_MATCH) {
-        let message = "The entry is at another version than If-Match names.";
+        let message = "The entry's version does not match If-Match.";
         return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
     }
     Ok(if matches(header::IF_NONE_MATCH) { StatusCode::NOT_MODIFIED } else { StatusCode::OK })
@@ -210,7 +210,7 @@ fn expiry(entry: &Entry) -> Option<String> {
 }
 
 fn parameters<T: DeserializeOwned>(request: &Request) -> Result<T, HttpError> {
-    request.params().map_err(|error| HttpError::bad_request(format!("The query string cannot be read: {error}.")))
+    request.params().map_err(|error| HttpError::bad_request(format!("The query string is invalid: {error}.")))
 }
 
 fn wrong_method(allowed: &'static str, message: &'static str) -> HttpError {

@@ -170,7 +170,7 @@ async fn accept_loop(listener: TcpListener, router: Router, permits: Arc<Semapho
                 ));
             }
             Err(error) => {
-                tracing::warn!(%error, "connection not accepted");
+                tracing::warn!(%error, "cannot accept a connection");
                 sleep(ACCEPT_RETRY).await;
             }
         }
@@ -230,12 +230,12 @@ async fn refuse_requests(connections: Connections, opened: oneshot::Receiver<()>
         if request.uri().path() == "/health/live" {
             return health::live();
         }
-        let message = "This node has not opened its data folder yet. Its log says what it waits for.";
+        let message = "This node has not opened its data folder yet. Its log shows what it is waiting for.";
         HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
             .into_response(ResponseMediaType::Json, "")
     };
     let opened = Box::pin(async { opened.await.unwrap_or_default() });
     if let Err(error) = serve_fixed(connections, refuse, opened, Some(OPENING_WAIT_MAX)).await {
-        tracing::error!(%error, "requests are not answered while the data folder opens");
+        tracing::error!(%error, "requests are not served while the data folder opens");
     }
 }

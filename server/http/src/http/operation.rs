@@ -77,7 +77,7 @@ impl Operation {
             Some(_) => return Err(wrong("The body must be a JSON object with a \"query\".")),
         }
         let members: Members<'_> = serde_json::from_slice(body)
-            .map_err(|error| wrong(format!("The body is not the JSON of a GraphQL request: {error}.")))?;
+            .map_err(|error| wrong(format!("The body is not a GraphQL request in JSON: {error}.")))?;
         let extensions = members.extensions.map(|raw| object("extensions", raw.get())).transpose()?;
         let (want_version, hash) = read_extensions(extensions)?;
         let query = members.query.map(|query| string("query", query)).transpose()?;
@@ -96,7 +96,7 @@ impl Operation {
     /// As [`Operation::from_body`].
     pub fn from_request(request: &poem::Request) -> Result<Operation, HttpError> {
         let parameters: Parameters =
-            request.params().map_err(|error| wrong(format!("The query string cannot be read: {error}.")))?;
+            request.params().map_err(|error| wrong(format!("The query string is invalid: {error}.")))?;
         let extensions = json_parameter("extensions", parameters.extensions)?;
         let (want_version, hash) = read_extensions(extensions.as_deref())?;
         let query = parameters.query.filter(|query| !query.is_empty());
@@ -129,7 +129,7 @@ fn wrong(message: impl Into<Cow<'static, str>>) -> HttpError {
 }
 
 fn missing_query() -> HttpError {
-    wrong("There is no \"query\". Send the text of a GraphQL document in it.")
+    wrong("\"query\" is missing. It must contain a GraphQL document.")
 }
 
 /// Clients without an operation name send an empty one.
@@ -166,7 +166,7 @@ fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, Ht
 fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), HttpError> {
     let Some(text) = extensions.filter(|text| *text != "{}") else { return Ok((false, None)) };
     let extensions: Extensions =
-        serde_json::from_str(text).map_err(|error| wrong(format!("\"extensions\" cannot be read: {error}.")))?;
+        serde_json::from_str(text).map_err(|error| wrong(format!("\"extensions\" is invalid: {error}.")))?;
     let hash = match extensions.persisted_query {
         None => None,
         Some(PersistedQuery { version: Some(1), sha256_hash: Some(hash) }) => Some(hash),
@@ -219,8 +219,8 @@ mod tests {
         assert!(refused("\"query\"").contains("JSON object"));
         assert!(refused("{\"query\": \"not closed").contains("line 1"));
         assert!(refused("{} {}").contains("trailing"));
-        assert!(refused("{}").contains("no \"query\""));
-        assert!(refused("{\"query\":null}").contains("no \"query\""));
+        assert!(refused("{}").contains("\"query\" is missing"));
+        assert!(refused("{\"query\":null}").contains("\"query\" is missing"));
         assert!(refused("{\"query\":\"{a}\",\"query\":\"{b}\"}").contains("duplicate"));
         for value in ["{\"a\":1}", "0", "false", "[\"a\"]"] {
             assert!(refused(&format!("{{\"query\":{value}}}")).contains("\"query\" must be a string"));

@@ -75,7 +75,7 @@ impl HttpError {
 
     /// Ends a stream at shutdown.
     pub fn stopping() -> HttpError {
-        HttpError::of(Code::Unavailable, "This node is stopping. Subscribe again, at any node.")
+        HttpError::of(Code::Unavailable, "This node is stopping. Resubscribe on any node.")
     }
 
     /// The refusal as the JSON of a GraphQL response.
@@ -106,7 +106,7 @@ impl From<Failure> for HttpError {
     fn from(failure: Failure) -> HttpError {
         if failure.code == Code::InternalServerError {
             tracing::error!(reason = failure.message, "request failed");
-            return HttpError::of(failure.code, "The server failed. Its log has the reason.");
+            return HttpError::of(failure.code, "Internal server error. See the server's log.");
         }
         let extra = failure.extra.into_iter().filter(|(name, _)| *name != "retryable").collect();
         HttpError { extra, ..HttpError::of(failure.code, failure.message) }

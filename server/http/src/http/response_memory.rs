@@ -70,8 +70,8 @@ impl ResponseMemory {
         if before == 0 || before + bytes <= total_max {
             return Ok(SharedReservation(Arc::new(part)));
         }
-        let message = "Answers that other clients have not taken yet fill the server's memory for them. Try again later, or ask \
-                       for less at once.";
+        let message = "The server's response memory is full of responses that other clients have not read. Try again later, or \
+                       request less data.";
         let refusal = HttpError::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message);
         Err(refusal.with_header(header::RETRY_AFTER, response::retry_after(RETRY)))
     }

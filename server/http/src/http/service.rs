@@ -149,10 +149,8 @@ impl HttpService {
         caller.database.as_ref().ok_or_else(|| self.not_ready())
     }
     pub(super) fn not_ready(&self) -> HttpError {
-        let reason = self.inner.state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
-        let message = format!(
-            "This node cannot answer yet: {reason}. Nothing was done: ask another node, or this one again later."
-        );
+        let reason = self.inner.state.not_ready_reason().unwrap_or_else(|| "it is still starting".to_owned());
+        let message = format!("This node is not ready: {reason}. Nothing was done: try another node, or retry later.");
         HttpError::of(Code::Unavailable, message)
     }
     pub(super) fn request_ids(&self) -> &RequestIds {

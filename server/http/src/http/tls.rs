@@ -108,7 +108,7 @@ impl PemPair {
             .expect("ring supports the default versions")
             .with_no_client_auth()
             .with_single_cert(chain, key)
-            .map_err(|error| format!("the key does not fit the certificate ({error})"))?;
+            .map_err(|error| format!("the key does not match the certificate ({error})"))?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(Arc::new(config))
     }

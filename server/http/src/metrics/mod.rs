@@ -58,7 +58,7 @@ impl SqlMetrics {
     fn registered(registry: &mut Registry) -> SqlMetrics {
         let statements = Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS));
         let sql = SqlMetrics { connections: Gauge::default(), statements, errors: Family::default() };
-        registry.register("connections", "Connections of the SQL port that are open", sql.connections.clone());
+        registry.register("connections", "Open SQL connections", sql.connections.clone());
         registry.register("statement_duration_seconds", "Time to execute statements", sql.statements.clone());
         registry.register("errors", "Errors of the SQL port, by SQLSTATE", sql.errors.clone());
         sql
@@ -137,7 +137,7 @@ impl Default for Metrics {
         let mut registry = Registry::with_prefix("vivarium");
         let build = Family::<BuildLabels, Gauge>::default();
         build.get_or_create(&BuildLabels { version: env!("CARGO_PKG_VERSION") }).set(1);
-        registry.register("build_info", "The release that runs, always 1", build);
+        registry.register("build_info", "The running release; always 1", build);
 
         let durations = Family::<OperationLabels, Histogram>::new_with_constructor(|| {
             Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS))
@@ -147,16 +147,12 @@ impl Default for Metrics {
         let mutations = durations.get_or_create_owned(&OperationLabels { operation: "mutation" });
         let requests = Counters { queries, mutations, errors: Family::default() };
         registry.register("request_duration_seconds", "Time to execute operations, by kind", durations);
-        registry.register("request_errors", "Errors in answers, by code", requests.errors.clone());
+        registry.register("request_errors", "Errors in responses, by code", requests.errors.clone());
 
         let connections = Gauge::default();
-        registry.register("connections", "Connections that are open", connections.clone());
+        registry.register("connections", "Open connections", connections.clone());
         let disk_free_bytes = Gauge::default();
-        registry.register(
-            "disk_free_bytes",
-            "Bytes that the disk of the data folder has left",
-            disk_free_bytes.clone(),
-        );
+        registry.register("disk_free_bytes", "Free bytes on the data folder's disk", disk_free_bytes.clone());
         let live = LiveGauges::default();
         live.register(&mut registry);
         let node = NodeGauges::default();
@@ -223,19 +219,19 @@ fn name(code: Code) -> String {
 
 impl RaftGauges {
     fn register(&self, registry: &mut Registry) {
-        registry.register("role", "1 for the role that this node has", self.role.clone());
+        registry.register("role", "1 for this node's current role", self.role.clone());
         let gauges = [
             ("term", "The Raft term", &self.term),
             ("leader_known", "1 when this node knows the leader", &self.leader_known),
             ("lag_entries", "Entries known to be committed that are not applied here", &self.lag_entries),
             (
                 "follower_lag_entries_max",
-                "Entries that the follower furthest behind lacks; 0 when this node does not lead",
+                "Entries that the slowest follower lacks; 0 when this node is not the leader",
                 &self.follower_lag_entries_max,
             ),
-            ("voters", "Nodes that vote", &self.voters),
+            ("voters", "Voting nodes", &self.voters),
             ("peers", "Other nodes of the cluster", &self.peers),
-            ("peers_connected", "Other nodes that a connection of this node reaches", &self.peers_connected),
+            ("peers_connected", "Other nodes that this node is connected to", &self.peers_connected),
         ];
         for (name, help, gauge) in gauges {
             registry.register(name, help, gauge.clone());
@@ -283,10 +279,10 @@ impl NodeGauges {
             ),
             ("log_bytes", "Bytes of log on disk", &self.log_bytes),
             ("store_bytes", "Bytes of store on disk", &self.store_bytes),
-            ("journal_bytes", "Bytes of the store's journals, which a start replays", &self.journal_bytes),
+            ("journal_bytes", "Bytes of the store's journals, which are replayed at startup", &self.journal_bytes),
             ("documents", "Documents in this node's store, approximately", &self.documents),
-            ("cache_hits", "Reads answered from memory since the start", &self.cache_hits),
-            ("cache_misses", "Reads that went to tables since the start", &self.cache_misses),
+            ("cache_hits", "Reads served from memory since startup", &self.cache_hits),
+            ("cache_misses", "Reads served from tables since startup", &self.cache_misses),
             ("stopped", "1 when the node stopped by itself", &self.stopped),
         ];
         for (name, help, gauge) in gauges {

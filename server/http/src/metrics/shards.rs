@@ -31,14 +31,14 @@ impl ShardGauges {
         let gauges = [
             ("held", "Shards that are complete in this node's store, of 64", &self.held),
             ("target", "Shards that this node holds once all moves are done", &self.target),
-            ("copying", "Shards that this node copies from another", &self.copying),
+            ("copying", "Shards that this node is copying from another", &self.copying),
             (
                 "copied_bytes",
                 "Bytes of the current or last copy that have arrived, before compression",
                 &self.copied_bytes,
             ),
-            ("deleting", "Shards whose rows this node deletes", &self.deleting),
-            ("replicas", "The wanted number of replicas of each shard; 0 for all nodes", &self.replicas),
+            ("deleting", "Shards whose rows this node is deleting", &self.deleting),
+            ("replicas", "The target number of replicas of each shard; 0 for all nodes", &self.replicas),
             ("paused", "1 when moves are paused", &self.paused),
         ];
         for (name, help, gauge) in gauges {

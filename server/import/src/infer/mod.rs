@@ -26,7 +26,10 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
     let mut surveys: Vec<FileSurvey> = Vec::new();
     for file in files {
         if file.as_os_str() == "-" || file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-            return Err(InferError::Usage(format!("{} is no file, and it has to be read twice.", file.display())));
+            return Err(InferError::Usage(format!(
+                "{} must be a regular file, because it is read twice.",
+                file.display()
+            )));
         }
         let name = collection.map_or_else(|| stem(file), str::to_owned);
         let at = surveys.iter().position(|survey| survey.stem == name).unwrap_or_else(|| {
@@ -39,7 +42,8 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
     for mut survey in surveys {
         let refused = |stem: &str, reason: &str| InferError::Refused(format!("{stem}: {reason}"));
         if let Some((title, _)) = survey.columns.iter().find(|(_, values)| values.is_rounded) {
-            let reason = format!("\"{title}\" has a number with more digits than a field keeps. Write it as a string.");
+            let reason =
+                format!("\"{title}\" has a number with more digits than a field can store. Write it as a string.");
             return Err(refused(&survey.stem, &reason));
         }
         if survey.columns.is_empty() {

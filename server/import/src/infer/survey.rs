@@ -134,7 +134,7 @@ fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOption
     let mut below = (1..=TITLES_MAX).map_while(|skip| Some((skip, titles(Some(skip)).ok()?.0)));
     let Some((skip, _)) = below.find(|(_, titles)| named(titles) > 1) else { return Ok(first) };
     let message = format!(
-        "{}: Line 1 has one name. If it is a title above the header, say --skip {skip}; if it is the header, --skip 0.",
+        "{}: Line 1 has one name. If it is a title above the header, pass --skip {skip}; if it is the header, --skip 0.",
         file.display()
     );
     Err(InferError::Refused(message))
@@ -172,9 +172,9 @@ pub fn refusal(file: &Path, error: &InputError) -> InferError {
     let kind = if error.option == Some("format") { InferError::Usage } else { InferError::Refused };
     // The reader's own words would name the fields that a survey makes up.
     let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
-        Some((_, advice)) => format!("Two columns have one name. {advice}"),
+        Some((_, advice)) => format!("Two columns have the same name. {advice}"),
         None if error.column.as_deref() == Some("") => {
-            "A column has no name. Give it one with --columns \"=name\", here and for the import, or leave it out with \
+            "A column has no name. Give it one with --columns \"=name\", here and for the import, or skip it with \
              --columns \"=\"."
                 .to_owned()
         }

@@ -165,7 +165,7 @@ impl CellType {
             CellType::Json | CellType::Keys | CellType::Members(_) => {
                 let value = serde_json::from_str(text);
                 let value = value.map_err(|_| {
-                    InputError::invalid("The cell must hold JSON: a list as [\"a\", \"b\"], a text in quotes.")
+                    InputError::invalid("The cell must hold JSON: a list as [\"a\", \"b\"], a string in quotes.")
                 })?;
                 self.read_json(value, options)?
             }
@@ -173,7 +173,7 @@ impl CellType {
             CellType::OwnId if GlobalId::parse(text).is_some() => text.into(),
             CellType::OwnId => {
                 let reason = format!(
-                    "\"{text}\" is no id of a record here: the server makes ids. Leave the column out with --columns \"id=\", or keep \
+                    "\"{text}\" is not a record id: the server generates ids. Skip the column with --columns \"id=\", or keep \
                      it in a field of your own, as in --columns \"id=number\"."
                 );
                 return Err(InputError::ambiguous("columns", reason));

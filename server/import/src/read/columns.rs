@@ -100,7 +100,7 @@ impl Targets {
             (Some(one), Some(other)) => {
                 let (one, other) = (one.path.join("."), other.path.join("."));
                 let reason =
-                    format!("The column \"{title}\" can be {one} or {other}: say --columns \"{title}={one}\".");
+                    format!("The column \"{title}\" can be {one} or {other}: pass --columns \"{title}={one}\".");
                 Err(InputError::ambiguous("columns", reason))
             }
             _ => {
@@ -110,8 +110,8 @@ impl Targets {
                     format!("The column \"{title}\"")
                 };
                 let reason = format!(
-                    "{which} is no field of {}, which has {}. Leave it out with --columns \"{title}=\", or say which \
-                     field it is, as in --columns \"{title}={}\".",
+                    "{which} is not a field of {}, which has {}. Skip it with --columns \"{title}=\", or map it to \
+                     a field, as in --columns \"{title}={}\".",
                     self.collection,
                     self.names().collect::<Vec<_>>().join(", "),
                     self.names().next().unwrap_or("name")

@@ -31,8 +31,7 @@ pub fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> 
         (Some(offset), _) => TimeZone::fixed(offset),
         (None, Some(name)) => zone(name)?,
         (None, None) => {
-            let reason =
-                format!("\"{text}\" does not say where it is from: say --time-zone UTC, +02:00 or Europe/Berlin.");
+            let reason = format!("\"{text}\" has no time zone: pass --time-zone UTC, +02:00 or Europe/Berlin.");
             return Err(InputError::ambiguous("time-zone", reason));
         }
     };
@@ -45,7 +44,7 @@ pub fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> 
         AmbiguousOffset::Fold { .. } => Some("twice"),
     };
     if let (Some(clocks), Some(name)) = (clocks, &options.time_zone) {
-        let reason = format!("Clocks in {name} showed \"{text}\" {clocks}: write the offset behind it, as in +01:00.");
+        let reason = format!("Clocks in {name} showed \"{text}\" {clocks}: append the offset, as in +01:00.");
         return Err(InputError::invalid(reason));
     }
     instant
@@ -56,9 +55,8 @@ pub fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> 
 
 /// The zone of `--time-zone`.
 pub fn zone(name: &str) -> Result<TimeZone, InputError> {
-    let unknown = || {
-        InputError::ambiguous("time-zone", format!("There is no time zone {name}: say UTC, +02:00 or Europe/Berlin."))
-    };
+    let unknown =
+        || InputError::ambiguous("time-zone", format!("Unknown time zone {name}: use UTC, +02:00 or Europe/Berlin."));
     match offset(name) {
         Some(offset) => Ok(TimeZone::fixed(offset)),
         None => TimeZone::get(name).map_err(|_| unknown()),
@@ -214,7 +212,7 @@ fn no_date(text: &str) -> InputError {
     // A spreadsheet's serial date: days since 1900.
     if text.len() >= 5 && text.parse().is_ok_and(|days: f64| (10_000.0..100_000.0).contains(&days)) {
         let reason = format!(
-            "\"{text}\" is the number of a day: give its column a date format in the spreadsheet, and save it again."
+            "\"{text}\" is a serial day number: give its column a date format in the spreadsheet, and save it again."
         );
         return InputError::invalid(reason);
     }
@@ -222,8 +220,9 @@ fn no_date(text: &str) -> InputError {
 }
 
 fn ambiguous(text: &str) -> InputError {
-    let reason =
-        format!("\"{text}\" can be two dates: say --date-order dmy if the day comes first, or mdy if the month does.");
+    let reason = format!(
+        "\"{text}\" is an ambiguous date: pass --date-order dmy if the day comes first, or mdy if the month does."
+    );
     InputError::ambiguous("date-order", reason)
 }
 
@@ -263,7 +262,7 @@ mod tests {
             [Ok("2029-02-01".into()), Ok("1970-02-01".into())]
         );
         assert!(date("1/2/68", &explicit).unwrap_err().reason.contains("1968 or 2068"));
-        assert!(date("29284", &none).unwrap_err().reason.contains("number of a day"));
+        assert!(date("29284", &none).unwrap_err().reason.contains("serial day number"));
         for text in ["2024-13-01", "2024-02-30", "x", "", "12", "2024-03-31 07:00"] {
             assert_eq!(date(text, &none).unwrap_err().option, None, "{text}");
         }

@@ -131,7 +131,7 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
                 (State::Closed, b' ') => State::Closed,
                 (State::Closed, _) => {
                     let reason = format!(
-                        "Cell {} has text behind its closing quote: write quotes inside quotes twice, as in \"19\"\" monitor\".",
+                        "Cell {} has text after its closing quote: write quotes inside quotes twice, as in \"19\"\" monitor\".",
                         ends.len() + 1
                     );
                     return Err(CellError::Invalid(lines.line(), reason, String::from_utf8_lossy(&raw).into_owned()));
@@ -195,7 +195,10 @@ fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, Cell
                     text.push(b'\n');
                     let more = lines.next(&mut raw).map_err(CellError::Io)?;
                     if more.is_none() || raw.len() > RECORD_BYTES_MAX {
-                        return Err(CellError::Open(line, "The backslash at its end escapes nothing.".to_owned()));
+                        return Err(CellError::Open(
+                            line,
+                            "The line ends with a backslash that escapes nothing.".to_owned(),
+                        ));
                     }
                 }
             },

@@ -60,11 +60,11 @@ impl Lines {
     /// The message for a line that is invalid in the file's encoding.
     pub fn encoding_error(&self) -> String {
         let way_out = if self.has_valid_non_ascii {
-            "Lines before it are right, so that only this one is in another encoding: correct it"
+            "Earlier lines are valid, so only this one is in another encoding: correct it"
         } else {
-            "Correct them, or say another --encoding"
+            "Correct them, or pass another --encoding"
         };
-        format!("The line has bytes that are no letters in the encoding of the file. {way_out}.")
+        format!("The line has bytes that are invalid in the file's encoding. {way_out}.")
     }
 
     /// Appends the next line to `out`, without its end, which is returned; `None` behind the last.

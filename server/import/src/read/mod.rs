@@ -106,7 +106,7 @@ fn merge_ambiguities(open: Vec<(RowProblem, Option<&'static str>)>) -> RowError 
     let mut open = open.into_iter();
     let (mut first, option) = open.next().expect("a question led here");
     for (RowProblem { line, field, reason }, _) in open {
-        first.reason += &format!(" Also asked, in line {line}, field {field}: {reason}");
+        first.reason += &format!(" Also ambiguous, in line {line}, field {field}: {reason}");
     }
     RowError::Ambiguous(first, option)
 }

@@ -97,15 +97,15 @@ pub fn number(text: &str, options: &ReadOptions, separator: DecimalSeparator) ->
             (Some(point), _, DecimalSeparator::LikelyPoint) if !digits.contains(',') => point,
             (Some(_), Some(_), _) => {
                 let reason = format!(
-                    "\"{text}\" can be two numbers: say --decimal . or --decimal , for what stands before decimals."
+                    "\"{text}\" is an ambiguous number: pass --decimal . or --decimal , to set the decimal separator."
                 );
                 return Err(InputError::ambiguous("decimal", reason));
             }
             (point, ..) => {
                 let (other, this) = if point.is_some() { ("comma", '.') } else { ("point", ',') };
                 let reason = format!(
-                    "\"{text}\" does not fit the other numbers, in which a {other} stands before decimals: say --decimal {this} \
-                     if they are meant in another way."
+                    "\"{text}\" does not match the other numbers, whose decimal separator is a {other}: pass --decimal {this} \
+                     if they were misread."
                 );
                 return Err(InputError::ambiguous("decimal", reason));
             }

@@ -98,7 +98,8 @@ impl Objects {
         loop {
             match self.byte().map_err(RowError::Unreadable)? {
                 None if self.open > 0 => {
-                    let reason = "The array has no end: the file is cut short. Get it whole, and import it again.";
+                    let reason =
+                        "The array is not closed: the file is truncated. Get a complete copy and import it again.";
                     let problem = RowProblem::of_line(self.lines.line(), reason.to_owned());
                     return Err(RowError::Ambiguous(problem, None));
                 }
@@ -110,7 +111,7 @@ impl Objects {
                 Some(byte) if byte.is_ascii_whitespace() => {}
                 Some(_) if self.line[self.at - 1..].starts_with(BOM.as_bytes()) => self.at += BOM.len() - 1,
                 Some(_) => {
-                    let problem = RowProblem::of_line(self.lines.line(), "Here should stand a JSON object.".to_owned());
+                    let problem = RowProblem::of_line(self.lines.line(), "Expected a JSON object.".to_owned());
                     return Err(RowError::Ambiguous(problem, None));
                 }
             }
@@ -121,7 +122,7 @@ impl Objects {
         while depth > 0 {
             let byte = self.byte().map_err(RowError::Unreadable)?.filter(|_| text.len() < RECORD_BYTES_MAX);
             let Some(byte) = byte else {
-                let reason = "The object that begins here has no end.".to_owned();
+                let reason = "The object that starts here is not closed.".to_owned();
                 return Err(RowError::Ambiguous(RowProblem::of_line(begin, reason), None));
             };
             text.push(byte);
@@ -215,7 +216,7 @@ impl Objects {
                 }
             };
             if filled.iter().any(|path| path.starts_with(&target.path) || target.path.starts_with(path)) {
-                let reason = format!("Two members are {}. Leave one out.", target.path.join("."));
+                let reason = format!("Two members are {}. Remove one.", target.path.join("."));
                 return Err(RowError::Invalid(RowProblem { line, field: name, reason }, shown()));
             }
             filled.push(target.path.clone());

@@ -67,7 +67,7 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputErro
         Some("sql" | "dump") => Err(InputError::invalid(DUMP)),
         _ => Err(InputError::ambiguous(
             "format",
-            format!("Cannot tell how {name} is written. Say --format csv or --format jsonl."),
+            format!("Cannot detect the format of {name}. Pass --format csv or --format jsonl."),
         )),
     }
 }
@@ -103,7 +103,7 @@ const SPREADSHEET: &str =
     "This is a spreadsheet. Save it as \"CSV UTF-8\" in the program that made it, and import that file.";
 const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
 pub(super) const DUMP: &str =
-    "This is a dump of a database. Import one of PostgreSQL on its own, with: vivarium import --format dump FILE.";
+    "This is a database dump. Import a PostgreSQL dump on its own, with: vivarium import --format dump FILE.";
 
 /// Recognizes unsupported binary formats.
 fn foreign(sample: &[u8]) -> Option<&'static str> {
@@ -123,7 +123,7 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, I
         return Encoding::for_label(name.as_bytes()).ok_or_else(|| {
             InputError::ambiguous(
                 "encoding",
-                format!("The encoding {name} is not known. Others are utf-8, utf-16le, windows-1252."),
+                format!("Unknown encoding {name}. Examples: utf-8, utf-16le, windows-1252."),
             )
         });
     }
@@ -164,8 +164,8 @@ fn encoding(sample: &[u8], options: &ReadOptions) -> Result<&'static Encoding, I
     Err(InputError::ambiguous(
         "encoding",
         format!(
-            "Line {line} is not UTF-8. Is this right: {wrong_line}{right_line}? Then say --encoding windows-1252; else the name of \
-             the encoding."
+            "Line {line} is not UTF-8. Is this right: {wrong_line}{right_line}? If so, pass --encoding windows-1252; otherwise pass \
+             the file's encoding."
         ),
     ))
 }

@@ -116,7 +116,7 @@ fn delimiter(text: &str) -> Result<char, String> {
     match (text, letters.next(), letters.next()) {
         ("tab" | "\\t", ..) => Ok('\t'),
         (_, Some(one), None) if one.is_ascii() && one != '"' && !one.is_ascii_alphanumeric() => Ok(one),
-        _ => Err("it is one character that is neither letter nor digit, or tab".to_owned()),
+        _ => Err("expected one character other than a letter or digit, or `tab`".to_owned()),
     }
 }
 
@@ -129,6 +129,6 @@ fn decimal(text: &str) -> Result<char, String> {
     match text {
         "." => Ok('.'),
         "," => Ok(','),
-        _ => Err("it is . or ,".to_owned()),
+        _ => Err("expected . or ,".to_owned()),
     }
 }

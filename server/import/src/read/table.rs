@@ -100,7 +100,7 @@ impl Table {
         };
         let Some(mut input_error) = unknown else { return Ok(table) };
         if let Some(RowError::Ambiguous(RowProblem { line, field, reason }, _)) = table.questions(None) {
-            input_error.reason += &format!(" Also asked, in line {line}, field {field}: {reason}");
+            input_error.reason += &format!(" Also ambiguous, in line {line}, field {field}: {reason}");
         }
         Err(input_error)
     }
@@ -123,7 +123,8 @@ impl Table {
                 Ok(Some(record)) if record.is_blank() && !(self.quotes_are_significant && record.has_quotes()) => {}
                 Ok(Some(record)) if self.is_header(&record) => {}
                 Ok(Some(record)) if record.begins_file && self.has_title(&record) => {
-                    let reason = "Another file begins in this line, with another header: import the two on their own.";
+                    let reason =
+                        "A second file with a different header starts at this line: import the two separately.";
                     return Some(Err(RowError::Ambiguous(RowProblem::of_line(record.line, reason.to_owned()), None)));
                 }
                 Ok(Some(record)) => {
@@ -185,7 +186,7 @@ impl Table {
         };
         let has_more = record.cells().skip(self.columns.len()).any(|(text, _)| !text.is_empty());
         if has_more || record.len() < self.columns.len() {
-            let reason = format!("The line has {} cells, and the header {}.", record.len(), self.columns.len());
+            let reason = format!("The line has {} cells, but the header has {}.", record.len(), self.columns.len());
             return wrong(String::new(), reason);
         }
         let mut tree = Map::new();
@@ -285,7 +286,7 @@ fn fields(
             } else {
                 format!("--columns \"{title}=\"")
             };
-            let reason = format!("Two columns are {name}. Leave one out, as with {way_out}.");
+            let reason = format!("Two columns are {name}. Skip one, for example with {way_out}.");
             return Err(InputError {
                 header: titles.iter().map(field).collect(),
                 ..InputError::ambiguous("columns", reason)
@@ -300,7 +301,7 @@ fn fields(
     };
     if has_fields && all.len() > 1 && !all.iter().any(|explicit| explicit.contains([',', '"'])) {
         let (count, all) = (all.len(), all.join(","));
-        input_error.reason += &format!(" {count} columns are no fields: --columns \"{all}\" leaves them out.");
+        input_error.reason += &format!(" {count} columns match no field: --columns \"{all}\" skips them.");
     }
     let input_error = InputError { column: Some(title), header: titles.iter().map(field).collect(), ..input_error };
     // If no column matches, this is not a header, and the rows cannot be checked for ambiguities.
@@ -344,7 +345,7 @@ impl Backslashes {
 
 fn backslashes(text: &str) -> InputError {
     let reason = format!(
-        "{text} can be two texts: say --format copy if a database wrote the file, without quotes and with \\n for a line end, or \
+        "{text} is ambiguous: pass --format copy if a database wrote the file, without quotes and with \\n for a line end, or \
          --format csv if not."
     );
     InputError::ambiguous("format", reason)

@@ -573,7 +573,7 @@ fn joined_files_give_their_records_once() {
     assert_eq!(rows("need\nwant\nneed\n", "a.csv"), found("want need"));
     assert_eq!(rows("need\na\n\u{feff}need\nb\n", "a.csv"), found("a b"));
     let (needs, end) = rows("need,n\na,1\n\u{feff}n,need\n2,b\n", "a.csv");
-    assert!(needs == "a" && end.contains("another header"), "{end}");
+    assert!(needs == "a" && end.contains("a different header"), "{end}");
 }
 
 #[test]

@@ -66,7 +66,7 @@ impl LogReader {
         if magic != *MAGIC {
             let is_log = magic.starts_with(b"vivarium log ");
             return Err(if is_log {
-                DecodeError::Newer("another log format".to_owned())
+                DecodeError::Newer("unsupported log format".to_owned())
             } else {
                 DecodeError::Foreign
             });

@@ -99,7 +99,7 @@ pub fn lock(dir: &Path) -> Result<[File; 2], CliError> {
     if dir == Path::new("-") || (dir.exists() && !dir.is_dir()) {
         return Err(CliError::new(
             Exit::Usage,
-            format!("With --follow, --out names a folder, and {} is not one.", dir.display()),
+            format!("With --follow, --out must be a folder, but {} is not.", dir.display()),
         ));
     }
     let failed = |error: io::Error| CliError::file("write to", dir, &error);
@@ -111,7 +111,7 @@ pub fn lock(dir: &Path) -> Result<[File; 2], CliError> {
     let (folder, file) = (File::open(dir).map_err(failed)?, File::create(dir.join("follow.lock")).map_err(failed)?);
     if matches!(folder.try_lock(), Err(TryLockError::WouldBlock)) || file.try_lock().is_err() {
         let message = format!(
-            "Another `vivarium backup --follow` is writing to {}. Stop it, or name another folder.",
+            "Another `vivarium backup --follow` is writing to {}. Stop it, or choose another folder.",
             dir.display()
         );
         return Err(CliError::new(Exit::File, message));

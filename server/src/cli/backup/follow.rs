@@ -81,7 +81,7 @@ impl Follow {
             match follower.step() {
                 Ok(()) => {
                     if std::mem::take(&mut follower.outage).reported.is_some() {
-                        output::print_info("The backup continues.");
+                        output::print_info("The backup has resumed.");
                     }
                 }
                 Err(error) => follower.recover(error)?,
@@ -103,7 +103,7 @@ impl Follower {
         let mut log = LogReader::open(&path).map_err(|fault| unusable(&path, &fault))?;
         if log.manifest.recipients != self.options.recipients.digest() {
             let message = format!(
-                "{} was begun with different encryption options. Pass the same recipients as then, or name another folder.",
+                "{} was started with different encryption options. Pass the same recipients as before, or choose another folder.",
                 self.options.dir.display()
             );
             return Err(CliError::new(Exit::Usage, message));
@@ -224,7 +224,7 @@ impl Follower {
             FetchError::Failed(failure) if all_were_asked && self.manifest.is_none() => return Err(failure),
             FetchError::Postponed(message) | FetchError::Failed(CliError { exit: Exit::Unreachable, message }) => {
                 if self.outage.reported.is_none_or(|reported| reported.elapsed() >= REMINDER_INTERVAL) {
-                    output::print_info(&format!("Warning: the backup is interrupted, and keeps trying. {message}"));
+                    output::print_info(&format!("Warning: the backup was interrupted and is retrying. {message}"));
                     self.outage.reported = Some(runtime::now());
                 }
             }

@@ -121,7 +121,7 @@ impl Backup {
                 let copy = client.download("/admin/backup").map_err(suggest_offline_backup)?;
                 save(copy, writer, |fault, failure_note| {
                     let message = format!(
-                        "The backup of {} was broken off: {fault}. Its log says why. {failure_note}",
+                        "The backup of {} was aborted: {fault}. See the server's log. {failure_note}",
                         client.url()
                     );
                     CliError::new(Exit::Unreachable, message)
@@ -147,7 +147,7 @@ fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
-        return Err(CliError::new(Exit::Folder, format!("There is no data folder {}.", folder.display())));
+        return Err(CliError::new(Exit::Folder, format!("The data folder {} does not exist.", folder.display())));
     }
     let awaits_replacement = looked.map_or(Ok(false), |looked| looked.awaits_replacement());
     let awaits_replacement = awaits_replacement.map_err(|error| folder_failure(folder, &error.into()))?;
@@ -160,7 +160,7 @@ fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -
             Error::Storage(Storage::Locked { .. }) => CliError::new(
                 Exit::Folder,
                 format!(
-                    "The data folder {} is in use: a server has it open. Leave --data out, and name the server with --url.",
+                    "The data folder {} is in use by a server. Omit --data and specify the server with --url.",
                     folder.display()
                 ),
             ),
@@ -194,18 +194,18 @@ async fn back_up_node(
     let missing = ShardSet::ALL - snapshot.holdings().held;
     if !missing.is_empty() {
         let message = format!(
-            "{} has only a part of its cluster's data: it lacks {missing}. No backup was made. Leave --data out, and \
-             name any running node with --url.",
+            "{} has only part of its cluster's data: it lacks {missing}. No backup was made. Omit --data and \
+             specify any running node with --url.",
             folder.display()
         );
         return Err(CliError::new(Exit::Refused, message));
     }
     let source = BackupSource::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
     let copy = BackupStream::begin(node, source);
-    let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot begin a backup: {error}.")))?;
+    let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot start a backup: {error}.")))?;
     save(copy.reader(), writer, |fault, failure_note| {
         let message = format!(
-            "{} cannot be copied: {fault}. `vivarium check` says what is damaged. {failure_note}",
+            "{} cannot be backed up: {fault}. `vivarium check` reports the damage. {failure_note}",
             folder.display()
         );
         CliError::new(Exit::Folder, message)
@@ -222,7 +222,7 @@ async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), CliError> {
     let report = recovered.map_err(|error| folder_failure(dir, &error))?;
     let log = if report.damage.is_some() { ", and its log cannot be used (is a disk not mounted?)" } else { "" };
     output::print_info(&format!(
-        "Warning: node {} waits to be replaced{log}. The backup ends at entry {}; other nodes may have later writes.",
+        "Warning: node {} is awaiting replacement{log}. The backup ends at entry {}; other nodes may have later writes.",
         report.node, report.last_index
     ));
     Ok((copy, folder))
@@ -280,7 +280,7 @@ impl Verify {
             return output::json(&contents);
         }
         output::print_info(&format!(
-            "{} is whole: {}. Made {} by release {}, {} bytes.",
+            "{} is intact: {}. Created {} by release {}, {} bytes.",
             self.input.file.display(),
             contents.summary(),
             contents.made,

@@ -33,7 +33,7 @@ pub fn generations(dir: &Path) -> Result<Vec<Generation>, CliError> {
     let generations = Generation::list(dir)?;
     if generations.is_empty() {
         let message = format!(
-            "{} is a folder without a continuous backup. Name a backup file, or the folder of `backup --follow`.",
+            "{} is a folder without a continuous backup. Specify a backup file, or the folder of `backup --follow`.",
             dir.display()
         );
         return Err(CliError::new(Exit::File, message));
@@ -47,7 +47,7 @@ pub fn warn_of_missing_logs(dir: &Path) -> Result<(), CliError> {
         let (log, snapshot) = (generation.log(), generation.snapshot());
         output::print_info(&format!(
             "WARNING: {} IS MISSING, and with it any commits that it had. It was lost, or the backup stopped before creating it. \
-             {} is therefore not used: name that file to restore its moment, or move it away.",
+             {} is therefore not used: specify that file to restore its snapshot, or move it away.",
             log.display(),
             snapshot.display()
         ));
@@ -118,7 +118,7 @@ pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeErro
 pub fn warn_if_cut(generation: &Generation, log: &LogReader) {
     if log.remaining_bytes() > 0 {
         output::print_info(&format!(
-            "Warning: {} ends inside a frame: a write was interrupted, or this copy is cut short. It reaches {}; any later commits are missing.",
+            "Warning: {} ends inside a frame: a write was interrupted, or this copy is truncated. It reaches {}; any later commits are missing.",
             generation.log().display(),
             timestamp(log.through())
         ));
@@ -130,7 +130,7 @@ pub fn suggest_folder(path: &Path) {
     if LogReader::open(&path.with_extension("log")).is_ok() {
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         output::print_info(&format!(
-            "{} is part of a continuous backup. To get the snapshot and the commits after it, name the folder {}.",
+            "{} is part of a continuous backup. To get the snapshot and the commits after it, specify the folder {}.",
             path.display(),
             dir.display()
         ));

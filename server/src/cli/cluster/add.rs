@@ -81,12 +81,12 @@ impl Add {
         let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
         let member = cluster.contact().ok_or_else(|| {
             let message =
-                "The server meets no other nodes. Serve it with --cluster-listen HOST:PORT, and run this again.";
+                "The server does not listen for other nodes. Restart it with --cluster-listen HOST:PORT and try again.";
             CliError::new(Exit::Refused, message)
         })?;
         if cluster.present() >= NODES_MAX {
             let message = format!(
-                "The cluster has {NODES_MAX} nodes, which is the most. Remove one first with `vivarium cluster remove`."
+                "The cluster has {NODES_MAX} nodes, the maximum. Remove one first with `vivarium cluster remove`."
             );
             return Err(CliError::new(Exit::Refused, message));
         }
@@ -125,8 +125,8 @@ impl Add {
             )),
             (false, _) => Err(CliError::new(
                 Exit::Usage,
-                "The nodes of this cluster have no TLS, so a node with certificates could not talk to them. All nodes of a \
-                 cluster have TLS, or none.",
+                "The nodes of this cluster do not use TLS, so a node with certificates cannot connect to them. Either all \
+                 nodes of a cluster use TLS or none does.",
             )),
         }
     }
@@ -139,7 +139,8 @@ fn token(data: &Path, cluster: &str) -> Result<String, CliError> {
         Some(token) if token.cluster().to_string() == cluster => Ok(token.to_string()),
         Some(token) => {
             let other = token.cluster();
-            let message = format!("The folder {dir} is of cluster {other}, the server is of cluster {cluster}.");
+            let message =
+                format!("The folder {dir} belongs to cluster {other}, but the server belongs to cluster {cluster}.");
             Err(CliError::new(Exit::Folder, message))
         }
         None => Err(CliError::new(Exit::Folder, format!("The folder {dir} belongs to no cluster, and has no token."))),
@@ -169,30 +170,30 @@ impl Cluster {
 
 fn instructions(cluster: &Cluster, commands: &NodeCommands<'_>, member: &str, has_token: bool) -> String {
     let token = if has_token {
-        "The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put \
-         it into a file `token` on the machine of the new node"
+        "The line below is its join token. Anyone with it can join and read all data, so treat it as a password. Save \
+         it in a file `token` on the new node's machine"
     } else {
-        "Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file \
-         `token` on the machine of the new node"
+        "Save its join token (`vivarium cluster token --data DIR` prints it from any node's folder) in a file \
+         `token` on the new node's machine"
     };
     let placeholder = if commands.cluster_listen == HOST_PORT {
-        format!(", put for {HOST_PORT} the address on which the others reach the new node,")
+        format!(", replace {HOST_PORT} with the address at which other nodes reach the new node,")
     } else {
         String::new()
     };
     let files = if commands.tls.certificate.as_deref() == Some(Path::new("CERTIFICATE.pem")) {
-        "The cluster has TLS: the new node needs a certificate for that host, signed by the same authority. "
+        "The cluster uses TLS: the new node needs a certificate for that host, signed by the same authority. "
     } else {
         ""
     };
     let part = if cluster.present() < VOTERS_MAX {
-        "votes when it has caught up".to_owned()
+        "votes once it has caught up".to_owned()
     } else {
         format!("then serves without a vote, because at most {VOTERS_MAX} nodes vote")
     };
     format!(
         "Cluster {} has {} of at most {NODES_MAX} nodes. {token}{placeholder} and run there:\n\n    {}\n    {}\n\n{files}The node \
-         learns from the others first, and {part}: look with `vivarium cluster status`.\n",
+         starts as a learner and {part}. Check `vivarium cluster status`.\n",
         cluster.id,
         cluster.present(),
         commands.join(member),
@@ -243,21 +244,21 @@ mod tests {
             tls: &tls,
         };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", false), @r"
-        Cluster c has 3 of at most 16 nodes. Put its join token, which `vivarium cluster token --data DIR` prints for the folder of any of its nodes, into a file `token` on the machine of the new node, put for HOST:PORT the address on which the others reach the new node, and run there:
+        Cluster c has 3 of at most 16 nodes. Save its join token (`vivarium cluster token --data DIR` prints it from any node's folder) in a file `token` on the new node's machine, replace HOST:PORT with the address at which other nodes reach the new node, and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen HOST:PORT --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen HOST:PORT
 
-        The node learns from the others first, and votes when it has caught up: look with `vivarium cluster status`.
+        The node starts as a learner and votes once it has caught up. Check `vivarium cluster status`.
         ");
         let commands = NodeCommands { cluster_listen: "six:1", ..commands };
         insta::assert_snapshot!(instructions(&cluster(None), &commands, "four:1", true), @r"
-        Cluster c has 3 of at most 16 nodes. The line below is its join token. Whoever has it can join and read everything: keep it as you keep a password. Put it into a file `token` on the machine of the new node and run there:
+        Cluster c has 3 of at most 16 nodes. The line below is its join token. Anyone with it can join and read all data, so treat it as a password. Save it in a file `token` on the new node's machine and run there:
 
             vivarium cluster join --data ./node-6 --cluster-listen six:1 --member four:1 --token-file token
             vivarium serve --data ./node-6 --cluster-listen six:1
 
-        The node learns from the others first, and votes when it has caught up: look with `vivarium cluster status`.
+        The node starts as a learner and votes once it has caught up. Check `vivarium cluster status`.
         ");
     }
 }

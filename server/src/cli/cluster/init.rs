@@ -53,10 +53,10 @@ impl Init {
             tls: &self.tls,
         };
         output::print_info(&format!(
-            "The folder {dir} is the first node of a cluster. The line below is its join token. Whoever has it can join \
-             and read everything: keep it as you keep a password. Start this node:\n\n    {serve}\n\nand then make each \
+            "The folder {dir} is the first node of a cluster. The line below is its join token. Anyone with it can join \
+             and read all data, so treat it as a password. Start this node:\n\n    {serve}\n\nand then set up each \
              other node, with a folder, {files} of its own, and the token in a file:\n\n    {join}\n    \
-             {serve_other}\n\n`vivarium cluster add` prints these commands for a cluster that runs.\n",
+             {serve_other}\n\n`vivarium cluster add` prints these commands for a running cluster.\n",
             dir = self.data.display(),
             serve = first.serve(),
             files = if self.tls.certificate.is_some() { "an address and a certificate" } else { "an address" },

@@ -42,8 +42,8 @@ impl Join {
     /// A wrong token, a member that cannot be reached or refuses, a folder that holds something.
     pub fn run(self) -> Result<(), CliError> {
         let token = self.token.read()?.ok_or_else(|| {
-            let message = "Say with --token or --token-file, or in VIVARIUM_TOKEN, what `vivarium cluster token` prints \
-                           for the folder of a member.";
+            let message = "Pass the join token with --token, --token-file or VIVARIUM_TOKEN. `vivarium cluster token` prints it \
+                           from a member's folder.";
             CliError::new(Exit::Usage, message)
         })?;
         let options = config::cluster(Some(self.cluster_listen.clone()), self.advertise.clone(), &self.tls)?
@@ -65,7 +65,7 @@ impl Join {
             tls: &self.tls,
         };
         output::print_info(&format!(
-            "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt catches up first, and votes when it has, unless \
+            "The folder {dir} is node {node} of the cluster. Start it:\n\n    {serve}\n\nIt becomes a voter once it has caught up, unless \
              {VOTERS_MAX} nodes vote already.\n",
             dir = self.data.display(),
             serve = commands.serve()

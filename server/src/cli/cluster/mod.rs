@@ -71,12 +71,12 @@ pub fn failure(dir: &Path, error: &Error) -> CliError {
         }
         Error::Unavailable { .. } | Error::Reopened | Error::DeadlineExceeded | Error::UnknownOutcome => CliError::new(
             Exit::Unreachable,
-            "The cluster did not answer in time: it may have no leader now. Look with `vivarium cluster status`, and run \
-             the same command again: it is the same attempt.",
+            "The cluster did not respond in time and may have no leader. Check `vivarium cluster status`, then run \
+             the same command again to resume this attempt.",
         ),
         Error::ShardsUnavailable(shards) => CliError::new(
             Exit::Unreachable,
-            format!("Too few replicas of {shards} can be reached. Look with `vivarium cluster shards`, and try again."),
+            format!("Too few replicas of {shards} are reachable. Check `vivarium cluster shards` and try again."),
         ),
         error => folder_failure(dir, error),
     }

@@ -29,7 +29,7 @@ impl Recover {
     /// A folder that is in use or damaged, or a node that needs no recovery.
     pub fn run(self) -> Result<(), CliError> {
         if !self.data.is_dir() {
-            let message = format!("There is no data folder {}.", self.data.display());
+            let message = format!("The data folder {} does not exist.", self.data.display());
             return Err(CliError::new(Exit::Folder, message));
         }
         let flags = ServeFlags { data: Some(self.data.clone()), ..ServeFlags::default() };
@@ -64,27 +64,27 @@ impl Recover {
         let dir = self.data.display();
         let instant = crate::cli::schema::instant(&version.0.to_string());
         let lost = match report.entries_lost {
-            Some(0) => "Nothing that was acknowledged is missing".to_owned(),
-            Some(entries) => format!("At most {entries} later entries are lost, each of them one write"),
-            None => "Later writes are lost, if there were any: how many cannot be told".to_owned(),
+            Some(0) => "No acknowledged write is missing".to_owned(),
+            Some(entries) => format!("At most {entries} later entries are lost, one write each"),
+            None => "An unknown number of later writes may be lost".to_owned(),
         };
         let log = match last_index - applied_index {
             0 => String::new(),
-            entries => format!(", and {entries} entries behind that can be read in the log"),
+            entries => format!(", and {entries} later entries are readable in the log"),
         };
         let what = format!(
-            "The log of node {node} cannot be used: {damage}.\n\nThe store is whole. It ends at entry {applied_index}, version \
+            "The log of node {node} cannot be used: {damage}.\n\nThe store is intact. It ends at entry {applied_index}, version \
              {version} ({instant}){log}. {lost}.\n"
         );
         if report.forced {
             return format!(
-                "{what}\nThe node goes on from there, and the old log is set aside as log.damaged-N. Start it:\n\n    vivarium serve \
+                "{what}\nThe node continues from there, and the old log is set aside as log.damaged-N. Start it:\n\n    vivarium serve \
                  --data {dir}\n"
             );
         }
         format!(
-            "Nothing was changed. {what}\nWith --force the node goes on from there, and the old log is set aside. If a backup is newer, \
-             restore that to a new folder instead. If the disk of the log is not mounted, mount it and run this again.\n"
+            "Nothing was changed. {what}\nWith --force the node continues from there, and the old log is set aside. If a backup is newer, \
+             restore that to a new folder instead. If the log's disk is not mounted, mount it and run this again.\n"
         )
     }
 
@@ -97,24 +97,24 @@ impl Recover {
         if report.forced {
             return format!(
                 "Node {node} is the only voter of cluster {cluster} now, at version {version} ({instant}).\n\n\
-                 Whatever only the others ({others}) had acknowledged is missing here. Stop them, move their folders aside, \
+                 Writes that only the other nodes ({others}) acknowledged are missing. Stop them, move their folders aside, \
                  and keep those until their writes are known to be elsewhere (`vivarium backup --data` reads them). Never \
                  serve them again: this node and those that join it refuse to talk to them, but together they could still \
-                 decide in the old way, beside this node. Then start this node and have new folders join:\n\n    vivarium serve --data {dir} \
+                 commit writes as the old cluster. Then start this node and join new nodes:\n\n    vivarium serve --data {dir} \
                  --cluster-listen HOST:PORT\n    vivarium cluster join --data NEW --cluster-listen HOST:PORT --member \
                  HOST:PORT --token TOKEN\n"
             );
         }
         format!(
             "Nothing was changed. With --force, node {node} of cluster {cluster} would become its only voter.\n\n\
-             Who voted, as far as this node knows: {voters}. Its store ends at entry {applied_index}, version {version} \
-             ({instant}); its log at entry {last_index} of term {last_term}, and all of that is kept, also what was never acknowledged.\n\n\
-             What may be lost: whatever the others ({others}) acknowledged and this node never heard of. If another node \
-             survived too, even one that waits to be replaced, run this on its folder, and recover the one that ends last: in \
-             the greatest term, and then at the greatest entry.\n\n\
+             Last known voters: {voters}. Its store ends at entry {applied_index}, version {version} \
+             ({instant}); its log at entry {last_index} of term {last_term}, and all entries are kept, even unacknowledged ones.\n\n\
+             What may be lost: writes that the others ({others}) acknowledged and this node never received. If another node \
+             survived too, even one awaiting replacement, run this on its folder, and recover the one with the newest log: \
+             highest term first, then highest entry.\n\n\
              Do this only when the others cannot form a majority again. They must be stopped and their folders moved aside, \
-             for together they could still decide in the old way, beside this node. If a majority can come back with its \
-             data and does not wait to be replaced, start it instead: nothing is lost then.\n"
+             because together they could still commit writes as the old cluster. If a majority can come back with its \
+             data and is not awaiting replacement, start it instead: nothing is lost then.\n"
         )
     }
 }

@@ -36,7 +36,7 @@ struct Outcome {
 const REMOVE: &str = "mutation ($node: BigInt!) { removeMember(node: $node) {
   ... on RemovedMember { voters } ... on RefusedChange { reason } } }";
 
-const ADVICE: &str = "A removal that has begun goes on: `vivarium cluster shards` on another node shows it.";
+const ADVICE: &str = "A removal that has started continues: run `vivarium cluster shards` on another node to see it.";
 
 impl Remove {
     /// Waits until the node is removed, and shows its drain meanwhile.
@@ -51,24 +51,24 @@ impl Remove {
         let describe = || {
             let layout = Layout::fetch(&client)?;
             if !layout.is_leaving(node) {
-                return Ok(format!("Node {node} is being removed"));
+                return Ok(format!("Removing node {node}"));
             }
             if !std::mem::replace(&mut is_announced, true) {
                 output::print_info(&format!(
-                    "Node {node} hands over its shards, and is removed after that. Keep it running. Ctrl-C ends only the waiting."
+                    "Node {node} is handing over its shards and will then be removed. Keep it running. Ctrl-C only stops waiting."
                 ));
             }
             Ok(pace.describe(&layout, Instant::now()))
         };
-        let gone = || CliError::new(Exit::Unreachable, format!("{} no longer answers. {ADVICE}", client.url()));
+        let gone = || CliError::new(Exit::Unreachable, format!("{} stopped responding. {ADVICE}", client.url()));
         let response: RemoveResponse = progress::follow(&client, ask, describe, gone)?;
         let Outcome { reason, voters } = response.remove_member;
         if let Some(reason) = reason {
             return Err(CliError::new(Exit::Refused, reason));
         }
         output::print_info(&format!(
-            "Node {node} is removed, and its number is never given again. Who votes now: {}. Stop its process and delete \
-             its folder, unless it stopped by itself and said to keep that. To put another in its place, run `vivarium cluster join` with a new folder.",
+            "Node {node} is removed, and its number will not be reused. Voters: {}. Stop its process and delete \
+             its folder, unless it stopped by itself and told you to keep the folder. To replace it, run `vivarium cluster join` with a new folder.",
             voters.join(", ")
         ));
         Ok(())

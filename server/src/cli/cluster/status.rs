@@ -90,21 +90,19 @@ fn table(cluster: &Cluster) -> String {
 fn summary(cluster: &Cluster) -> String {
     let Cluster { id, node, term, .. } = cluster;
     let leader = match &cluster.leader {
-        Some(leader) if leader == node => format!("Node {node} was asked, which leads in term {term}."),
+        Some(leader) if leader == node => format!("Connected to node {node} (leader, term {term})."),
         Some(leader) => format!(
-            "Node {node} was asked, which follows node {leader} in term {term}. Only the leader knows how far the others are."
+            "Connected to node {node} (follower of node {leader}, term {term}). Only the leader reports replication progress."
         ),
-        None => format!("Node {node} was asked, which knows no leader (term {term})."),
+        None => format!("Connected to node {node} (no known leader, term {term})."),
     };
     let replaced = cluster.members.iter().filter_map(|member| {
         let old = member.replaces.as_ref()?;
-        Some(format!(" Node {} took the place of node {old}, whose log was damaged.", member.node))
+        Some(format!(" Node {} replaced node {old}, whose log was damaged.", member.node))
     });
     let count = |part: &str| cluster.members.iter().filter(|member| member.part == part).count();
     let learners = match count("VOTER") >= VOTERS_MAX && count("LEARNER") > 0 {
-        true => format!(
-            " At most {VOTERS_MAX} nodes vote; the learners serve like them, and take the place of a removed voter."
-        ),
+        true => format!(" At most {VOTERS_MAX} nodes vote; learners also serve requests, and replace a removed voter."),
         false => String::new(),
     };
     format!("Cluster {id}. {leader}{learners}{}", replaced.collect::<String>())
@@ -143,12 +141,12 @@ mod tests {
         2     127.0.0.1:4102   voter  follower  1200     17   yes
         10    127.0.0.1:41010  voter  -         -        -    no, since 2025-11-21T09:00:00Z
         ");
-        assert_eq!(summary(&cluster), "Cluster c. Node 1 was asked, which leads in term 4.");
+        assert_eq!(summary(&cluster), "Cluster c. Connected to node 1 (leader, term 4).");
         cluster.leader = None;
         cluster.members[2].replaces = Some("3".into());
         assert_eq!(
             summary(&cluster),
-            "Cluster c. Node 1 was asked, which knows no leader (term 4). Node 10 took the place of node 3, whose log was damaged."
+            "Cluster c. Connected to node 1 (no known leader, term 4). Node 10 replaced node 3, whose log was damaged."
         );
     }
 }

@@ -28,7 +28,7 @@ impl Token {
             return output::data(&vivarium_consensus::Token::generate(&Runtime::system()).to_string());
         };
         if !data.is_dir() {
-            let message = format!("There is no data folder {}.", data.display());
+            let message = format!("The data folder {} does not exist.", data.display());
             return Err(CliError::new(Exit::Folder, message));
         }
         match vivarium_consensus::token(&data).map_err(|error| failure(&data, &error))? {

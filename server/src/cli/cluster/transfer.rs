@@ -44,8 +44,10 @@ impl Transfer {
             return Err(CliError::new(Exit::Refused, reason));
         }
         output::print_info(&match leader {
-            Some(leader) => format!("Node {leader} leads now."),
-            None => "Another node leads now; the node that was asked has not heard from it yet.".to_owned(),
+            Some(leader) => format!("Node {leader} is now the leader."),
+            None => {
+                "Leadership was transferred, but the connected node has not heard from the new leader yet.".to_owned()
+            }
         });
         Ok(())
     }

@@ -51,7 +51,7 @@ pub fn run(settings: &Settings, nodes: u16) -> Result<(), CliError> {
 fn specs(settings: &Settings, nodes: u16) -> Result<Vec<NodeSpec>, CliError> {
     let base = settings.listen;
     if base.port() == 0 || base.port().checked_add(CLUSTER_PORT_OFFSET + nodes).is_none() {
-        let message = format!("The nodes listen at consecutive ports: {base} leaves no room for them.");
+        let message = format!("The nodes need consecutive ports, and {base} is too high.");
         return Err(CliError::new(Exit::Usage, message));
     }
     let spec = |number: u16| NodeSpec {
@@ -120,7 +120,7 @@ fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, CliError> {
             return Ok(leader);
         }
         if Instant::now() >= until {
-            let message = "The nodes did not find each other in time. To begin anew, delete the demo's folder.";
+            let message = "The nodes did not find each other in time. To start over, delete the demo's folder.";
             return Err(CliError::new(Exit::Unreachable, message));
         }
         pause(POLL_INTERVAL);
@@ -153,8 +153,8 @@ fn guide(processes: &[Process], leader: String) -> String {
     let read = "{ customers(where: { name: { eq: \\\"Ada\\\" } }) { totalCount } }";
     let write = "mutation { createCustomer(data: { name: \\\"Ada\\\", email: \\\"ada@example.org\\\" }) { customer { customerNo } } }";
     format!(
-        "\n{rows}\nAny node takes any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
-         node that leads. The others elect another and lose nothing:\n\n    kill -9 {}\n{}    {program} cluster status --url \
+        "\n{rows}\nAny node accepts any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
+         leader. The others elect a new one and lose no data:\n\n    kill -9 {}\n{}    {program} cluster status --url \
          {}\n\nStart it again; it catches up:\n\n    {program} {}\n\n{}",
         ask(&victim.spec, write),
         ask(&other.spec, read),
@@ -177,7 +177,7 @@ fn watch(processes: &mut [Process], happened: &Receiver<Event>) {
             Event::Ended(number, status) => {
                 left -= 1;
                 if !stopping {
-                    output::print_info(&format!("Node {number} ended ({status})."));
+                    output::print_info(&format!("Node {number} exited ({status})."));
                 }
             }
             Event::Signal => {

@@ -59,15 +59,12 @@ impl Demo {
     /// As `serve`.
     pub fn run(self) -> Result<(), CliError> {
         if self.flags.schema.is_some() {
-            return Err(CliError::new(
-                Exit::Usage,
-                "The demo brings its own schema. Use `vivarium serve --schema FILE`.",
-            ));
+            return Err(CliError::new(Exit::Usage, "The demo has its own schema. Use `vivarium serve --schema FILE`."));
         }
         if self.nodes > 1 {
             let settings = Settings::resolve(self.flags, CLUSTER_DATA_DEFAULT)?;
             if settings.cluster.is_some() {
-                let message = "With --nodes the demo gives its nodes their addresses. Leave --cluster-listen out.";
+                let message = "With --nodes the demo assigns the node addresses. Omit --cluster-listen.";
                 return Err(CliError::new(Exit::Usage, message));
             }
             return cluster::run(&settings, self.nodes);

@@ -119,7 +119,7 @@ impl Process {
                 Some(6) => Exit::Address,
                 _ => Exit::Folder,
             };
-            return Err(CliError::new(exit, format!("Node {number} did not start; its own words are above.")));
+            return Err(CliError::new(exit, format!("Node {number} did not start; see its output above.")));
         }
         std::thread::spawn(move || {
             // No more output is expected; reading keeps the pipe open.

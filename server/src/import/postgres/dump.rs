@@ -47,7 +47,7 @@ impl Dump {
     pub fn add_file(&mut self, path: &Path, options: &ReadOptions) -> Result<(), CliError> {
         let unreadable = |error: io::Error| match error.kind() {
             io::ErrorKind::UnexpectedEof => {
-                CliError::new(Exit::Refused, format!("{} is cut short. Get it whole.", path.display()))
+                CliError::new(Exit::Refused, format!("{} is cut short. Get a complete copy.", path.display()))
             }
             _ => CliError::file("read", path, &error),
         };

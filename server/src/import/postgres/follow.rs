@@ -70,7 +70,7 @@ pub fn follow(
     let ended = copied.map_or_else(|| follower.resume(), Ok).and_then(|mapping| follower.run(&mapping));
     match ended {
         Ok(()) => output::print_info(&format!(
-            "Stopped. All that was committed before is in; the same command goes on from here.\n{advice}"
+            "Stopped. All earlier commits are imported; run the same command to resume.\n{advice}"
         )),
         Err(failure) => return Err(CliError::new(failure.exit, format!("{failure}\n{advice}"))),
     }
@@ -95,7 +95,9 @@ impl<'a> Follower<'a> {
         let stored = position::read(client, &database)?.0.value.map(|state| state.slot);
         let slot = Slot::named(&stored.clone().unwrap_or_else(Slot::random_name))?;
         let (began, pause) = (Instant::now(), CancelFlag::default());
-        let busy = || CliError::new(Exit::Refused, format!("Another command follows {database} into this database."));
+        let busy = || {
+            CliError::new(Exit::Refused, format!("Another command is already following {database} into this database."))
+        };
         while !slot.lock(&mut psql)? {
             if began.elapsed() > LOCK_WAIT {
                 return Err(busy());
@@ -117,13 +119,17 @@ impl<'a> Follower<'a> {
             let option = time_zone.map_or("without --time-zone".to_owned(), |zone| format!("with --time-zone {zone}"));
             return Err(CliError::new(
                 Exit::Usage,
-                format!("The rows were copied {option}. Follow in the same way, or add --restart."),
+                format!("The rows were copied {option}. Use the same option, or add --restart."),
             ));
         }
         self.slot.advance(&mut self.psql, lsn)?;
         self.check_layout()?;
-        let gone =
-            || CliError::new(Exit::Refused, "The imported tables are gone here. --follow --restart copies them again.");
+        let gone = || {
+            CliError::new(
+                Exit::Refused,
+                "The imported tables no longer exist in this database. --follow --restart copies them again.",
+            )
+        };
         self.existing()?.map(Arc::new).ok_or_else(gone)
     }
 
@@ -135,7 +141,7 @@ impl<'a> Follower<'a> {
             ended => return ended,
         };
         let mut since = Instant::now();
-        output::print_info(&format!("{failure}\nTrying again for {} minutes.", OUTAGE_MAX.as_secs() / 60));
+        output::print_info(&format!("{failure}\nRetrying for {} minutes.", OUTAGE_MAX.as_secs() / 60));
         while failure.exit == Exit::Unreachable && since.elapsed() < OUTAGE_MAX && signal.recv_timeout(RETRY).is_err() {
             self.psql.close();
             failure = match Follower::connect(self.client, self.url, self.settings) {
@@ -233,7 +239,7 @@ impl<'a> Follower<'a> {
             plan(mapping, std::slice::from_ref(transaction), ignored).and_then(|plan| self.position.apply(&plan, &end));
         applied.map_err(|failure| match failure.exit {
             Exit::Refused => {
-                let advice = "All before it is in. If a change of the schema here lets it fit, run the command again; else add --restart.";
+                let advice = "All earlier transactions are imported. If a schema change here fixes this, run the command again; otherwise add --restart.";
                 CliError::new(Exit::Refused, format!("The transaction that ends at {} cannot be applied. {failure}\n{advice}", end.lsn))
             }
             _ => failure,

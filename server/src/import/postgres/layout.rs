@@ -78,7 +78,7 @@ impl Layout {
         }
         obstacles.sort();
         let message = format!(
-            "PostgreSQL's log does not say which rows change in some tables. Run there:\n{}",
+            "PostgreSQL's log does not identify the changed rows in some tables. Run there:\n{}",
             obstacles.join("\n")
         );
         Err(CliError::new(Exit::Refused, message))

@@ -106,7 +106,7 @@ impl Linker<'_> {
                 let (line, cells) = row.map_err(spool::failed)?;
                 match mapping.ends(at, &cells) {
                     Some(ends) => links.push((ends, line)),
-                    None => self.reject(line, "A link has no null.".to_owned(), "")?,
+                    None => self.reject(line, "A link cannot be null.".to_owned(), "")?,
                 }
             }
             // The server writes the links of one record together.

@@ -73,7 +73,7 @@ pub fn import_database(
     let (url, zone) = (DatabaseUrl::parse(url)?, settings.zone()?);
     if url.password.is_some() {
         output::print_info(
-            "Warning: other users of this machine can read a command line. Give the password in PGPASSWORD or ~/.pgpass.",
+            "Warning: other users of this machine can read a command line. Put the password in PGPASSWORD or ~/.pgpass.",
         );
     }
     if settings.follow {

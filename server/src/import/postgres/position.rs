@@ -98,7 +98,8 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
         if written.position == next {
             return Ok(written);
         }
-        let message = "The follower's position was changed by another one, or by a restore. Run the command again.";
+        let message =
+            "The follower's position was changed by another follower, or by a restore. Run the command again.";
         Err(SendError::Fatal(CliError::new(Exit::Refused, message)))
     }
 }

@@ -103,11 +103,11 @@ impl Psql {
     }
 
     fn ended(&mut self) -> CliError {
-        self.program.wait().err().unwrap_or_else(|| CliError::new(Exit::Unreachable, "psql has ended."))
+        self.program.wait().err().unwrap_or_else(|| CliError::new(Exit::Unreachable, "psql has exited."))
     }
 }
 
 /// The failure for an answer that cannot be read.
 pub fn unexpected(what: &str) -> CliError {
-    CliError::new(Exit::Refused, format!("PostgreSQL's answer is not the expected one: {what}"))
+    CliError::new(Exit::Refused, format!("Unexpected response from PostgreSQL: {what}"))
 }

@@ -50,15 +50,14 @@ pub fn prepare(client: &Client, source: &Source, settings: &PostgresOptions) -> 
     let (catalog, version) = fetch(client)?;
     if Mapping::overlaps(source, &catalog) {
         translated(source, &Catalog::default(), settings)?;
-        output::print_info("The database has these tables already. Its schema stays as it is.");
+        output::print_info("The database already has these tables. Its schema is unchanged.");
         return map(source, &catalog, settings);
     }
     let sdl = translated(source, &catalog, settings)?.sdl;
     let applied: Value = client.admin_field(APPLY, &json!({ "sdl": sdl, "version": version }))?;
     if applied["__typename"] != "AppliedSchema" {
         let reason = applied["reason"].as_str().or(applied["errors"][0]["message"].as_str());
-        let message =
-            format!("The server does not take the schema: {}", reason.unwrap_or("Another client has changed it."));
+        let message = format!("The server rejected the schema: {}", reason.unwrap_or("Another client has changed it."));
         return Err(CliError::new(Exit::Refused, message));
     }
     map(source, &fetch(client)?.0, settings)
@@ -75,10 +74,10 @@ pub fn existing(client: &Client, source: &Source, settings: &PostgresOptions) ->
 
 fn map(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
-        let advice = "Import into an empty database, or apply a schema that fits: --dry-run writes one.";
+        let advice = "Import into an empty database, or apply a matching schema: --dry-run writes one.";
         CliError::new(
             Exit::Refused,
-            format!("The database has tables of the source, but its schema does not fit. {reason}\n{advice}"),
+            format!("The database has tables of the source, but its schema does not match. {reason}\n{advice}"),
         )
     })
 }
@@ -86,7 +85,8 @@ fn map(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result
 fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
     let Declared { sdl, version } = client.admin_field("{ schema { sdl version } }", &json!({}))?;
     let catalog = if sdl.trim().is_empty() { Ok(Catalog::default()) } else { sdl::declare(&sdl, None) };
-    let unknown = |_| CliError::new(Exit::Refused, "The server's schema has words that this release does not know.");
+    let unknown =
+        |_| CliError::new(Exit::Refused, "The server's schema uses syntax that this release does not support.");
     Ok((catalog.map_err(unknown)?, version))
 }
 
@@ -101,7 +101,7 @@ fn translated(source: &Source, catalog: &Catalog, settings: &PostgresOptions) ->
     if settings.strict {
         return Err(CliError::new(
             Exit::Refused,
-            "--strict refuses what is not carried over as it is. Nothing was imported.",
+            "--strict refuses anything that is not carried over unchanged. Nothing was imported.",
         ));
     }
     Ok(translation)
@@ -113,5 +113,5 @@ fn report(remarks: &[Remark]) -> String {
     let counts = Vec::from_iter(counts.iter().map(|(kind, count)| format!("{kind} ({count})"))).join(", ");
     let lines: String = remarks.iter().take(REMARKS_SHOWN).map(|remark| format!("  {remark}\n")).collect();
     let more = if remarks.len() > REMARKS_SHOWN { "  ... The schema has all of them as comments.\n" } else { "" };
-    format!("Not carried over as it is: {counts}.\n{lines}{more}")
+    format!("Not carried over unchanged: {counts}.\n{lines}{more}")
 }

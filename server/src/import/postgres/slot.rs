@@ -38,7 +38,7 @@ impl Slot {
         let is_valid = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
         is_valid
             .then(|| Slot(name.to_owned()))
-            .ok_or_else(|| CliError::new(Exit::Refused, "The stored name of the slot is none."))
+            .ok_or_else(|| CliError::new(Exit::Refused, "The stored replication slot name is invalid."))
     }
 
     /// Its name.
@@ -77,7 +77,7 @@ impl Slot {
             psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
         let reason = match found.first() {
             None => "is gone",
-            Some([_, status]) if status == "lost" => "has lost its log, by max_slot_wal_keep_size",
+            Some([_, status]) if status == "lost" => "has lost its WAL because of max_slot_wal_keep_size",
             Some([confirmed, _]) if lsn(confirmed)? > applied => {
                 "is ahead of this database: another program has read it, or a backup was restored here"
             }

@@ -54,7 +54,7 @@ impl Follower<'_> {
     fn copy_snapshot(&mut self, tell: OnSummary<'_>) -> Result<Arc<Mapping>, CliError> {
         self.slot.drop(&mut self.psql)?;
         output::print_info(&format!(
-            "{}\nThe copy begins when the transactions that are open there have ended.",
+            "{}\nThe copy starts when the source's open transactions have finished.",
             self.slot.advice(self.url)
         ));
         let (lsn, snapshot, exporter) = self.slot.create(self.url)?;
@@ -82,7 +82,7 @@ impl Follower<'_> {
             let read = records.read(&mut [0]).map_err(|_| self.client.silent("Run the command again."))?;
             if read > 0 {
                 let message = format!(
-                    "{} has records, and a follower begins with empty collections. Follow into another database, or add --restart, \
+                    "{} has records, but --follow needs empty collections. Follow into another database, or add --restart, \
                      which deletes all records of the source's tables here.",
                     table.collection
                 );

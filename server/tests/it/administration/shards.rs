@@ -112,7 +112,7 @@ fn the_last_copy_of_a_shard_cannot_leave_and_a_drain_outlives_its_command() {
     let first = BufReader::new(command.stderr.take().unwrap()).lines().next().unwrap().unwrap();
     command.kill().unwrap();
     command.wait().unwrap();
-    assert!(first.starts_with("Node 3 hands over its shards"), "{first}");
+    assert!(first.starts_with("Node 3 is handing over its shards"), "{first}");
     until("the drained node ends", || cluster.has_ended(3).then_some(()));
     let metrics = cluster.with(1, |server| server.get("/metrics", None));
     let copied = metrics.text().lines().find_map(|line| line.strip_prefix("vivarium_shards_copied_bytes "));

@@ -103,7 +103,7 @@ fn an_unknown_address_gets_the_answer_of_a_wrong_password_and_costs_a_hash() {
             let began = Instant::now();
             let reply = app.post("/auth/sign-in", None, &login(email, "a wrong guess"));
             *fastest = began.elapsed().min(*fastest);
-            assert_eq!(unauthenticated(&reply), "Address or password is wrong.");
+            assert_eq!(unauthenticated(&reply), "The address or password is incorrect.");
         }
     }
     // Without the hash the ratio is above 20.

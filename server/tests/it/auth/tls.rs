@@ -70,7 +70,7 @@ fn a_renewed_certificate_is_used_and_a_bad_pair_is_not() {
     assert!(connect(&app, &old, "http/1.1").is_err());
     assert_eq!(get(open, "/health/ready"), 200);
     app.dir.write("key.pem", &rcgen::KeyPair::generate().unwrap().serialize_pem());
-    assert!(app.await_log("TLS certificate not reloaded").contains("does not fit"));
+    assert!(app.await_log("TLS certificate not reloaded").contains("does not match"));
     assert_eq!(get(connect(&app, &new, "http/1.1").unwrap(), "/health/ready"), 200);
 }
 

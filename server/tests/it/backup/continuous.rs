@@ -110,7 +110,7 @@ fn every_moment_is_restored_with_buckets_and_history_after_a_torn_write() {
     let log = dir.path("copy/000001.log");
     let bytes = fs::read(&log).unwrap();
     fs::write(&log, &bytes[..bytes.len() - 9]).unwrap();
-    assert!(cli(dir, "backup verify copy").exit(0).1.contains("cut short"));
+    assert!(cli(dir, "backup verify copy").exit(0).1.contains("truncated"));
     source.declare("main", &HISTORY.replace("size:", "extra: Int @index size:"));
     let last = write(4);
     let follower = Follower::start(dir, &server.url, "");
@@ -149,7 +149,7 @@ fn assert_unusable_requests_fail(source: &Instance) {
     refuse("copy --at yesterday", 2, "expected a time");
     refuse("copy/000001.backup --at 5", 2, "--follow");
     refuse("data", 8, "without a continuous backup");
-    refuse("copy/000001.log", 8, "name the folder copy");
+    refuse("copy/000001.log", 8, "specify the folder copy");
     let printed_form =
         ["restore", &dir.text("copy"), "--at", "2001-01-01 08:00:00 UTC", "--data", &dir.text("refused")];
     assert!(fail(1, &printed_form).contains("it begins at"));
@@ -193,9 +193,9 @@ fn the_log_is_held_for_a_stopped_backup_and_a_gap_is_reported() {
     let mut follower = Follower::start(&dir, &server.url, "");
     follower.await_message("Appending");
     server.kill();
-    follower.await_message("is interrupted");
+    follower.await_message("was interrupted and is retrying");
     let server = serve();
-    follower.await_message("The backup continues");
+    follower.await_message("The backup has resumed");
     drop(follower);
 
     let held = fill(&server, "held");

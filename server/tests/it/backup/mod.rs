@@ -281,13 +281,13 @@ fn what_is_wrong_with_a_backup_is_named_and_nothing_is_restored() {
         flipped[at] ^= 0x20;
         std::fs::write(&file, flipped).unwrap();
         let words = said(&file, if part == 0 { 8 } else { 1 });
-        assert!(words.contains(if part == 0 { "not a backup" } else { "damaged at byte" }), "{words}");
+        assert!(words.contains(if part == 0 { "not a Vivarium backup" } else { "damaged at byte" }), "{words}");
         std::fs::write(&file, &whole[..at]).unwrap();
         let words = said(&file, 1);
-        assert!(words.contains(&format!("cut short: it ends after {at} bytes")), "{words}");
+        assert!(words.contains(&format!("truncated after {at} bytes")), "{words}");
     }
     std::fs::write(&file, "{\"albumId\":1}\n{\"albumId\":2}\n").unwrap();
-    assert!(said(&file, 8).contains("not a backup"));
+    assert!(said(&file, 8).contains("not a Vivarium backup"));
     assert!(fail(8, &["restore", &test_dir.text("nowhere"), "--data", &test_dir.text("new")]).contains("No such file"));
 }
 
@@ -345,7 +345,7 @@ fn a_backup_that_fails_leaves_the_older_one() {
     for bytes in [whole.len() / 2, whole.len() - 1] {
         let (url, serving, _answered) = half_a_server(whole[..bytes].to_vec(), Some(Shutdown::Write));
         let words = fail(3, &["backup", "--url", &url, "--out", backup.to_str().unwrap()]);
-        assert!(words.contains("broken off") && words.contains("older backup is as it was"), "{words}");
+        assert!(words.contains("was aborted") && words.contains("previous backup is unchanged"), "{words}");
         serving.join().unwrap();
         assert!(std::fs::read(&backup).unwrap() == whole);
     }
@@ -367,7 +367,7 @@ fn privileged_a_full_disk_is_named_and_keeps_what_was_there() {
     std::fs::copy(&backup, test_dir.path("disk/shop.backup")).unwrap();
     disk.fill();
     let words = fail(8, &["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("disk/shop.backup")]);
-    assert!(words.contains("No space left") && words.contains("as it was"), "{words}");
+    assert!(words.contains("No space left") && words.contains("is unchanged"), "{words}");
     assert!(std::fs::read(test_dir.path("disk/shop.backup")).unwrap() == std::fs::read(&backup).unwrap());
 }
 
@@ -420,13 +420,13 @@ fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
         succeed(&["check", "--data", &test_dir.text(name)]);
 
         std::fs::write(&file, &packed[..packed.len() / 2]).unwrap();
-        assert!(said(&file, 1).contains("cut short"));
+        assert!(said(&file, 1).contains("truncated"));
         let mut flipped = packed.clone();
         flipped[packed.len() / 2] ^= 0x20;
         std::fs::write(&file, flipped).unwrap();
         let words = said(&file, 1);
         // A length that is damaged may lead behind the end.
-        assert!(words.contains("damaged") || words.contains("cut short"), "{words}");
+        assert!(words.contains("damaged") || words.contains("truncated"), "{words}");
     }
     let file = test_dir.path("shop.backup.xz");
     std::fs::write(&file, b"\xfd7zXZ\0 and so on, and so on").unwrap();
@@ -453,5 +453,5 @@ fn quiet_backups_print_nothing_and_devices_are_written_directly() {
     std::fs::write(test_dir.path("piped.backup"), &copy.stdout).unwrap();
     assert_eq!(verified(&test_dir.text("piped.backup"))["records"], verified(backup)["records"]);
     let words = fail(8, &["backup", "--data", &folder, "--out", "/dev/full"]);
-    assert!(words.contains("not a whole backup") && !words.contains("as it was"), "{words}");
+    assert!(words.contains("not a complete backup") && !words.contains("is unchanged"), "{words}");
 }

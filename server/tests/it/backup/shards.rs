@@ -57,7 +57,7 @@ fn a_backup_through_a_node_that_lacks_shards_is_whole_or_refused() {
 
     assert!(cluster.take(3).stop().0.success());
     at(1, "backup --out partial").fail(4, "A backup needs all shards");
-    cli(dir, "backup --data node-3/data --out partial").fail(4, "only a part of its cluster's data");
+    cli(dir, "backup --data node-3/data --out partial").fail(4, "only part of its cluster's data");
     assert!(!dir.path("partial").exists());
     cli(dir, "cluster recover --data node-3/data --force").fail(4, "Only other nodes have shards");
     let report = cli(dir, "check --data node-3/data").json();

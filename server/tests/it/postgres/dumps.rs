@@ -32,11 +32,11 @@ fn a_dump_that_is_refused_leaves_nothing() {
     for (code, arguments, words) in [
         (4, &["cut.sql"][..], "cut short in line 8"),
         (4, &["cut.sql.gz"], "cut short"),
-        (4, &["script.sql"], "no dump of pg_dump"),
+        (4, &["script.sql"], "not pg_dump output"),
         (4, &["notes.sql", "--strict"], "column type notes.at: timestamps without a zone"),
-        (2, &["notes.sql", "--time-zone", "Mars"], "no time zone Mars"),
+        (2, &["notes.sql", "--time-zone", "Mars"], "Unknown time zone Mars"),
         (2, &["notes.sql", "Note.csv"], "without other files"),
-        (2, &["Note.csv", "--dry-run"], "for a dump"),
+        (2, &["Note.csv", "--dry-run"], "only to a dump"),
     ] {
         let said = target.import(code, arguments);
         assert!(said.contains(words), "{arguments:?}: {said}");

@@ -219,7 +219,7 @@ fn what_cannot_be_followed_is_refused_in_words() {
     refused(&[], 4, "Note has records");
 
     let mut restarted = Follower::following(&postgres, &target, &["--restart"]);
-    refused(&[], 4, "Another command follows");
+    refused(&[], 4, "Another command is already following");
     for (change, words) in [
         (
             "INSERT INTO notes VALUES (2, 2); INSERT INTO notes VALUES (3, 'NaN');",

@@ -79,7 +79,7 @@ fn shards_wait_for_the_last_node_of_the_older_release_which_then_cannot_return()
             fail(4, &spread).contains("upgrade or remove these first: node 4.").then_some(())
         });
         let report = String::from_utf8(run(&["cluster", "shards", "--url", &url]).stderr).unwrap();
-        assert!(report.contains("Node 4 does not answer, or runs a release without shards"), "{report}");
+        assert!(report.contains("Node 4 is unreachable, or runs a release without shards"), "{report}");
         writers.resumes(20);
         restart_with(&cluster, 4, BINARY);
         until("the replicas are accepted", || run(&spread).status.success().then_some(()));

@@ -45,7 +45,7 @@ impl Step {
 
 /// Joins what leads into a gate with what leads out of it.
 fn without_gates(mut steps: Vec<Step>, transactions: usize) -> Vec<Step> {
-    let begin = steps.iter().position(|step| step.from < transactions).expect("no cycle is of gates only");
+    let begin = steps.iter().position(|step| step.from < transactions).expect("no cycle consists only of gates");
     steps.rotate_left(begin);
     let mut joined: Vec<Step> = Vec::new();
     for step in steps {
@@ -96,7 +96,7 @@ fn cycles(graph: &Graph) -> Vec<Vec<Step>> {
             shapes = &shapes[..weakest];
         }
     }
-    assert!(!cycles.is_empty(), "what reaches itself does so in a cycle");
+    assert!(!cycles.is_empty(), "a strongly connected component has a cycle");
     cycles
 }
 
@@ -137,7 +137,7 @@ fn shortest(graph: &Graph, shape: Cycle, extra_order: Kinds) -> Option<Vec<Step>
 fn steps(graph: &Graph, nodes: &[usize], mask: Kinds, first: Kinds) -> Vec<Step> {
     let weakest = |kinds: Kinds| {
         let order = [WW, WR, PR, RT, RW, GATE];
-        order.into_iter().find(|kind| kinds & kind != 0).expect("the search took this edge for a reason")
+        order.into_iter().find(|kind| kinds & kind != 0).expect("an edge of the path has an allowed kind")
     };
     let begin = [nodes[nodes.len() - 1], nodes[0]];
     let begin = Step { from: begin[0], to: begin[1], kind: weakest(graph.kinds(begin[0], begin[1]) & first) };

@@ -32,7 +32,7 @@ impl Tables {
             }
             for node in nodes {
                 let name = node["name"].as_str().ok_or_else(|| format!("{node} has no name"))?;
-                let row = row(table, node).ok_or_else(|| format!("{node} is none of {many}"))?;
+                let row = row(table, node).ok_or_else(|| format!("{node} is not one of {many}"))?;
                 if tables.put(table, name, row).is_some() {
                     return Err(format!("two {many} are called {name}"));
                 }

@@ -119,7 +119,7 @@ impl Window {
         for (node, expected) in nodes.iter().zip(page) {
             let name = node["name"].as_str().unwrap_or_default();
             let Some(row) = left.remove(name) else {
-                return Err(format!("{name} was answered; it is twice there, or not one of {:?}", names(&self.rows)));
+                return Err(format!("{name} was answered; it is duplicated, or not one of {:?}", names(&self.rows)));
             };
             equal(node, &row.node)?;
             if row.key != expected.key {

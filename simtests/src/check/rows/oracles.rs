@@ -176,7 +176,11 @@ fn check_walks(history: &History, operations: &[Invocation<'_, Operation>]) -> R
         let mut seen = BTreeMap::new();
         for name in &walked.names {
             if seen.insert(*name, ()).is_some() {
-                return Err(Violation::new("pagination", "twice", format!("{name} was twice on the pages of a walk")));
+                return Err(Violation::new(
+                    "pagination",
+                    "twice",
+                    format!("{name} appeared twice on the pages of a walk"),
+                ));
             }
         }
         if !walked.ended {

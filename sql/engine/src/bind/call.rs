@@ -43,7 +43,7 @@ impl Binder<'_> {
         if ORDERED_SET.contains(&name.as_str()) == function.within_group.is_empty() {
             return Err(Error::new(
                 "42809",
-                format!("WITHIN GROUP goes with {}, and only with them", ORDERED_SET.join(", ")),
+                format!("WITHIN GROUP is required for {}, and allowed only for them", ORDERED_SET.join(", ")),
             ));
         }
         let mut args = self.arguments(&name, function)?;

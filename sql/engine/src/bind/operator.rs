@@ -209,7 +209,9 @@ impl Binder<'_> {
             || left.is_empty()
             || (left.len() > 1 && Comparison::from_symbol(symbol).is_none())
         {
-            return Err(Error::syntax("the subquery has another number of columns than it is compared with"));
+            return Err(Error::syntax(
+                "the subquery has a different number of columns than the value it is compared with",
+            ));
         }
         for (left, column) in left.into_iter().zip(&bound.columns) {
             let (test, left_type, right_type) = self.test(left.ty, symbol, column.ty)?;

@@ -78,7 +78,7 @@ impl Env {
                 match batch.next() {
                     Some(row) if Row::len(&row) == width => return Ok(Some(row)),
                     Some(_) => {
-                        return Err(Error::new("XX000", "a scan has returned other columns than were asked for"));
+                        return Err(Error::new("XX000", "a scan returned different columns than requested"));
                     }
                     None => context.source.check()?,
                 }

@@ -147,7 +147,10 @@ fn remove(call: &Call) -> Result<Value> {
             members.retain(|key, _| !keys.contains(key.as_str()))
         }
         (other, _) => {
-            return Err(Error::invalid_argument(format!("cannot delete that from a JSON {}", json::kind(other))));
+            return Err(Error::invalid_argument(format!(
+                "cannot delete by this kind of key from a JSON {}",
+                json::kind(other)
+            )));
         }
     }
     Value::jsonb(json)

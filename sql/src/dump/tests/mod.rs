@@ -131,13 +131,13 @@ lines" AS SELECT 1;
     # column type stores.big: numeric(40,2) loses its limit
     # column type stores.doc: JSON's null becomes null
     # column type stores.span: interval becomes String, because of the value 1 mon
-    # constraint NOT NULL of stores.boss_id: left out: the references form a circle
+    # constraint NOT NULL of stores.boss_id: left out: the references form a cycle
     # constraint h of old.staff: left out: it is not validated, so rows may break it
     # grant on TABLE public.staff TO reports: left out: rights are @access rules
-    # index some: left out: it is partial, or no B-tree
+    # index some: left out: it is partial, or not a B-tree
     # inheritance old.staff: a collection of its own, whose records are not in staff
     # materialized view two lines: left out
-    # sequence spare: left out: no column takes its numbers
+    # sequence spare: left out: no column uses it
     # table spatial: its rows are left out: the dump does not declare it
     # table name old.staff: becomes old_staff
     "##);

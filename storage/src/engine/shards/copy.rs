@@ -170,7 +170,7 @@ impl ShardChunk {
             let row = Bytes::from(&value[..]);
             let is_storable = (1..=usize::from(u16::MAX)).contains(&key.len());
             if !is_storable || !self.spans(key) || matches!(Owner::of(table, key)?, Owner::Everyone) {
-                return malformed("a row lies outside its bounds");
+                return malformed("a row is outside its bounds");
             }
             verify_row(table, key, &row)?;
             if restrict_row(table, key, row, self.shards)?.is_none_or(|kept| kept.len() != value.len()) {

@@ -672,7 +672,7 @@ fn a_quarantined_store_does_not_open() {
     let path = store.dir().to_path_buf();
     drop(store);
     let Err(Error::Corrupt { detail, .. }) = Store::open(&path, options()) else { panic!("it is opened") };
-    assert_eq!(detail, "it was given up: a table cannot be read");
+    assert_eq!(detail, "it was quarantined: a table cannot be read");
     Store::set_aside(&path).unwrap();
     assert_eq!(Store::open(&path, options()).unwrap().position(), Position::default());
 }

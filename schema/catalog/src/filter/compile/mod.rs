@@ -119,7 +119,7 @@ impl<'a> Compiler<'a> {
             ("isNull", _) if owner.field(name).is_none() => match owner {
                 Owner::Embedded(_) => Ok(Some(Predicate::Absent(self.boolean(value)?))),
                 Owner::Collection(_) => {
-                    let message = "isNull stands directly under a relation: a record that is here is never null.";
+                    let message = "isNull is only allowed directly under a relation: a record here is never null.";
                     Err(self.failure(message))
                 }
             },

@@ -75,8 +75,10 @@ impl Compiler<'_> {
             return Ok(());
         }
         let (found, names) = (crate::scalar::found(value), names.join(" and "));
-        Err(self
-            .failure(format!("{found} is no id of {}. To filter by the table's key, use {names}.", collection.name)))
+        Err(self.failure(format!(
+            "{found} is not an id of {}. To filter by the table's key, use {names}.",
+            collection.name
+        )))
     }
 
     /// The operators of a scalar's or an enum's filter; `None` where it has none.
@@ -240,7 +242,7 @@ impl Compiler<'_> {
             return Ok(());
         }
         let message = format!(
-            "A variable gives \"{name}\" the value {shown}, which lets every record through: give it something, or leave the \
+            "A variable gives \"{name}\" the value {shown}, which matches every record: give it a value, or leave the \
              condition out. To mean all, write {name}: {shown} in the document itself."
         );
         Err(self.failure(message))

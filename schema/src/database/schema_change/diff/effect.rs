@@ -139,16 +139,16 @@ impl DataCounter<'_> {
             }
             Effect::EmptiesValues(id, field) => match self.value_count(previous, id, field).await? {
                 ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
-                value_count => format!("Nothing converts its values: deletes them in {value_count}."),
+                value_count => format!("No conversion exists: deletes its values in {value_count}."),
             },
             Effect::ReplacesValues(id, field) => match self.value_count(previous, id, field).await? {
                 ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
                 value_count => format!("Replaces the values of {value_count}."),
             },
             Effect::Joins(entries) if self.all_have_pairs(entries).await? => {
-                "Each gets what the other one related.".to_owned()
+                "Each gains the other's related records.".to_owned()
             }
-            Effect::Joins(_) => "What is related stays so.".to_owned(),
+            Effect::Joins(_) => "Related records are kept.".to_owned(),
             Effect::ReadsRecords(id) => {
                 let size = self.size(id).await?;
                 if size.rows == 0 { String::new() } else { format!("Reads {}.", counted(size, "record")) }

@@ -17,7 +17,7 @@ impl Differ<'_> {
             });
             if !kept && !replaced {
                 let (what, effect) = match before.records {
-                    _ if self.related().stays(old) => ("Removes the field. What is related stays so.", Effect::None),
+                    _ if self.related().stays(old) => ("Removes the field. Related records are kept.", Effect::None),
                     Some(id) if old.is_stored() => ("", Effect::DeletesValues(id, old.id)),
                     None if old.is_stored() => ("Deletes the field and its values.", Effect::None),
                     _ => ("Removes the field.", self.related().unlinks(old)),
@@ -39,7 +39,7 @@ impl Differ<'_> {
             } else if field.computed.is_some()
                 && before.fields.iter().any(|old| old.name == field.name && old.computed.is_some())
             {
-                let what = "Computes the field anew.";
+                let what = "Recomputes the field.";
                 self.add_with(coordinate, Safety::NeedsBackfill, what, reads(before));
             } else if let Some(old) = self.converted(before, field).filter(|old| old.computed.is_some()) {
                 self.uncomputed(&coordinate, before, old, field);
@@ -93,7 +93,7 @@ impl Differ<'_> {
             effect = before.records.map_or(Effect::None, |id| Effect::ConvertsValues(id, old.id));
         }
         if field.required && !fills(field) {
-            what += " Creates have to give it.";
+            what += " Creates must set it.";
             safety = Safety::Breaking;
         }
         self.add_with(coordinate, safety, what, effect);
@@ -106,7 +106,7 @@ impl Differ<'_> {
         let unlinked = old.relation().is_some() && !old.is_stored() && !self.related().stays(old);
         let more = match field.computed {
             Some(_) => "Computes the field from now on; clients can no longer write it.",
-            None if unlinked && self.related().unlinks(old) == Effect::None => "What was related is so no longer.",
+            None if unlinked && self.related().unlinks(old) == Effect::None => "Related records are disconnected.",
             None => "",
         };
         let what = [typed.as_str(), more].join(" ").trim().to_owned();
@@ -131,10 +131,10 @@ impl Differ<'_> {
         if let Some((least, what, effect)) = self.related().inverse_changed(owner, old, field) {
             self.add_with(coordinate, safety.max(least), format!("{typed}{what}"), effect);
         } else if from == to {
-            let what = format!("Keeps the relation in another place. What is related stays so{refused}.");
+            let what = format!("Changes how the relation is stored. Related records are kept{refused}.");
             self.add(coordinate, safety, what);
         } else {
-            self.add(coordinate, safety, format!("{typed}What is related stays so{refused}."));
+            self.add(coordinate, safety, format!("{typed}Related records are kept{refused}."));
         }
     }
 
@@ -227,7 +227,7 @@ impl Differ<'_> {
         }
         match (old.auto_increment, field.auto_increment) {
             (None, Some(_)) => {
-                let text = "Adds @autoIncrement: numbers go on behind the greatest that is there.";
+                let text = "Adds @autoIncrement: numbering continues after the greatest existing value.";
                 let nulls = if field.required { "" } else { " Records without a number stay null." };
                 self.add(coordinate, Safety::NeedsBackfill, format!("{text}{nulls}"));
             }
@@ -283,7 +283,7 @@ impl Differ<'_> {
             (old.kind, field.kind)
             && before != after
         {
-            let text = "Gives the field links of its own. What is related stays so.";
+            let text = "Gives the field links of its own. Related records are kept.";
             self.add(coordinate, Safety::NeedsBackfill, text);
         }
     }
@@ -299,7 +299,7 @@ fn added(field: &Field) -> (Safety, &'static str) {
             (Safety::NeedsBackfill, "Adds the field and computes it for each record; refused where that fails.")
         }
         _ if field.required && fills(field) => {
-            (Safety::NeedsBackfill, "Adds the field. Records that are there get the default.")
+            (Safety::NeedsBackfill, "Adds the field. Existing records get the default.")
         }
         _ if field.auto_increment.is_some() && field.required => (
             Safety::Breaking,
@@ -310,7 +310,7 @@ fn added(field: &Field) -> (Safety, &'static str) {
         }
         _ if field.required => (
             Safety::Breaking,
-            "Adds the field as required, and nothing fills it: refused if there are records, and creates have to give it.",
+            "Adds the field as required, and nothing fills it: refused if there are records, and creates must set it.",
         ),
         FieldKind::ToOne { .. } => (Safety::NeedsBackfill, "Adds the relation and its index."),
         _ => (Safety::Safe, "Adds the field."),

@@ -217,7 +217,7 @@ impl Differ<'_> {
                 self.add(
                     &abstract_type.name,
                     Safety::Safe,
-                    format!("{name} belongs to it. Cursors of its lists begin anew."),
+                    format!("{name} belongs to it. Existing cursors of its lists become invalid."),
                 );
             }
             for id in known.members.iter().filter(|id| !abstract_type.members.contains(id)) {
@@ -282,7 +282,7 @@ impl Differ<'_> {
         for index in collection.indexes.iter().filter(declared) {
             match known.index(index.id) {
                 None if index.unique => {
-                    let text = format!("Builds the unique key {}; refused if two records have the same.", index.name);
+                    let text = format!("Builds the unique key {}; refused if there are duplicates.", index.name);
                     self.add_with(&collection.name, Safety::NeedsBackfill, text, reads);
                 }
                 None => {

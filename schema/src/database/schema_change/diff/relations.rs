@@ -87,13 +87,13 @@ impl RelationDiff<'_> {
             && !self.sources(RelationStorage::of(owner, field)).is_empty();
         let other = other_side(self.next, field).filter(|_| is_made)?;
         let (safety, unconvertible) = if field.required {
-            (Safety::Breaking, "to none or to several, and creates have to give it")
+            (Safety::Breaking, "to none or to several, and creates must set it")
         } else {
             (Safety::NeedsBackfill, "to several")
         };
         Some((
             safety,
-            format!("Adds the relation, with what {other} related; refused if a record is related {unconvertible}."),
+            format!("Adds the relation, populated from {other}; refused if a record is related {unconvertible}."),
         ))
     }
 
@@ -109,7 +109,7 @@ impl RelationDiff<'_> {
         let instead = instead.map(|before| format!(" instead of {before}")).unwrap_or_default();
         match self.outcome(owner, old, field) {
             Outcome::Joined(entries) => {
-                let what = format!("Makes one relation of it and {other}{instead}.");
+                let what = format!("Merges the relation with {other}{instead}.");
                 Some((Safety::NeedsBackfill, what, Effect::Joins(entries)))
             }
             Outcome::Replaced => {

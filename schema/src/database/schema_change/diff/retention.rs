@@ -35,7 +35,7 @@ impl Differ<'_> {
                 if is_later {
                     (Safety::Safe, sentence)
                 } else {
-                    (Safety::Breaking, sentence + " Those that are past that time are deleted at once.")
+                    (Safety::Breaking, sentence + " Records past that time are deleted immediately.")
                 }
             }
         };

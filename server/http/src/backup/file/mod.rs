@@ -138,14 +138,16 @@ impl DecodeError {
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            DecodeError::Foreign => f.write_str("it is not a backup that Vivarium made"),
+            DecodeError::Foreign => f.write_str("it is not a Vivarium backup"),
             DecodeError::Wrapped { how, undo } => {
                 write!(f, "it is {how}. Undo that first, as in `{undo} FILE > shop.backup`")
             }
             DecodeError::Encrypted(advice) => write!(f, "it is encrypted with age. {advice}"),
-            DecodeError::Newer(what) => write!(f, "it was made by a newer release ({what}): restore it with that one"),
+            DecodeError::Newer(what) => {
+                write!(f, "it was made by a newer release ({what}): restore it with that release")
+            }
             DecodeError::Truncated { bytes } => {
-                write!(f, "it is cut short: it ends after {bytes} bytes, and more must follow")
+                write!(f, "it is truncated after {bytes} bytes")
             }
             DecodeError::Damaged { at, detail } => write!(f, "it is damaged at byte {at}: {detail}"),
             DecodeError::Unreadable(error) => write!(f, "it cannot be read: {error}"),
@@ -195,20 +197,20 @@ impl<R: Read> Decoder<R> {
         self.raw.clear();
         if self.ended {
             self.fill(1)?;
-            return if self.raw.is_empty() { Ok(None) } else { Err(self.damaged("it goes on after its end")) };
+            return if self.raw.is_empty() { Ok(None) } else { Err(self.damaged("it has trailing data")) };
         }
         self.take(PART_HEADER)?;
         let (bytes, kind) = (number(&self.raw, 0) as usize, self.raw[4]);
         self.check(0, PART_HEADER - CHECKSUM_BYTES)?;
         if bytes > PART_BYTES_MAX {
-            return Err(self.damaged("a part is longer than any can be"));
+            return Err(self.damaged("a part exceeds the size limit"));
         }
         self.take(bytes + CHECKSUM_BYTES)?;
         self.check(PART_HEADER, PART_HEADER + bytes)?;
         match kind {
             KIND_CHUNK => {}
             KIND_LAST => self.ended = true,
-            _ => return Err(DecodeError::Newer(format!("a part of kind {kind}"))),
+            _ => return Err(DecodeError::Newer(format!("unknown part kind {kind}"))),
         }
         self.decompress(PART_HEADER..PART_HEADER + bytes).map(Some)
     }
@@ -217,7 +219,7 @@ impl<R: Read> Decoder<R> {
         let body = &self.raw[range];
         let bytes = get_frame_content_size(body).ok().flatten().and_then(|bytes| usize::try_from(bytes).ok());
         let Some(bytes) = bytes.filter(|bytes| *bytes <= CHUNK_BYTES_MAX) else {
-            return Err(self.damaged("a part does not say how long it is without compression"));
+            return Err(self.damaged("a part lacks its uncompressed length"));
         };
         let chunk = self.decompressor.decompress(body, bytes);
         chunk.map_err(|error| self.damaged(&format!("a part cannot be decompressed: {error}")))
@@ -237,12 +239,12 @@ impl<R: Read> Decoder<R> {
             let begin = self.raw.len();
             while self.raw.last() != Some(&b'\n') || self.raw.len() == begin {
                 if self.raw.len() == HEAD_BYTES_MAX {
-                    return Err(self.damaged("the text at its beginning does not end"));
+                    return Err(self.damaged("its header is not terminated"));
                 }
                 self.take(1)?;
                 // Otherwise a corrupt last line would make the parser run on into binary data.
                 if !matches!(self.raw.last(), Some(b' '..=b'~' | b'\n')) {
-                    return Err(self.damaged("the text at its beginning is none"));
+                    return Err(self.damaged("its header is invalid"));
                 }
             }
             if self.raw[begin..].starts_with(CHECKSUM.as_bytes()) {
@@ -252,7 +254,7 @@ impl<R: Read> Decoder<R> {
         let checksum = format!("{CHECKSUM}{:08x}\n", crc32c::crc32c(&self.raw[..lines]));
         let text = std::str::from_utf8(&self.raw[FIRST_LINE.len()..lines]).ok();
         let Some(text) = text.filter(|_| self.raw[lines..] == *checksum.as_bytes()) else {
-            return Err(self.damaged("the checksum of the text at its beginning does not fit"));
+            return Err(self.damaged("header checksum mismatch"));
         };
         let said = text.lines().map(|line| line.split_once(' ').unwrap_or((line, "")));
         let mut said: BTreeMap<String, String> =
@@ -267,7 +269,7 @@ impl<R: Read> Decoder<R> {
     /// Verifies the chained checksum stored at `end`, which covers `begin..end`.
     fn check(&mut self, begin: usize, end: usize) -> Result<(), DecodeError> {
         self.chain = crc32c::crc32c_append(self.chain, &self.raw[begin..end]);
-        if number(&self.raw, end) == self.chain { Ok(()) } else { Err(self.damaged("a checksum does not fit")) }
+        if number(&self.raw, end) == self.chain { Ok(()) } else { Err(self.damaged("checksum mismatch")) }
     }
     /// Reads exactly `bytes` more.
     fn take(&mut self, bytes: usize) -> Result<(), DecodeError> {

@@ -63,15 +63,15 @@ fn each_decode_error_names_its_cause() {
         print_info(&[&bytes[..], b"x"].concat()),
     ];
     insta::assert_snapshot!(said.join("\n"), @r"
-    it is cut short: it ends after 0 bytes, and more must follow
-    it is cut short: it ends after 5 bytes, and more must follow
-    it is not a backup that Vivarium made
+    it is truncated after 0 bytes
+    it is truncated after 5 bytes
+    it is not a Vivarium backup
     it is packed with zip. Undo that first, as in `unzip -p FILE > shop.backup`
-    it was made by a newer release (format 2): restore it with that one
-    it is damaged at byte 0: the text at its beginning does not end
-    it is cut short: it ends after 150 bytes, and more must follow
-    it is damaged at byte 121: a checksum does not fit
-    it is damaged at byte 151: it goes on after its end
+    it was made by a newer release (format 2): restore it with that release
+    it is damaged at byte 0: its header is not terminated
+    it is truncated after 150 bytes
+    it is damaged at byte 121: checksum mismatch
+    it is damaged at byte 151: it has trailing data
     ");
 }
 

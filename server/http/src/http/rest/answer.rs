@@ -180,7 +180,7 @@ fn conditional(request: &RestRequest, answer: Answer) -> Result<Answer, HttpErro
     let version = tag_version(tag).expect("a tag begins with the version");
     let has_version = |given: &String| given == "*" || tag_version(given) == Some(version);
     if !request.if_match.is_empty() && !request.if_match.iter().any(has_version) {
-        let message = "The record is at another version.";
+        let message = "The record's version does not match.";
         let mut refusal = HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message);
         refusal.extra.insert("currentVersion", format!("{:016}", version.0).into());
         return Err(refusal);

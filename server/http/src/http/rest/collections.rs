@@ -105,7 +105,7 @@ impl Editor<'_> {
         }
         Err(HttpError::of(
             Code::TransactionConflict,
-            "Others kept changing the schema. Nothing was changed: try again.",
+            "The schema kept changing concurrently. Nothing was changed: try again.",
         ))
     }
 }
@@ -126,7 +126,7 @@ fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, HttpError> {
     let definition = new.definition()?;
     let names = [&new.type_name(), &new.name].into_iter().chain(&new.plural).cloned().collect::<Vec<_>>();
     if let Some(taken) = names.iter().find_map(|name| find(catalog, name).ok()) {
-        let message = format!("The collection {} exists already, at /rest/{}.", taken.name, taken.plural);
+        let message = format!("The collection {} already exists at /rest/{}.", taken.name, taken.plural);
         return Err(HttpError::of(Code::UniqueViolation, message));
     }
     let sdl = match catalog.sdl.trim_end() {
@@ -139,7 +139,7 @@ fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, HttpError> {
 fn remove(catalog: &Catalog, name: &str) -> Result<Edit, HttpError> {
     let name = &find(catalog, name)?.name;
     let sdl = edit::without_type(&catalog.sdl, name).ok_or_else(|| {
-        HttpError::of(Code::PreconditionFailed, "The schema is being changed. Try again when that has ended.")
+        HttpError::of(Code::PreconditionFailed, "The schema is being changed. Try again when the change is complete.")
     })?;
     Ok(Edit { sdl, removed: Some(name.clone()) })
 }

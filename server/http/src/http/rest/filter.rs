@@ -164,7 +164,7 @@ impl<'a> Resolver<'a> {
             Shape::Plain => unreachable!("a plain value has operators, not fields"),
         };
         let Some(name) = self.steps.next().or(is_record.then_some("id")) else {
-            return Err(invalid(self.parameter, &format!("must go on with a field of {owner}.")));
+            return Err(invalid(self.parameter, &format!("must continue with a field of {owner}.")));
         };
         let queryable = || fields.iter().filter(|field| field.is_queryable());
         match queryable().find(|field| field.name == name) {
@@ -246,7 +246,7 @@ impl<'a> Resolver<'a> {
         if let Some(last) =
             path.last().filter(|last| operator.is_none() && is_operator(operators(Scalar::String), last))
         {
-            let predicate = format!("uses {last}, which is no operator of JSON. For a member of that name, add .eq.");
+            let predicate = format!("uses {last}, which is not a JSON operator. For a member of that name, add .eq.");
             return Err(invalid(self.parameter, &predicate));
         }
         let operator = operator.unwrap_or("eq");
@@ -265,7 +265,7 @@ impl<'a> Resolver<'a> {
 
 fn object(parameters: &Parameters, name: &str) -> Result<Option<Map<String, Value>>, HttpError> {
     let parsed = parameters.get(name).map(serde_json::from_str).transpose();
-    parsed.map_err(|error| invalid(name, &format!("is no JSON object: {error}.")))
+    parsed.map_err(|error| invalid(name, &format!("is not a JSON object: {error}.")))
 }
 
 /// The scalar whose operators a plain field has.

@@ -70,8 +70,10 @@ impl Converter<'_> {
             let value = match &field.default {
                 Some(Default::Value(default)) => to_json(default),
                 _ if field.required => {
-                    let message =
-                        format!("PUT replaces the whole record, and needs {}. PATCH changes a part.", field.name);
+                    let message = format!(
+                        "PUT replaces the whole record, and needs {}. PATCH updates individual fields.",
+                        field.name
+                    );
                     return Err(invalid(&field.name, message));
                 }
                 _ => Value::Null,
@@ -144,7 +146,7 @@ impl Converter<'_> {
                 "connect" | "disconnect" => *operand = keys(operand.take()),
                 "create" => self.create(operand).map_err(|refusal| within(operator, refusal))?,
                 _ => {
-                    let message = "A relation to many takes a list, or an object with connect, disconnect and create.";
+                    let message = "A to-many relation takes a list, or an object with connect, disconnect and create.";
                     return Err(invalid(operator, message.to_owned()));
                 }
             }

@@ -88,7 +88,7 @@ impl<'a> Target<'a> {
             let advice = match (offered().next(), catalog.is_restricted) {
                 (Some(_), _) => did_you_mean(&request.plural, offered().map(|each| each.plural.as_str())),
                 (None, true) => {
-                    " No access rule opens any to this caller: sign in, or send a key that has access.".into()
+                    " No access rule grants this caller any collection: sign in, or send a key that has access.".into()
                 }
                 (None, false) => " Declare one with POST /collections, or with `vivarium schema apply FILE`.".into(),
             };
@@ -176,7 +176,7 @@ impl<'a> Target<'a> {
         let name = self.request.relation.as_deref().unwrap_or_default();
         listed_relations(self.catalog, self.collection).find(|(field, _)| field.name == name).ok_or_else(|| {
             let message = format!(
-                "{} has no relation to many named {name}. Choose other fields with ?fields=.",
+                "{} has no to-many relation named {name}. Choose other fields with ?fields=.",
                 self.collection.name
             );
             HttpError::of(Code::NotFound, message)
@@ -203,7 +203,7 @@ impl<'a> Target<'a> {
         let count = match parameters.get("totalCount") {
             None | Some("false") => "",
             Some("true") => " totalCount",
-            Some(_) => return Err(invalid("totalCount", "is true or false.")),
+            Some(_) => return Err(invalid("totalCount", "must be true or false.")),
         };
         let record = selection::of(self.catalog, collection, parameters.get("fields"))?;
         Ok(format!("nodes {{ {record} }} {PAGE_INFO}{count}"))
@@ -301,7 +301,7 @@ impl<'a> Target<'a> {
                 " @consistency(level: STALE, maxStaleness: $maxStaleness)"
             }
             ("strong" | "snapshot", Some(_)) => return Err(invalid("maxStaleness", "needs consistency=stale.")),
-            _ => return Err(invalid("consistency", "is strong, stale or snapshot.")),
+            _ => return Err(invalid("consistency", "must be strong, stale or snapshot.")),
         };
         directive.clone_into(&mut builder.directive);
         Ok(builder)
@@ -332,7 +332,7 @@ impl<'a> Target<'a> {
             None if self.is_own_id(text) => Ok(("id", text.into())),
             None => {
                 let message =
-                    format!("This is not an id of {name}. The server makes ids; use a filter for other keys.");
+                    format!("This is not an id of {name}. The server generates ids; use a filter for other keys.");
                 Err(missing_record(name, message))
             }
         }
@@ -346,7 +346,7 @@ impl<'a> Target<'a> {
             (Some(id), Some(given)) if given == **id => Ok(body),
             // `PUT` takes what `GET` gave, and ignores what the server sets.
             _ if self.request.method == Method::PUT && self.path_field().is_some() => Ok(body),
-            _ => Err(input::invalid("id", "An id cannot be changed: leave it out, or send that of the path.".into())),
+            _ => Err(input::invalid("id", "An id cannot be changed: omit it, or send the id in the path.".into())),
         }
     }
 
@@ -357,7 +357,7 @@ impl<'a> Target<'a> {
         let (name, value) = self.key()?;
         let given = body.entry(name).or_insert_with(|| value.clone());
         if !key::is_same(self.catalog, field, given, &value) {
-            return Err(input::invalid(name, format!("The path has another {name}. PATCH changes a key.")));
+            return Err(input::invalid(name, format!("The path has a different {name}. Use PATCH to change a key.")));
         }
         let mut data = self.converter().whole(body, write)?;
         data.shift_remove(name);

@@ -40,7 +40,7 @@ impl Parameters {
     /// 400 or 414.
     pub fn parse(query: &str) -> Result<Parameters, HttpError> {
         if query.len() > BYTES_MAX {
-            let message = format!("The query string is longer than {BYTES_MAX} bytes. Ask for less, or use GraphQL.");
+            let message = format!("The query string is longer than {BYTES_MAX} bytes. Shorten it, or use GraphQL.");
             return Err(HttpError::new(StatusCode::URI_TOO_LONG, Code::BadUserInput, message));
         }
         let mut parameters = Parameters::default();
@@ -83,7 +83,7 @@ impl Parameters {
         let Some((name, _)) = self.iter().find(|(name, _)| !is_allowed(name)) else { return Ok(()) };
         let taken = if allowed.is_empty() { "none".to_owned() } else { allowed.join(", ") };
         let meant = did_you_mean(name, allowed.iter().copied());
-        Err(invalid(name, &format!("is of no use to this request, which takes {taken}.{meant}")))
+        Err(invalid(name, &format!("is not supported by this request, which accepts {taken}.{meant}")))
     }
 }
 
@@ -115,7 +115,7 @@ pub fn steps<'a>(parameter: &str, path: &'a str) -> Result<Vec<&'a str>, HttpErr
         return Err(invalid(parameter, &format!("has a path of more than {STEPS_MAX} steps.")));
     }
     if steps.contains(&"") {
-        return Err(invalid(parameter, "has an empty name in it."));
+        return Err(invalid(parameter, "contains an empty name."));
     }
     Ok(steps)
 }

@@ -130,7 +130,7 @@ impl Exchange<'_> {
     fn respond(&self, outcome: Outcome) -> Result<Response, HttpError> {
         let (request, request_id) = (&self.request, self.context.request_id);
         if outcome.is_key_taken() && request.precondition() == Ok(Precondition::Absent) {
-            let message = format!("There is a record with this {} already.", outcome.key);
+            let message = format!("A record with this {} already exists.", outcome.key);
             return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, Code::PreconditionFailed, message));
         }
         let Outcome { action, type_name, answer, problem, origins, .. } = outcome;

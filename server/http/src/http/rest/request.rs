@@ -162,8 +162,8 @@ pub fn parse_object<'a, T: serde::Deserialize<'a>>(body: &'a [u8]) -> Result<T, 
 /// 405.
 pub fn wrong_method(allowed: &str) -> HttpError {
     let message = match allowed {
-        "" => "This path takes no method from this caller.".to_owned(),
-        allowed => format!("This path takes only {allowed} from this caller."),
+        "" => "This path allows no method for this caller.".to_owned(),
+        allowed => format!("This path allows only {allowed} for this caller."),
     };
     HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::OperationNotAllowed, message)
         .with_header(header::ALLOW, HeaderValue::from_str(allowed).expect("methods are ASCII"))

@@ -67,7 +67,7 @@ impl Paths<'_> {
     fn check_ends(&self, name: &str) -> Result<(), HttpError> {
         match self.below.get(name) {
             Some(paths) if !paths.below.is_empty() => {
-                Err(invalid("fields", &format!("goes on below {name}, which has no fields.")))
+                Err(invalid("fields", &format!("continues past {name}, which has no fields.")))
             }
             _ => Ok(()),
         }

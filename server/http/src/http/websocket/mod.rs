@@ -42,7 +42,7 @@ pub fn upgrade(context: &RequestContext<'_>, request: Request) -> Result<Respons
     let (true, Some(key), Ok(upgrading)) = (is_valid, headers.get(header::SEC_WEBSOCKET_KEY), request.take_upgrade())
     else {
         let message = "A WebSocket needs HTTP/1.1 with Connection: upgrade, Sec-WebSocket-Version: 13 and a \
-                       Sec-WebSocket-Key. A proxy must pass these headers on.";
+                       Sec-WebSocket-Key. A proxy must forward these headers.";
         return Err(HttpError::bad_request(message).with_header(header::SEC_WEBSOCKET_VERSION, HeaderValue::from(13)));
     };
     let mut response = Response::builder()

@@ -112,7 +112,7 @@ impl Close {
     }
 
     pub fn internal() -> Close {
-        Close::new(CloseCode::InternalServerError, "The server failed. Its log has the reason.")
+        Close::new(CloseCode::InternalServerError, "Internal server error. See the server's log.")
     }
 
     /// The close for an end that concerns the whole socket, with the first error message of `response`.

@@ -148,7 +148,7 @@ impl Transport {
                 Some(Err(Error::Capacity(_))) => {
                     break Close::new(
                         CloseCode::MessageTooBig,
-                        "The message exceeds http.body_bytes_max. Send less at once.",
+                        "The message exceeds http.body_bytes_max. Send a smaller message.",
                     );
                 }
                 None | Some(Err(Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake))) => {

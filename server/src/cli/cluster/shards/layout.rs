@@ -85,19 +85,19 @@ impl Layout {
     pub(super) fn summary(&self) -> String {
         let (count, staying) = (Shard::COUNT, self.nodes.iter().filter(|node| !node.leaving).count());
         let replicas = match self.replicas {
-            None => format!("Every node is to hold all {count} shards."),
-            Some(1) => format!("Each of the {count} shards is to have 1 replica, so no node may fail."),
+            None => format!("Target: every node holds all {count} shards."),
+            Some(1) => format!("Target: 1 replica of each of the {count} shards, so no node may fail."),
             Some(replicas) if replicas > staying => {
-                format!("Each of the {count} shards is to have {replicas} replicas, once there are as many nodes.")
+                format!("Target: {replicas} replicas of each of the {count} shards, once there are enough nodes.")
             }
-            Some(replicas) => format!("Each of the {count} shards is to have {replicas} replicas."),
+            Some(replicas) => format!("Target: {replicas} replicas of each of the {count} shards."),
         };
         let moves = match (self.paused, self.settled, self.copies_left()) {
-            (true, ..) => "Moves are paused: `vivarium cluster shards --resume` lets them go on.".to_owned(),
+            (true, ..) => "Moves are paused: `vivarium cluster shards --resume` resumes them.".to_owned(),
             (false, true, _) => "Nothing is left to move.".to_owned(),
-            (false, false, 0) => "Shards are moving: `vivarium cluster shards --wait` follows that.".to_owned(),
+            (false, false, 0) => "Shards are moving: `vivarium cluster shards --wait` shows the progress.".to_owned(),
             (false, false, left) => {
-                format!("Replicas left to copy: {left}. `vivarium cluster shards --wait` follows that.")
+                format!("Replicas left to copy: {left}. `vivarium cluster shards --wait` shows the progress.")
             }
         };
         [format!("{replicas} {moves}")].into_iter().chain(self.warnings()).collect::<Vec<_>>().join("\n")
@@ -122,7 +122,7 @@ impl Layout {
         if 2 * self.nodes.iter().filter(|node| node.reachable).count() <= self.nodes.len() {
             let advice =
                 "Without a majority of the voters there is no leader, and no node can be removed: start them first.";
-            lines.push(format!("Half of the nodes or more do not answer. {advice}"));
+            lines.push(format!("At least half of the nodes are unreachable. {advice}"));
         }
         if !unavailable.is_empty() {
             lines.push(format!("No reachable node has {unavailable}: requests that need this data fail."));
@@ -130,17 +130,17 @@ impl Layout {
         let is_stuck = |node: &&ShardNode| node.reachable && !(set(&node.holds) & unavailable).is_empty();
         for ShardNode { node, .. } in self.nodes.iter().filter(is_stuck) {
             lines.push(format!(
-                "Node {node} should serve some of them, but is behind. If that lasts, its log names the cause; if it has lost its \
-                 store, put that back, or restore a backup."
+                "Node {node} should serve some of them, but is behind. If this persists, check its log; if it has lost its \
+                 store, put the store back or restore a backup."
             ));
         }
         if !outvoted.is_empty() {
             lines.push(format!(
-                "No majority of the replicas of {outvoted} answers: the log grows on every node, until writes are refused."
+                "No majority of the replicas of {outvoted} is reachable: the log grows on every node until writes are refused."
             ));
         }
         if !few.is_empty() {
-            lines.push(format!("Fewer replicas than wanted serve {few}."));
+            lines.push(format!("Too few replicas serve {few}."));
         }
         for ShardNode { node, holds, .. } in self.nodes.iter().filter(|node| !node.reachable) {
             let upgrade = if self.replicas.is_none() { ", or runs a release without shards" } else { "" };
@@ -150,7 +150,7 @@ impl Layout {
                 "It cannot be removed before its shards are back; if all their replicas are lost, restore a backup"
                     .to_owned()
             };
-            lines.push(sentence(&format!("node {node} does not answer{upgrade}. Start it. {remedy}")));
+            lines.push(sentence(&format!("node {node} is unreachable{upgrade}. Start it. {remedy}")));
         }
         lines
     }

@@ -25,8 +25,8 @@ impl MoveProgress {
         for node in &layout.nodes {
             let number = &node.node;
             parts.extend(node.copied().map(|bytes| format!("node {number} has received {bytes}")));
-            parts.extend((!node.deleting.is_empty()).then(|| format!("node {number} deletes old rows")));
-            parts.extend((!node.reachable).then(|| format!("node {number} does not answer")));
+            parts.extend((!node.deleting.is_empty()).then(|| format!("node {number} is deleting old rows")));
+            parts.extend((!node.reachable).then(|| format!("node {number} is unreachable")));
         }
         if layout.paused {
             parts.push("moves are paused".to_owned());

@@ -49,13 +49,13 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
     2     -     44      0       3.00 MiB  -       leaving, deleting 1
     3     -     8       8       -         -       unreachable
     4     -     4       4       -         -       unreachable
-    Each of the 64 shards is to have 3 replicas. Replicas left to copy: 32. `vivarium cluster shards --wait` follows that.
-    Half of the nodes or more do not answer. Without a majority of the voters there is no leader, and no node can be removed: start them first.
+    Target: 3 replicas of each of the 64 shards. Replicas left to copy: 32. `vivarium cluster shards --wait` shows the progress.
+    At least half of the nodes are unreachable. Without a majority of the voters there is no leader, and no node can be removed: start them first.
     No reachable node has shards 60-63: requests that need this data fail.
-    No majority of the replicas of shards 0-7 answers: the log grows on every node, until writes are refused.
-    Fewer replicas than wanted serve shards 8-15.
-    Node 3 does not answer. Start it. If it is lost for good, run `vivarium cluster remove 3`.
-    Node 4 does not answer. Start it. It cannot be removed before its shards are back; if all their replicas are lost, restore a backup.
+    No majority of the replicas of shards 0-7 is reachable: the log grows on every node until writes are refused.
+    Too few replicas serve shards 8-15.
+    Node 3 is unreachable. Start it. If it is lost for good, run `vivarium cluster remove 3`.
+    Node 4 is unreachable. Start it. It cannot be removed before its shards are back; if all their replicas are lost, restore a backup.
     ");
 }
 
