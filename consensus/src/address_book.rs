@@ -1,4 +1,5 @@
-//! Where the peers and the shards are: the member table and the shard map as applied locally, plus addresses learned from peers.
+//! The locations of peers and shards: the member table and the shard map as applied locally, plus addresses learned
+//! from peers.
 
 use crate::shards::ShardMap;
 use crate::state_machine::{MemberTable, stored_configuration};
@@ -73,7 +74,7 @@ impl AddressBook {
         self.shard_map().is_some_and(|map| self.network.is_some() || map.members.len() > 1)
     }
 
-    /// True if the shard map has a shard on this node alone.
+    /// True if the shard map places some shard only on this node.
     pub fn holds_last_copy(&self) -> bool {
         let Some((network, map)) = self.network.as_ref().zip(self.shard_map()) else { return false };
         map.assignment(network.own).holds.iter().any(|shard| map.holders(shard) == 1)

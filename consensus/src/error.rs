@@ -10,16 +10,16 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// An error between a transaction and the log.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Something that the transaction read was written by a later commit: run it again at a new snapshot.
+    /// Something that the transaction read was written by a later commit: retry at a new snapshot.
     #[error("conflicts with a later commit")]
     Conflict,
     /// No leader can be reached now.
     #[error("no leader can be reached")]
     Unavailable {
-        /// When another try may succeed.
+        /// When a retry may succeed.
         retry_after: Duration,
     },
-    /// No replica of these shards answers, or too few have applied the log for so long that it is full. Nothing was
+    /// No replica of these shards responds, or their replicas have lagged for so long that the log is full. Nothing was
     /// written.
     #[error("too few replicas of {0} can be reached")]
     ShardsUnavailable(ShardSet),
@@ -32,7 +32,7 @@ pub enum Error {
     /// The deadline passed before the commit was submitted: nothing was written.
     #[error("the deadline passed")]
     DeadlineExceeded,
-    /// The transaction writes more than one log entry takes.
+    /// The transaction's writes exceed the size limit of a log entry.
     #[error("transaction of {bytes} bytes is larger than {limit}")]
     TooLarge {
         /// Bytes of its writes.
@@ -40,16 +40,16 @@ pub enum Error {
         /// The limit in bytes.
         limit: usize,
     },
-    /// The transaction reads more than it may: see [`crate::ReadLimit`].
+    /// The transaction exceeded its [`crate::ReadLimit`].
     #[error("the transaction reads more than {limit} rows")]
     ReadsTooMuch {
         /// The limit in rows.
         limit: u64,
     },
-    /// The version cannot be read: history is gone, or it lies in the future.
+    /// The version cannot be read: its history is gone, or it is in the future.
     #[error("version {version} cannot be read: the oldest that is kept is {oldest}")]
     VersionGone {
-        /// The version that was asked for.
+        /// The requested version.
         version: Version,
         /// The oldest version that can be read.
         oldest: Version,
@@ -57,7 +57,7 @@ pub enum Error {
     /// A read below the watermark reached a collection or index whose history is not kept that long.
     #[error("version {version} of this collection cannot be read: the oldest that is kept is {oldest}")]
     NotRetained {
-        /// The version that was asked for.
+        /// The requested version.
         version: Version,
         /// The oldest version of the collection or index that can be read.
         oldest: Version,
@@ -69,7 +69,7 @@ pub enum Error {
     /// The version belongs to a history that a forced recovery or a restore discarded.
     #[error("version {version} was lost in a forced recovery or a restore, which kept the commits up to {kept}")]
     VersionLost {
-        /// The version that was asked for.
+        /// The requested version.
         version: Version,
         /// The last commit that survived.
         kept: Version,

@@ -1,6 +1,6 @@
 //! The log positions that others still need: the floor of the shards' replicas, and the holds of continuous backups.
 //!
-//! All are in memory only. A hold lapses unless it is renewed, and counts while the log is within its size limit.
+//! All are in memory only. A hold expires unless it is renewed, and counts while the log is within its size limit.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -41,12 +41,12 @@ impl LogHolds {
         self.floor.load(Ordering::Acquire)
     }
 
-    /// True if the floor was lower.
+    /// Raises the floor. True if it changed.
     pub fn raise_floor(&self, index: u64) -> bool {
         self.floor.fetch_max(index, Ordering::AcqRel) < index
     }
 
-    /// Holds the entries after `index`, in place of the holder's earlier hold.
+    /// Holds the entries after `index`, replacing the holder's earlier hold.
     pub fn set(&self, holder: LogHolder, index: u64) {
         let mut holds = self.holds();
         let rivals = holds.iter().filter(|(other, _)| other.database == holder.database && **other != holder);
@@ -63,12 +63,12 @@ impl LogHolds {
         self.holds().get(&holder).map(|hold| hold.index)
     }
 
-    /// Ends a hold.
+    /// Releases a hold.
     pub fn release(&self, holder: LogHolder) {
         self.holds().remove(&holder);
     }
 
-    /// The last entry that may be purged, if there is a hold. Drops lapsed holds, and those before `purged`.
+    /// The last entry that may be purged, if there is a hold. Drops expired holds, and those before `purged`.
     pub fn oldest_index(&self, purged: u64) -> Option<u64> {
         self.oldest_index_at(purged, now())
     }

@@ -8,7 +8,7 @@ use vivarium_storage::{StoreOptions, WalOptions};
 /// How a node is opened.
 #[derive(Clone)]
 pub struct NodeOptions {
-    /// The data folder. Created when it is not there.
+    /// The data folder. Created if missing.
     pub dir: PathBuf,
     /// How its store is opened.
     pub store: StoreOptions,
@@ -25,7 +25,7 @@ pub struct NodeOptions {
 pub struct ClusterOptions {
     /// The address that it listens on for other nodes, as `host:port`.
     pub listen: String,
-    /// The address under which the others reach it; where it listens unless given.
+    /// The address that peers use to reach it. Defaults to `listen`.
     pub advertise: Option<String>,
     /// Seed addresses of other members, for when all nodes have moved.
     pub others: Vec<String>,
@@ -41,12 +41,12 @@ pub struct ClusterOptions {
     pub checkpoint_bytes_per_second_max: u64,
 }
 
-/// The settings of two-phase commits, which only a cluster with more nodes than replicas makes.
+/// The settings of two-phase commits, which are used only in a cluster with more nodes than replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TwoPhaseOptions {
     /// Bytes of values that one log entry may carry to nodes that do not need them.
     pub surplus_bytes_max: usize,
-    /// How long a prepared transaction can be decided, and so the least time for which its parts stay in the logs.
+    /// How long a prepared transaction can still be decided, and so the minimum retention of its parts in the logs.
     pub lifetime_micros: u64,
 }
 
@@ -63,7 +63,7 @@ const CHECKPOINT_BYTES_PER_SECOND: u64 = 64 << 20;
 pub const CHECKPOINT_BYTES_PER_SECOND_MIN: u64 = 1 << 20;
 
 impl ClusterOptions {
-    /// A node that others reach where it listens, without TLS.
+    /// A node that advertises its listen address and does not use TLS.
     pub fn new(listen: impl Into<String>) -> ClusterOptions {
         ClusterOptions {
             listen: listen.into(),
@@ -76,16 +76,16 @@ impl ClusterOptions {
         }
     }
 
-    /// The address under which the others reach it.
+    /// The address that peers use to reach it.
     pub(crate) fn address(&self) -> &str {
         self.advertise.as_ref().unwrap_or(&self.listen)
     }
 }
 
-/// The most that one transaction writes: an entry must fit into memory many times over, on every node.
+/// The maximum size of a transaction's writes: an entry must fit into memory many times over, on every node.
 pub const TRANSACTION_BYTES_MAX: usize = 16 << 20;
 
-/// The most that one transaction may write, so that several fit into the log's queue.
+/// The maximum size of a transaction's writes, chosen so that several fit into the log's queue.
 pub(crate) fn transaction_bytes_max(options: &WalOptions) -> usize {
     TRANSACTION_BYTES_MAX.min(options.queue_bytes_max / 4)
 }

@@ -132,7 +132,7 @@ impl Progress {
             && self.wake_driver_at.compare_exchange(wanted, u64::MAX, Ordering::AcqRel, Ordering::Relaxed).is_ok()
     }
 
-    /// The store is durable up to `position`.
+    /// Records that the store is durable up to `position`.
     pub fn checkpointed(&self, position: Position) {
         let before = self.checkpoint.swap(position.index, Ordering::AcqRel);
         assert!(before <= position.index, "the checkpoint never decreases");
@@ -170,7 +170,7 @@ impl Progress {
         self.driver_wakeup.notified().await;
     }
 
-    /// Asks that the driver be woken once `index` is applied. False when it already is.
+    /// Requests a driver wake-up once `index` is applied. False if it is already applied.
     pub fn wake_driver_at(&self, index: u64) -> bool {
         self.wake_driver_at.store(index, Ordering::SeqCst);
         if self.applied.load(Ordering::SeqCst) < index {
@@ -296,7 +296,7 @@ impl Progress {
     }
 
     /// # Errors
-    /// `Stopped` when the node takes no more work.
+    /// `Stopped` if the node no longer accepts work.
     pub fn check(&self) -> Result<()> {
         self.waiting().state.check()
     }
@@ -312,7 +312,7 @@ impl Progress {
         if self.is_reopening() { Err(Error::Reopened) } else { Ok(()) }
     }
 
-    /// Waits until the node has stopped by itself or is to reopen, and says which.
+    /// Waits until the node has stopped by itself or must reopen, and returns which.
     pub async fn ended(&self) -> Termination {
         loop {
             let end = {

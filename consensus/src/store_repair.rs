@@ -17,7 +17,8 @@ pub(crate) struct StoreRepair {
     address_book: Arc<AddressBook>,
     progress: Arc<Progress>,
     wal: Wal,
-    /// True when nothing can replace the store. Locked while that is found out: several reads may meet the damage at once.
+    /// True if nothing can replace the store. Locked during that check, since several reads may hit the damage
+    /// concurrently.
     is_only_copy: Mutex<bool>,
 }
 

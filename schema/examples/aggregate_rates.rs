@@ -11,17 +11,17 @@ mod server;
 use serde_json::{Value, json};
 use server::{Server, request};
 
-/// What the server allocates with.
+/// The server's allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SCHEMA: &str = "type Sale @collection @index(fields: [\"land\", \"amount\"]) @index(fields: [\"at\", \"points\"]) { \
     id: ID! land: String! points: Int! amount: Decimal! @precision(digits: 12, scale: 2) at: DateTime! text: String! }";
-/// Records of an ordinary run.
+/// The default number of records.
 const RECORDS: usize = 300_000;
-/// Records that are created at once.
+/// Records per create batch.
 const BATCH: usize = 1_000;
-/// Rounds, of which the median counts.
+/// Rounds; the median is reported.
 const ROUNDS: usize = 5;
 
 const OPERATIONS: [(&str, &str); 8] = [
@@ -35,7 +35,7 @@ const OPERATIONS: [(&str, &str); 8] = [
     ("count of documents", "{ sales { aggregate { text { countDistinct } } } }"),
 ];
 
-/// Nanoseconds of CPU that this thread has had.
+/// This thread's CPU time, in nanoseconds.
 fn cpu_nanos() -> u64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     text.split(' ').next().unwrap().parse().unwrap()

@@ -1,4 +1,4 @@
-//! What reading costs in process: CPU time of four operations on the Chinook data set, plan cache warm.
+//! The in-process cost of reads: CPU time of four operations on the Chinook data set, with a warm plan cache.
 //!
 //! `cargo run --release -p vivarium-schema --example read_costs -- <folder of Chinook> [one of them]`
 
@@ -15,18 +15,18 @@ use server::{Server, request};
 use std::path::PathBuf;
 use vivarium_schema::Request;
 
-/// What the server allocates with.
+/// The server's allocator.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Rounds, of which the median counts.
+/// Rounds; the median is reported.
 const ROUNDS: usize = 5;
-/// CPU time of a round: the kernel's account of it is some milliseconds coarse.
+/// CPU time per round. The kernel's accounting has a granularity of several milliseconds.
 const ROUND_NANOS: u64 = 400_000_000;
 /// Requests between two readings of the CPU time.
 const REQUESTS: usize = 300;
 
-/// Nanoseconds of CPU that this thread has had.
+/// This thread's CPU time, in nanoseconds.
 fn cpu_nanos() -> u64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     text.split(' ').next().unwrap().parse().unwrap()
@@ -94,7 +94,7 @@ fn main() {
     });
 }
 
-/// The first operation as a document that no cache knows.
+/// The first operation as a document that misses the plan cache.
 fn miss(number: usize, variables: &Value) -> Request {
     request(&format!("# {number}\n{}", Q1), variables.clone())
 }

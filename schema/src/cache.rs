@@ -1,4 +1,4 @@
-//! A bounded cache that hashes and evicts alike in every process, as simulation requires.
+//! A bounded cache that hashes and evicts identically in every process, as simulation requires.
 
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};

@@ -1,4 +1,4 @@
-//! What a request means: SDL to catalog, catalog to API, operation to plan, plan to answer, input to writes.
+//! The meaning of a request: SDL to catalog, catalog to API, operation to plan, plan to response, input to writes.
 //!
 //! A request goes one way: `database` -> `plan` -> `execute` -> `query` (reads) and `write` (mutations) -> `view` -> a
 //! transaction. The catalog, the SDL and the API are in `vivarium-catalog`, and are re-exported here.

@@ -1,4 +1,4 @@
-//! JSON cells in the meta space, and the markers that tell a cache of such cells when it is out of date.
+//! JSON cells in the meta space, and the markers that invalidate caches of such cells.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,6 +1,6 @@
-//! Which record a Key input names: by its id, or by the entry of a unique index.
+//! Resolves a Key input to a record: by id, or by the entry of a unique index.
 //!
-//! Queries, mutations and relations of inputs all read keys here, so that one key means one record everywhere.
+//! Queries, mutations and relation inputs all parse keys here, so that one key means one record everywhere.
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::enum_value::enum_value;
@@ -9,14 +9,14 @@ use crate::{ApiError, Code, GlobalId, Input, scalar};
 use vivarium_storage::key::{self, encode_value};
 use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value};
 
-/// What names one record.
+/// The key of one record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RecordKey {
     /// An id, whose record may not exist.
     Id(DocumentId),
     /// The key of a unique entry, whose value is the id.
     Unique(Key),
-    /// Nothing has this key: it is no id of the collection, or longer than any key.
+    /// Matches nothing: it is not an id of the collection, or it exceeds the maximum key length.
     NoMatch,
 }
 
@@ -47,7 +47,7 @@ impl RecordKey {
         }
     }
 
-    /// Reads an input of the collection's Key type: an object with exactly one field.
+    /// Parses an input of the collection's Key type: an object with exactly one field.
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath`.
@@ -84,7 +84,7 @@ impl RecordKey {
         RecordKey::of(catalog, database, (collection, index), (name, value), &path)
     }
 
-    /// Reads the value of the unique key `name`, which is that of `index`.
+    /// Parses the value of the unique key `name`, which is backed by `index`.
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath`.
@@ -112,7 +112,7 @@ fn key_names(catalog: &Catalog, collection: &Collection) -> String {
     std::iter::once("id".to_owned()).chain(keys).collect::<Vec<_>>().join(", ")
 }
 
-/// Reads the id of a record of this collection, where no other will do.
+/// Parses a record id, which must belong to this collection.
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.

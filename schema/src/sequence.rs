@@ -1,6 +1,7 @@
-//! Numbers for `@autoIncrement`: unique and rising, with gaps, taken from a reserved block so that creates do not conflict.
+//! Numbers for `@autoIncrement`: unique and increasing, with gaps, taken from a reserved block so that creates do not
+//! conflict.
 //!
-//! A number that was given out is never given again: the block is durable before its first number is used.
+//! A number is never issued twice: the block is durable before its first number is used.
 
 use crate::TransactionError;
 use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -13,13 +14,14 @@ use vivarium_consensus::{Node, Result};
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space};
 
-/// Numbers reserved at once: one small commit for so many creates, and the most that a restart loses of each sequence.
+/// Numbers per reservation: one small commit covers this many creates, and a restart loses at most this many per
+/// sequence.
 const BLOCK: i64 = 100;
 
 /// How long reserving may take, retries included.
 const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Kinds of keys in [`Space::Meta`] begin with a byte; this one's is never reused.
+/// The first byte of a key in [`Space::Meta`] is its kind; this one is never reused.
 const SEQUENCE: u8 = 4;
 
 /// The reserved block of each field.
@@ -59,10 +61,10 @@ impl Sequences {
         Sequences { node, database, blocks: Arc::default() }
     }
 
-    /// The next `count` numbers of a field, rising, the first of all being `start`.
+    /// The next `count` numbers of a field, in increasing order. A new sequence begins at `start`.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub(crate) async fn take(
         &self,
         schema_version: u32,
@@ -83,10 +85,10 @@ impl Sequences {
         Ok(numbers)
     }
 
-    /// Never gives out `number`, which a client chose, or one below it.
+    /// Advances the sequence past `number`, which a client chose.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub(crate) async fn pass(
         &self,
         schema_version: u32,
@@ -100,7 +102,7 @@ impl Sequences {
             return Ok(());
         }
         let next = number.saturating_add(1);
-        // Past the block: where the stored number stands is not known here.
+        // Beyond the block, the stored next number is unknown here.
         *block = if next < block.end { next..block.end } else { self.reserve(collection, field, next, 0).await? };
         Ok(())
     }

@@ -35,7 +35,7 @@ fn marked(json: &str) -> Option<String> {
             + match unit {
                 Some(_) if pair => 12,
                 Some(_) => 6,
-                // The backslash and what it escapes, which may be a longer character where this is no JSON.
+                // The backslash and the escaped character, which may be multi-byte in invalid JSON.
                 None => 1 + json[start + 1..].chars().next().map_or(0, char::len_utf8),
             };
         if matches!(unit, Some(0xD800..=0xDFFF)) && !pair {
@@ -47,7 +47,7 @@ fn marked(json: &str) -> Option<String> {
     (copied > 0).then(|| marked + &json[copied..])
 }
 
-/// The UTF-16 unit that is escaped at a place.
+/// The escaped UTF-16 unit at an offset.
 fn unit(json: &str, at: usize) -> Option<u32> {
     let digits = json.get(at..at + 6)?.strip_prefix("\\u")?;
     digits.bytes().all(|byte| byte.is_ascii_hexdigit()).then(|| u32::from_str_radix(digits, 16).ok())?

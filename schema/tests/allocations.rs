@@ -1,4 +1,4 @@
-//! What a query by key allocates when its plan is cached: buffers, and nothing for the fields that it writes.
+//! Allocations of a query by key with a cached plan: some buffers, and none per output field.
 
 #![allow(clippy::unwrap_used)]
 
@@ -23,16 +23,16 @@ thread_local! {
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         ALLOCATIONS.with(|count| count.set(count.get() + 1));
-        // SAFETY: the caller's promise is handed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        // SAFETY: the caller's promise is handed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.dealloc(pointer, layout) }
     }
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
         ALLOCATIONS.with(|count| count.set(count.get() + 1));
-        // SAFETY: the caller's promise is handed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.realloc(pointer, layout, bytes) }
     }
 }
@@ -42,10 +42,11 @@ static ALLOCATOR: Counting = Counting;
 
 const SCHEMA: &str = "type Track @collection { id: ID! trackId: Int! @unique name: String! composer: String \
     milliseconds: Int! unitPrice: Decimal! @precision(digits: 10, scale: 2) }";
-/// Parameters, the plan bound to them, a transaction, two reads, the answer: each some buffers.
+/// A few buffers each for the parameters, the bound plan, the transaction, two reads and the response.
 const ALLOCATIONS_MAX: u64 = 32;
 
-/// The median: the first query plans, and one that a busy machine holds up ends on another thread, uncounted.
+/// Takes the median: the first query also plans, and one that is delayed on a busy machine finishes on another thread,
+/// where it is not counted.
 async fn allocations(server: &Server, query: &str) -> u64 {
     let mut counts = [0; 51];
     for count in &mut counts {

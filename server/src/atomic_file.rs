@@ -14,7 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use vivarium_storage::runtime;
 
-/// The file while it is written: deleted unless it is finished.
+/// A file being written. It is deleted on drop unless it was finished.
 pub struct AtomicFile {
     path: PathBuf,
     file: File,
@@ -78,7 +78,7 @@ impl AtomicFile {
         self.file.sync_all()?;
         let mut files = files();
         std::fs::rename(&self.path, &self.target)?;
-        // Another command may write a file of that name by now.
+        // Another command may be writing a file with that name by now.
         files.paths.remove(&self.path);
         drop(files);
         let folder = self.target.parent().filter(|folder| !folder.as_os_str().is_empty());
@@ -130,7 +130,7 @@ fn delete_at_signal(deferral: Option<(Sender<()>, Duration)>) -> Result<(), CliE
         for path in &files.paths {
             let _ = std::fs::remove_file(path);
         }
-        // As a shell reports a program that the signal ended.
+        // The shell's exit code for a program killed by this signal.
         std::process::exit(if signal == "SIGINT" { 130 } else { 143 });
     });
     Ok(())

@@ -20,7 +20,7 @@ pub struct Registration {
 struct Entry {
     address: SocketAddr,
     data: PathBuf,
-    /// A loopback address means another socket in each network namespace.
+    /// Each network namespace has its own loopback addresses.
     namespace: Option<PathBuf>,
 }
 

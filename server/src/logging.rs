@@ -8,7 +8,7 @@ use vivarium_http::redact;
 
 /// Levels, as a filter names them.
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
-/// Where events come from: parts of this program, and the libraries that log.
+/// Known log targets: this program's modules, and the libraries that log.
 const SOURCES: [&str; 9] = ["vivarium", "audit", "raft", "fjall", "lsm_tree", "sfa", "poem", "h2", "tungstenite"];
 
 /// Standard error without secrets. The subscriber writes each event in one call, so no token is split.

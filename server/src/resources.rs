@@ -6,13 +6,13 @@ use vivarium_http::config::Settings;
 
 /// Files for the log, other nodes, imports, exports, and tables that are being written.
 const FILES_RESERVED: u64 = 64;
-/// Tables that a store of some hundred gigabytes has open.
+/// The open tables of a store of a few hundred gigabytes.
 const STORE_FILES_MAX: u64 = 1024;
 /// Assumed when the memory size cannot be detected.
 const MEMORY_BYTES_DEFAULT: u64 = 4 << 30;
-/// Long queries at once by default, however little memory there is: a single one must not block all others.
+/// The lower bound of the default for concurrent long queries: a single one must not block all others.
 const LONG_QUERIES_MIN: u64 = 2;
-/// Long queries at once by default, however much memory there is: more would only compete for the cores.
+/// The upper bound of the default for concurrent long queries: more would only compete for the cores.
 const LONG_QUERIES_MAX: u64 = 64;
 
 /// The resources available to the process.
@@ -66,7 +66,7 @@ impl Resources {
         }
     }
 
-    /// Files go to the store first, which stops without them; what is left is for connections.
+    /// The store gets its files first, because it stops without them; connections get the rest.
     fn divide(self, settings: &Settings) -> Budgets {
         let free = self.files.saturating_sub(FILES_RESERVED + self.files / 8);
         let store = (free * 2 / 5).min(STORE_FILES_MAX);
@@ -101,7 +101,7 @@ fn raise_files(wanted: u64) -> u64 {
     }
 }
 
-/// The least of the machine's memory, the control groups' limits and the process's own.
+/// The minimum of the machine's memory, the cgroup limits and the process's own limits.
 fn memory_bytes() -> Option<u64> {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let machine = read(Path::new("/proc/meminfo")).as_deref().and_then(total);
@@ -117,7 +117,7 @@ fn total(meminfo: &str) -> Option<u64> {
     line.trim().strip_suffix(" kB")?.parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// The files that may limit the memory of control groups, from the process's own up to the root: those of version 2 first.
+/// The files that may hold a cgroup memory limit, from the process's own group up to the root; version 2 first.
 fn cgroup_files(groups: &str) -> Vec<String> {
     let mut files = Vec::new();
     for line in groups.lines() {
@@ -130,7 +130,7 @@ fn cgroup_files(groups: &str) -> Vec<String> {
             }
             _ => continue,
         };
-        // In a container the group's own path may lie outside of what is mounted: then the root is the container's.
+        // In a container the group's own path may not be mounted; the root is then the container's group.
         let ancestors = Path::new(path).ancestors();
         files.extend(
             ancestors.map(|group| format!("{root}{}/{name}", group.display().to_string().trim_end_matches('/'))),

@@ -16,7 +16,7 @@ pub struct SchemaFile {
     pub name: String,
     /// Its text.
     pub sdl: String,
-    /// Applied only to a database without a schema: later changes of it are the user's.
+    /// Applied only to a database without a schema, so that the user's later changes are kept.
     pub only_first: bool,
     /// Schema coordinates at which it may break clients or lose data.
     pub accept: Vec<String>,

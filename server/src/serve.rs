@@ -1,6 +1,6 @@
 //! The server's lifecycle: bind, open the folder, serve, drain, close.
 //!
-//! Invariant: whatever ends it, nothing acknowledged is lost; the exit code says why it ended.
+//! Invariant: no acknowledged write is lost, however the server stops; the exit code gives the reason.
 
 use crate::disk_space;
 use crate::import::upload::upload;
@@ -46,10 +46,10 @@ pub const EXIT_AT_ONCE: i32 = 130;
 /// A hook that runs once the server answers, before its address is printed. `demo` loads its data here.
 pub type AfterStart = Box<dyn FnOnce(SocketAddr) -> Result<(), CliError> + Send>;
 
-/// Serves until a signal comes or the node stops.
+/// Serves until a signal arrives or the node stops.
 ///
 /// # Errors
-/// The address, the folder or the schema file; or why the node stopped.
+/// When the address, the folder or the schema file is unusable, or the node stops by itself.
 pub fn run(
     mut settings: Settings,
     schema: Option<SchemaFile>,
@@ -190,7 +190,7 @@ async fn serve_node(
             if settings.cluster.is_none() {
                 announce(address, settings)?;
             }
-            // A program that starts servers needs no advice.
+            // Skip the hints when another program started the server.
             if !settings.until_input_ends {
                 explain_empty(&url(address, settings), database).await;
             }
@@ -415,8 +415,8 @@ async fn explain_empty(url: &str, database: &Database) {
     }
 }
 
-/// Ends the process if a signal comes before the sender of `opened` is dropped; opening a folder survives a crash at any
-/// point. The default action would not do: the kernel withholds it from the first process of a container.
+/// Exits if a signal arrives before the sender of `opened` is dropped; opening a folder is crash-safe. The default
+/// action is not enough: the kernel does not apply it to a container's first process.
 async fn exit_on_signal(mut signals: ShutdownSignal, opened: oneshot::Receiver<()>) -> ShutdownSignal {
     tokio::select! {
         name = signals.next() => {
@@ -427,7 +427,7 @@ async fn exit_on_signal(mut signals: ShutdownSignal, opened: oneshot::Receiver<(
     }
 }
 
-/// Waits for a reason to stop, and after it for a second signal, which ends the process at once.
+/// Waits for a reason to stop, then for a second signal, which exits immediately.
 async fn supervise(node: Node, mut signals: ShutdownSignal, stop: watch::Sender<Option<StopReason>>) {
     let reason = tokio::select! {
         name = signals.next() => StopReason::Signal(name),

@@ -16,7 +16,7 @@ use vivarium_sql::port::{Options, Port};
 
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
-/// How long cancelled sessions may take to tell their clients.
+/// How long cancelled sessions may take to notify their clients.
 const ABORT_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Syntax trees are dropped by recursion. Only the pages that are touched take memory.
 const STACK_BYTES: usize = 16 << 20;
@@ -72,7 +72,7 @@ impl SqlListener {
         acceptor.port.stop();
         if timeout(self.settings.http.drain_max(), acceptor.threads.acquire_many(threads_max)).await.is_err() {
             acceptor.port.abort();
-            // What still runs then commits nothing, because the node closes.
+            // Statements that still run after that commit nothing, because the node closes.
             let _ = timeout(ABORT_WAIT_MAX, acceptor.threads.acquire_many(threads_max)).await;
         }
     }

@@ -4,10 +4,10 @@ use crate::check::Violation;
 use crate::history::End;
 use crate::workload::{Action, Reply};
 
-/// Codes that say that nothing was written, beside those that the model knows.
+/// Error codes that guarantee that nothing was written, besides those that the model predicts.
 const DEFINITE_FAILURES: [&str; 5] =
     ["TRANSACTION_CONFLICT", "UNIQUE_VIOLATION", "NOT_FOUND", "REFERENCE_VIOLATION", "PRECONDITION_FAILED"];
-/// Codes that say that the request itself is wrong: the workload makes none such.
+/// Error codes for a malformed request. The workloads never send one.
 const BAD_REQUESTS: [&str; 7] = [
     "GRAPHQL_PARSE_FAILED",
     "GRAPHQL_VALIDATION_FAILED",
@@ -18,7 +18,7 @@ const BAD_REQUESTS: [&str; 7] = [
     "INVALID_CURSOR",
 ];
 
-/// Codes that say that the schema does not allow it, or that data does not fit a schema: nothing was written.
+/// Error codes for a request or data that the schema rejects. Nothing was written.
 const SCHEMA_REFUSALS: [&str; 3] = ["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT", "SCHEMA_REFUSED"];
 
 /// The state of the responding node's disk.
@@ -26,26 +26,26 @@ const SCHEMA_REFUSALS: [&str; 3] = ["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT
 pub enum Disk {
     /// It has no faults.
     Sound,
-    /// It was given faults: errors are to be expected.
+    /// Faults were injected, so errors are expected.
     Faulty,
 }
 
-/// What an answer means.
+/// The interpretation of a response.
 #[derive(Clone, Debug)]
 pub struct Classification {
     /// How the call ended.
     pub end: End,
-    /// What such an answer proves by itself to be wrong.
+    /// A violation that this response proves by itself.
     pub violation: Option<Violation>,
 }
 
-/// True when a cursor was refused because its snapshot is no longer kept: the walk can only begin again.
+/// True if a cursor was rejected because its snapshot is no longer retained: the walk must restart.
 pub fn is_of_an_old_snapshot(reply: &Reply) -> bool {
     let old = |(code, message): &(String, String)| code == "INVALID_CURSOR" && message.contains("is gone");
     !reply.errors.is_empty() && reply.errors.iter().all(old)
 }
 
-/// True when the earlier version that an action names was refused. The checkers `stream` and `past` judge that.
+/// True if the earlier version that an action names was rejected. The checkers `stream` and `past` judge that.
 pub fn refuses_version(action: &Action, reply: &Reply) -> bool {
     // After a forced recovery, a lost version may be beyond the newest commit.
     let refuses = |(code, message): &(String, String)| {
@@ -54,7 +54,7 @@ pub fn refuses_version(action: &Action, reply: &Reply) -> bool {
     action.note_task().is_some_and(|task| task.past_version().is_some()) && reply.errors.iter().any(refuses)
 }
 
-/// Says what the answer to an action means.
+/// Classifies the response to an action.
 pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
     if codes.is_empty() {

@@ -9,14 +9,14 @@ use crate::trace;
 use crate::workload::{Action, Reply};
 use vivarium_schema::Request;
 
-/// What an audit asked, and was answered: mutations again that had no answer, under their keys, and reads.
+/// An audit's calls and responses: retries of unanswered mutations under their keys, and reads.
 pub type Answered = Vec<(Option<String>, Action, Reply)>;
 
 /// What an audit did.
 pub enum Audited {
-    /// All is well. What was asked meanwhile.
+    /// The audit passed. Holds the calls that it made.
     Sound(Answered),
-    /// The node was cut off meanwhile: nothing is known.
+    /// The node was cut off during the audit, so the result is unknown.
     Interrupted,
 }
 
@@ -67,8 +67,8 @@ pub async fn audit(
     Ok(Audited::Sound(repeated.into_iter().map(|(key, action, reply)| (Some(key), action, reply)).collect()))
 }
 
-/// An audit without versions: what was open is sent again, everything is read as clients read it, and what they know is
-/// checked together with that.
+/// An audit without versions: retries open calls, reads everything as a client would, and checks the results together
+/// with the clients' history.
 async fn audit_black_box(
     handle: &NodeHandle,
     known: &Expectations,
@@ -102,7 +102,7 @@ async fn audit_black_box(
     Ok(Audited::Sound(answered))
 }
 
-/// All that there is, and at which version; no state when what was read contradicts itself.
+/// Reads the complete state and its version; the state is absent if the read contradicts itself.
 async fn read_all(
     handle: &NodeHandle,
     interrupted: &impl Fn() -> bool,
@@ -133,7 +133,7 @@ async fn read_all(
     }
 }
 
-/// Sends mutations without an answer again, under their keys: what was done is answered with its first version.
+/// Retries unanswered mutations under their keys. One that had committed returns its original version.
 async fn repeat(
     handle: &NodeHandle,
     known: &Expectations,

@@ -7,7 +7,7 @@ use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What becomes of one message on its way.
+/// The fate of one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
     /// It arrives.
@@ -18,14 +18,14 @@ pub enum Delivery {
     Lost,
 }
 
-/// What becomes of one call.
+/// The fate of one call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallFate {
     /// Of the request.
     pub request: Delivery,
     /// Of its answer.
     pub answer: Delivery,
-    /// The request arrives once more, so much later.
+    /// The request arrives a second time, after this delay.
     pub again: Option<Duration>,
 }
 
@@ -45,7 +45,7 @@ impl Delivery {
 }
 
 impl CallFate {
-    /// All goes well.
+    /// No fault.
     pub const FAULTLESS: CallFate = CallFate { request: Delivery::OnTime, answer: Delivery::OnTime, again: None };
 }
 
@@ -101,7 +101,7 @@ impl ClientNetwork {
         self.calls = Calls::default();
     }
 
-    /// What becomes of a call that a client makes now.
+    /// Decides the fate of a call that a client makes now.
     pub fn fate(&mut self, client: u64, index: usize) -> CallFate {
         let mut fate = self.draw();
         for partition in self

@@ -3,7 +3,7 @@
 use crate::rng::Rng;
 use std::time::Duration;
 
-/// How often a client of several nodes tries a call again.
+/// The maximum number of attempts of a cluster client's call.
 pub const ATTEMPTS_MAX: u32 = 12;
 
 /// How a client of several nodes behaves.
@@ -12,7 +12,7 @@ pub struct ClientPolicy {
     rng: Rng,
     /// How many nodes there are.
     nodes: u64,
-    /// The node that it speaks to, from 0.
+    /// The node that it is connected to, from 0.
     at: usize,
 }
 
@@ -24,7 +24,7 @@ impl ClientPolicy {
         ClientPolicy { rng, nodes, at }
     }
 
-    /// Those of the same client once more, perhaps at another node.
+    /// The policy of a second instance of the same client, possibly at another node.
     pub fn twin(&mut self) -> ClientPolicy {
         let rng = Rng::stream(self.rng.next(), "twin");
         ClientPolicy { rng, nodes: self.nodes, at: self.rng.below(self.nodes) as usize }
@@ -38,17 +38,17 @@ impl ClientPolicy {
         self.at
     }
 
-    /// Goes to any node, perhaps the same.
+    /// Switches to a random node, possibly the same.
     pub fn move_on(&mut self) {
         self.at = self.rng.below(self.nodes) as usize;
     }
 
-    /// How long it waits for an answer.
+    /// The timeout for a response.
     pub fn patience(&mut self) -> Duration {
         Duration::from_millis(self.rng.spread(100, 40_000))
     }
 
-    /// Goes to another node. How long it waits before.
+    /// Switches to another node, and returns the delay before the next attempt.
     pub fn fail_over(&mut self) -> Duration {
         self.move_on();
         Duration::from_millis(self.rng.spread(1, 1000))

@@ -161,7 +161,7 @@ impl Run {
     fn lose_volume(&mut self, index: usize, downtime: Duration) {
         if let Some(Identity { epoch, .. }) = self.hosts[index].identity() {
             let holders = self.identities().len();
-            // Nothing can remember a cluster all of whose volumes are lost. One loss must never be enough, though.
+            // A cluster that has lost all its volumes leaves no trace. But a single loss must never be enough for that.
             if holders == 1 && self.ledger.served.is_some() && self.ledger.damaged == Some(epoch) {
                 return;
             }
@@ -187,7 +187,7 @@ impl Run {
         }
     }
 
-    /// Deletes all volumes, as an operator would, if the cluster is stuck for a reason that it cannot mend.
+    /// Deletes all volumes, as an operator would, if the cluster is stuck and cannot repair itself.
     async fn start_over(&mut self) -> Result<(), Violation> {
         if self.ledger.may_lack_quorum && !self.identities().is_empty() {
             sometimes("new nodes wait for a cluster that has lost its quorum");
@@ -209,7 +209,7 @@ impl Run {
         }
     }
 
-    /// Every node has the write that was acknowledged before, or else takes one now.
+    /// Checks that every node has the previously acknowledged write, or else accepts one now.
     async fn audit(&mut self) -> Result<(), Violation> {
         if !self.ledger.is_declared {
             self.declare().await;

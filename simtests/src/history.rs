@@ -1,13 +1,13 @@
-//! Every call of a run: what was asked, when, and how it ended. All that the checkers know of the outside.
+//! Every call of a run: its request, timing and outcome. This is the checkers' only external view.
 //!
-//! A call ends once. One that was cut off ends as lost: it may or may not have been done.
+//! A call ends once. One that was cut off ends as lost: it may or may not have been applied.
 
 use crate::workload::access::{self, Grant};
 use crate::workload::{Action, Freshness, ReadOptions, Reply, Step};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A place in a run.
+/// A point in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Moment {
     /// Operations recorded so far, on all disks.
@@ -24,15 +24,15 @@ pub struct Moment {
 pub enum End {
     /// Not yet.
     Open,
-    /// Done: the answer, without errors.
+    /// Succeeded, with a response that has no errors.
     Done {
         /// Its `data`.
         reply: Reply,
-        /// What was read, or committed; absent where the run forgets what the product says of versions.
+        /// The version that was read or committed; absent if the run discards versions.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         version: Option<u64>,
     },
-    /// Surely not done.
+    /// Definitely not applied.
     Refused(Reply),
     /// The outcome is unknown.
     Lost(String),
@@ -54,12 +54,12 @@ pub struct Call {
     pub client: u64,
     /// The idempotency key of a mutation.
     pub key: Option<String>,
-    /// How new its answer has to be.
+    /// The requested freshness.
     #[serde(default, skip_serializing_if = "ReadOptions::is_silent")]
     pub asked: ReadOptions,
-    /// What was asked.
+    /// The request.
     pub action: Action,
-    /// When it was asked.
+    /// When it was sent.
     pub begun: Moment,
     /// When it ended.
     pub ended: Option<Moment>,
@@ -98,9 +98,9 @@ pub struct Expectations {
     pub committed: BTreeMap<u64, (String, Action)>,
     /// The newest version acknowledged to any client.
     pub acknowledged: u64,
-    /// Mutations that were begun and not answered: each may be there, whole, or not.
+    /// Mutations that were sent and not answered: each may be fully applied or absent.
     pub open: Vec<(String, Action)>,
-    /// All calls as they stood then, where versions are forgotten: the fields above but `open` say nothing.
+    /// In a run that discards versions: all calls as of that moment. Of the fields above, only `open` then applies.
     pub past: Option<Box<History>>,
 }
 
@@ -113,7 +113,7 @@ impl Expectations {
 }
 
 impl History {
-    /// The next place in the order of begins and ends.
+    /// The next position in the order of begins and ends.
     pub fn moment(&mut self, stamp: u64, micros: u64) -> Moment {
         self.order += 1;
         Moment { stamp, order: self.order, micros }
@@ -178,12 +178,12 @@ impl History {
         call.end = if self.forgets_versions { end.without_version() } else { end };
     }
 
-    /// From now on only what a client sees is noted, and no version that the product states.
+    /// From now on only what a client sees is recorded, without the versions that the product reports.
     pub fn forget_versions(&mut self) {
         self.forgets_versions = true;
     }
 
-    /// True when versions were forgotten: then nothing can be checked that trusts them.
+    /// True if versions were discarded, so checkers that trust them cannot run.
     pub fn is_black_box(&self) -> bool {
         self.forgets_versions
     }
@@ -197,7 +197,7 @@ impl History {
     /// Reads what [`History::print`] wrote.
     ///
     /// # Errors
-    /// The first line that is no call.
+    /// The first line that is not a valid call.
     pub fn parse(text: &str) -> Result<History, String> {
         let mut history = History::default();
         for (number, line) in text.lines().enumerate() {
@@ -219,7 +219,7 @@ impl History {
         self.calls.iter().filter(|call| matches!(call.end, End::Done { .. }) && call.client > 0).count() as u64
     }
 
-    /// How often each kind of operation ended how: what the workload is made of, without values.
+    /// Counts calls by kind of operation and outcome, ignoring values.
     pub fn kinds(&self) -> BTreeMap<String, u64> {
         let mut kinds = BTreeMap::new();
         for call in self.calls.iter().filter(|call| call.client > 0) {
@@ -233,10 +233,10 @@ impl History {
         kinds
     }
 
-    /// Takes back what was answered by nodes that are lost permanently: all that is newer than `kept`, and refusals that may
-    /// rest on it. What was asked may still be done, or not, like anything else without an answer.
+    /// Revokes the responses of permanently lost nodes: all that are newer than `kept`, and rejections that may depend
+    /// on those. These calls then have an unknown outcome, like any unanswered call.
     pub fn give_up_after(&mut self, kept: u64) -> u64 {
-        // What names no version may be anything.
+        // A response without a version may be newer.
         let is_newer = |version: Option<u64>| version.is_none_or(|version| version > kept);
         let newer = |call: &&Call| matches!(call.end, End::Done { version, .. } if is_newer(version));
         let since = self.calls.iter().filter(newer).map(|call| call.begun.order).min();
@@ -276,7 +276,7 @@ impl History {
                         }
                     }
                 }
-                // The harness repeats after a restart, when no other attempt can still be under way.
+                // The harness retries after a restart, when no other attempt can still be in flight.
                 (End::Refused(_), Some(_), Some(key)) if call.client == 0 => {
                     open.remove(key);
                 }
@@ -293,7 +293,7 @@ impl History {
         known
     }
 
-    /// The calls as they stood at a moment: what ended later was open then.
+    /// The calls as of a moment: those that ended later count as open.
     fn until(&self, stamp: u64) -> History {
         let begun = self.calls.iter().filter(|call| call.begun.stamp <= stamp);
         let as_then = |call: &Call| match call.ended.filter(|ended| ended.stamp <= stamp) {

@@ -1,6 +1,7 @@
 //! Deterministic simulation testing of whole nodes and clusters. See docs/internals/simulation.md.
 //!
-//! The driver is plain; everything that runs a node exists only under `--cfg madsim`, one process per seed.
+//! The driver is an ordinary program; everything that runs a node exists only under `--cfg madsim`, one process per
+//! seed.
 
 pub mod answer;
 #[cfg(madsim)]

@@ -76,26 +76,26 @@ pub struct Machine {
 /// The folder of a node's store.
 const STORE: &str = "store";
 
-/// A table that is damaged: no table ever changes, so that what it holds tells it from all others.
+/// A damaged table. Tables are immutable, so its contents identify it.
 struct RottenTable {
     bytes: Vec<u8>,
     /// The file, while the machine is on.
     ino: Option<Ino>,
 }
 
-/// What became of a start.
+/// The outcome of a start.
 pub enum StartOutcome {
     /// Nothing yet.
     Pending,
     /// The node serves.
     Open(NodeHandle),
-    /// The power went meanwhile.
+    /// The power failed during the start.
     Cut,
     /// A fault made it fail.
     Failed,
 }
 
-/// A start that is under way.
+/// A start in progress.
 pub struct PendingStart {
     drive: Drive,
     opened: oneshot::Receiver<Result<NodeHandle, String>>,
@@ -128,7 +128,7 @@ impl Machine {
         }
     }
 
-    /// What its events in the trace are about.
+    /// Its name in trace events.
     pub fn name(&self) -> String {
         format!("n{}", self.config.number)
     }
@@ -187,14 +187,14 @@ impl Machine {
         self.skew_micros + (seconds * ppm as f64) as i64
     }
 
-    /// Lets its wall clock gain so many microseconds in a second from now on.
+    /// Makes its wall clock gain `ppm` microseconds per second from now on.
     pub fn drift(&mut self, ppm: i64) {
         self.skew_micros = self.skew_micros();
         self.drift = (ppm, Duration::from_micros(trace::micros()));
         self.stats.clocks += 1;
     }
 
-    /// True when its wall clock does not run as it should.
+    /// True if its wall clock runs at the wrong rate.
     pub fn is_drifting(&self) -> bool {
         self.drift.0 != 0
     }
@@ -215,7 +215,7 @@ impl Machine {
         self.is_paused
     }
 
-    /// Lets its process go on.
+    /// Resumes its process.
     pub fn resume(&mut self) {
         if std::mem::take(&mut self.is_paused) {
             trace::event(&self.name(), "goes on", &[]);
@@ -315,7 +315,7 @@ impl Machine {
 
     /// Crashes: by a power failure under a policy, or by a kill that keeps the page cache.
     pub fn crash(&mut self, power: Option<Policy>) {
-        // The simulator would drop what a paused process holds while it looks at it.
+        // Resume first: the simulator would drop a paused process's state while it is still using it.
         self.resume();
         let Some(drive) = self.drive.take() else { return };
         if let Some(monitor) = &self.config.monitor {
@@ -348,7 +348,7 @@ impl Machine {
         self.generation += 1;
     }
 
-    /// Damages its disk while it is down, if there is what is meant.
+    /// Damages its disk while it is down, if the target of the damage exists.
     pub fn rot(&mut self, damage: Damage) {
         assert!(self.drive.is_none(), "a disk rots while the machine is down");
         let mut image = self.disk.image(Policy::KEEP, &mut self.images);
@@ -409,12 +409,12 @@ impl Machine {
         })
     }
 
-    /// True when its node, which is up, knows others: they replace a store that it cannot read.
+    /// True if its running node has peers, from which an unreadable store can be replaced.
     pub fn knows_others(&self) -> bool {
         self.drive.is_some_and(|drive| drive.root_file("peers").starts_with(b"node "))
     }
 
-    /// Deletes its store while it is down, as an operator would: its node gets all of it back from its log or from others.
+    /// Deletes its store while it is down, as an operator would: its node rebuilds it from its log or from peers.
     pub fn delete_store(&mut self) {
         assert!(self.drive.is_none(), "a store is deleted while the machine is down");
         trace::event(&self.name(), "store is deleted", &[]);
@@ -455,7 +455,7 @@ impl Machine {
         }
     }
 
-    /// Closes its node cleanly; the power goes right afterwards and takes all that is not durable.
+    /// Closes its node cleanly, then cuts the power, which discards everything that is not durable.
     ///
     /// # Errors
     /// When the node does not close.
@@ -470,10 +470,10 @@ impl Machine {
         Ok(())
     }
 
-    /// A node that nothing is asked of holds no more than it needs.
+    /// Checks that an idle node holds no more resources than it needs.
     ///
     /// # Errors
-    /// What there is too much of, or no answer.
+    /// A resource exceeds its limit, or the node does not respond.
     pub async fn check_resources(&self, handle: &NodeHandle) -> Result<(), Violation> {
         let snapshots = handle.snapshots().await;
         let snapshots = snapshots.ok_or_else(|| Violation::new("liveness", "hangs", "snapshots are not counted"))?;
@@ -489,7 +489,7 @@ impl Machine {
         muted_checkers::unless_muted(resources::check(&self.name(), &resources)).map(|_| ())
     }
 
-    /// Every change below the folder went through the record, and nothing that the model does not know.
+    /// Checks that every change below the folder was recorded, and that all are of kinds that the model supports.
     ///
     /// # Errors
     /// The first difference.
@@ -509,10 +509,10 @@ impl Machine {
 }
 
 impl PendingStart {
-    /// What has become of the start.
+    /// Polls the outcome of the start.
     ///
     /// # Errors
-    /// When the node refuses to open without a reason that the harness gave it.
+    /// If the node fails to open without an injected fault to explain it.
     pub fn poll(&mut self) -> Result<StartOutcome, Violation> {
         if self.drive.is_cut() {
             return Ok(StartOutcome::Cut);

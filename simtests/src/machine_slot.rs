@@ -14,17 +14,17 @@ use crate::trace;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// What a node says that ends because it was removed.
+/// The stop reason of a node that was removed.
 const REMOVED: &str = "this node was removed from its cluster";
 /// Part of the stop reason of a node whose folder was restored.
 const OLDER_COPY: &str = "older copy of the folder";
-/// After this a node that closes hangs.
+/// After this time a closing node counts as hung.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(90);
 /// Unread table corruption is repaired after this multiple of the machine's downtime.
 const REPAIRED_AFTER: u32 = 12;
-/// So soon after an fsync failed a node has stopped.
+/// A node must stop within this time after a failed fsync.
 const STOP_TIME_MAX: Duration = Duration::from_secs(1);
-/// A clock that runs wrong goes on in steps of so much time.
+/// The interval at which a drifting clock is adjusted.
 const DRIFT_EVERY: Duration = Duration::from_millis(100);
 /// Longer than any run.
 const FOR_EVER: Duration = Duration::from_secs(1 << 30);
@@ -38,13 +38,13 @@ pub struct PlannedCrash {
     pub down: Duration,
 }
 
-/// What a machine does.
+/// The state of a machine.
 pub enum State {
     /// Not started; available for a join.
     Spare,
     /// Off until [`MachineSlot::power_on`].
     PoweredOff,
-    /// Nothing, until a virtual time.
+    /// Down until this virtual time.
     Down(Duration),
     /// Its node opens.
     Opening(PendingStart),
@@ -54,22 +54,22 @@ pub enum State {
     Closing {
         /// The answer.
         closed: oneshot::Receiver<Option<Result<(), String>>>,
-        /// When it was asked.
+        /// When closing was requested.
         since: Duration,
         /// For how long it stays down.
         down: Duration,
     },
 }
 
-/// A machine's place in a cluster.
+/// A machine's slot in a cluster.
 pub struct MachineSlot {
     /// The machine.
     pub machine: Machine,
-    /// What it does.
+    /// Its state.
     pub state: State,
     /// Its removal was requested, so its node may stop once it learns of that.
     pub is_leaving: bool,
-    /// It comes back with what it had before its cluster was recovered without it: clients do not know it.
+    /// It has returned with data from before a forced recovery that excluded it. Clients do not use it.
     pub is_stale: bool,
     /// How its node restarts: a joiner repeats its join.
     origin: Option<Start>,
@@ -80,13 +80,13 @@ pub struct MachineSlot {
     paused_until: Option<Duration>,
     /// Its disk may fail until then. Then, or as soon as its node has stopped for that, it crashes as planned.
     disk_fault: Option<(Duration, PlannedCrash)>,
-    /// What is damaged on its disk when it falls.
+    /// The damage to apply to its disk when it crashes.
     rots: Option<Damage>,
     /// When the operator deletes a corrupt store, unless the node stops before.
     repair_at: Option<Duration>,
     /// Since when an fsync of its log or its store has failed in this boot.
     sync_failed_at: Option<Duration>,
-    /// When its clock, which runs wrong, is set again.
+    /// When its drifting clock is adjusted next.
     drifts_at: Duration,
 }
 
@@ -122,7 +122,7 @@ impl MachineSlot {
         }
     }
 
-    /// What it does, in a word.
+    /// The name of its state.
     pub fn state_name(&self) -> &'static str {
         match self.state {
             State::Spare => "spare",
@@ -146,7 +146,7 @@ impl MachineSlot {
         Ok(())
     }
 
-    /// Starts its node as a member on what it has.
+    /// Restarts its node as a member, on its existing disk.
     ///
     /// # Errors
     /// As [`MachineSlot::start`].
@@ -173,17 +173,17 @@ impl MachineSlot {
         self.state = State::PoweredOff;
     }
 
-    /// Gives its power back; it goes on with what it has.
+    /// Restores its power; it restarts on its existing disk.
     pub fn power_on(&mut self) {
         self.state = State::Down(now());
     }
 
-    /// True when its power was taken.
+    /// True if its power is cut.
     pub fn is_powered_off(&self) -> bool {
         matches!(self.state, State::PoweredOff)
     }
 
-    /// Its node does not go after all.
+    /// Cancels the removal of its node.
     pub fn cancel_removal(&mut self) {
         self.is_leaving = false;
         if self.is_powered_off() {
@@ -232,7 +232,7 @@ impl MachineSlot {
         usize::try_from(self.machine.number() - 1).expect("machines are few")
     }
 
-    /// Lets the machine crash after so many changes of its disk, or at once.
+    /// Crashes the machine after `after_changes` disk changes, or immediately.
     pub fn schedule_crash(&mut self, planned_crash: PlannedCrash, after_changes: u64) {
         let Some(drive) = self.machine.drive() else { return };
         self.resume();
@@ -263,7 +263,7 @@ impl MachineSlot {
         }
     }
 
-    /// Lets its disk fail for some time, see [`Machine::arm`]; then, or as soon as its node stops, crashes it.
+    /// Makes its disk fail for some time (see [`Machine::arm`]), then crashes it; earlier if its node stops.
     pub fn fail_disk(&mut self, fault: NodeFault, time: Duration, planned_crash: PlannedCrash) {
         if self.disk_fault.is_none() && self.machine.drive().is_some_and(|drive| !drive.is_cut()) {
             self.machine.arm(fault);
@@ -271,7 +271,7 @@ impl MachineSlot {
         }
     }
 
-    /// Faults of its disk that fired in this boot: its node may stop for them.
+    /// Whether a disk fault fired in this boot, which allows its node to stop.
     fn has_failed(&self) -> bool {
         self.machine.drive().is_some_and(|drive| drive.fired() > 0)
     }
@@ -281,8 +281,8 @@ impl MachineSlot {
         self.machine.has_rotten_tables() && !self.machine.knows_others()
     }
 
-    /// The operator's repair of a store whose corruption is latent, or that no peer can replace: the node is killed, and
-    /// begins again without it.
+    /// The operator's repair of a store whose corruption is latent, or that no peer can replace: the node is killed and
+    /// restarted without the store.
     fn repair(&mut self, shared: &Shared) {
         self.repair_at = None;
         if self.machine.has_rotten_tables() {
@@ -369,10 +369,10 @@ impl MachineSlot {
         self.repair(shared);
     }
 
-    /// Goes on to what comes next.
+    /// Advances the machine's state.
     ///
     /// # Errors
-    /// When the node did what it may not do: stop by itself, refuse to open or to close.
+    /// If the node stops by itself, or fails to open or to close, without a valid reason.
     pub fn poll(&mut self, shared: &Shared) -> Result<(), Violation> {
         let name = self.machine.name();
         if self.machine.drive().is_some_and(|drive| drive.is_cut()) {
@@ -446,7 +446,7 @@ impl MachineSlot {
                 {
                     self.repair(shared);
                 }
-                // It stops as well as it can.
+                // It shuts down on a best-effort basis.
                 Ok(Some(Err(_)) | None) | Err(oneshot::error::TryRecvError::Closed) if has_failed => {
                     self.end_disk_fault(shared);
                 }
@@ -464,7 +464,7 @@ impl MachineSlot {
     }
 }
 
-/// What was on a disk at a moment, from the records of its machine's lives.
+/// A disk's contents at a moment, from the recordings of its machine's boots.
 pub fn disk_at(recordings: &[Recording], moment: u64) -> Disk {
     let Some(generation) = recordings.iter().rev().find(|generation| generation.began <= moment) else {
         return Disk::default();

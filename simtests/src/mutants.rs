@@ -8,7 +8,7 @@ use serde::Deserialize;
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Mutant {
-    /// What its site in the product is called.
+    /// The name of its site in the product.
     pub id: String,
     /// What goes wrong.
     pub what: String,
@@ -20,10 +20,10 @@ pub struct Mutant {
     /// Crash images after each run, where it takes many to catch it.
     #[serde(default)]
     pub images: Option<u64>,
-    /// Its runs forget the versions that answers name.
+    /// Its runs discard the versions in responses.
     #[serde(default)]
     pub black_box: bool,
-    /// What catches it is that two processes run one seed differently.
+    /// It is caught when two processes run one seed differently.
     #[serde(default)]
     pub twice: bool,
     /// The only checker that may detect it.
@@ -35,14 +35,14 @@ pub struct Mutant {
 }
 
 impl Mutant {
-    /// What its runs are drawn from.
+    /// The options from which its plans are generated.
     pub fn options(&self, time_s: u64, images: u64) -> RunOptions {
         let (profile, workload, mutants) = (self.profile, Some(self.workload), vec![self.id.clone()]);
         let (images, black_box) = (self.images.unwrap_or(images), self.black_box);
         RunOptions { profile, workload, time_s, mutants, images, black_box }
     }
 
-    /// Its name, and where its runs take place: it may be listed for several places.
+    /// Its name with its profile and workload, since one bug may be listed several times.
     pub fn label(&self) -> String {
         let workload =
             if self.workload == Workload::Mixed { String::new() } else { format!(" {}", self.workload.word()) };

@@ -1,4 +1,4 @@
-//! The network between the machines of a cluster: which links are cut, and what becomes of Raft messages on the others.
+//! The network between the machines of a cluster: which links are cut, and the faults of Raft messages on the others.
 
 use crate::nemesis::partition::Link;
 use crate::plan::Messages;
@@ -30,7 +30,7 @@ struct MessageFaults {
 }
 
 impl Network {
-    /// The network of these machines. Node numbers are their places plus one.
+    /// The network of these machines. Node numbers are their indexes plus one.
     pub fn new(machines: Vec<NodeId>, seed: u64) -> Network {
         let rng = Rng::stream(seed, "net");
         let message_faults = Arc::new(Mutex::new(MessageFaults { messages: Messages::default(), rng, faulted: 0 }));
@@ -39,7 +39,7 @@ impl Network {
         Network { machines, partitions: BTreeMap::new(), split: 0, cut: BTreeSet::new(), message_faults }
     }
 
-    /// What becomes of messages from now on.
+    /// Sets the message fault rates from now on.
     pub fn set_messages(&self, messages: Messages) {
         locked(&self.message_faults).messages = messages;
     }
@@ -58,7 +58,7 @@ impl Network {
         self.split
     }
 
-    /// True when nothing that others say reaches a machine.
+    /// True if no message from another machine reaches this one.
     pub fn is_deaf(&self, index: usize) -> bool {
         (0..self.machines.len()).filter(|from| *from != index).all(|from| self.cut.contains(&(from, index)))
     }
@@ -71,7 +71,7 @@ impl Network {
         }
     }
 
-    /// Ends all partitions, and lets all messages go their way.
+    /// Ends all partitions and all message faults.
     pub fn heal(&mut self) {
         self.partitions.clear();
         self.apply();

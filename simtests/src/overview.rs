@@ -80,7 +80,7 @@ fn grants(past: &History) -> Vec<Action> {
     reads.chain([access::Task::List]).map(Action::Access).collect()
 }
 
-/// Every tenant that was worked on.
+/// Reads of every tenant that was used.
 fn tenants(past: &History) -> Vec<Action> {
     let tenant = |call: &Call| match &call.action {
         Action::Import(task) => Some(task.tenant),

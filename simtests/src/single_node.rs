@@ -1,4 +1,4 @@
-//! A run of one machine: one fault after the other, and after each start an audit of everything that is there.
+//! A run of one machine: one fault at a time, with a full audit after each start.
 
 use crate::audit::{Audited, audit};
 use crate::check::{Violation, muted_checkers, oracles};
@@ -23,15 +23,15 @@ use tokio::sync::oneshot;
 
 /// How often the supervisor polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// How often when there is nothing to be met.
+/// The poll interval while no fault is pending.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A fault that has not fired after this time is forced or dropped.
 const FAULT_TIME_MAX: Duration = Duration::from_secs(2);
-/// After this a start, a stop or the rest of the workload hangs.
+/// After this time a start, a stop or the rest of the workload counts as hung.
 const HANG_TIMEOUT: Duration = Duration::from_secs(120);
-/// Faults with a shorter wait are already there when the node opens.
+/// Faults with a shorter wait are armed before the node opens.
 const EARLY_MS: u64 = 10;
-/// StartOptions again and again without an end would hide a hang.
+/// The maximum number of starts: restarting without limit would hide a hang.
 const STARTS_MAX: usize = 100;
 
 /// A run of one machine.
@@ -46,7 +46,7 @@ pub struct SingleNode {
     images: u64,
 }
 
-/// Runs a plan below `base`, an empty folder on a tmpfs. The statistics are filled in as far as it came.
+/// Runs a plan below `base`, an empty folder on a tmpfs. The statistics are filled in even if the run fails.
 ///
 /// # Errors
 /// The first violation.
@@ -160,7 +160,7 @@ impl SingleNode {
         let early =
             scheduled.wait_ms < EARLY_MS && !matches!(scheduled.fault, NodeFault::Clock { .. } | NodeFault::Close);
         if early {
-            // The fault is there from the first file call of the next start.
+            // The fault is armed from the first file call of the next start.
             self.crash(None);
             let handle = self.start_until_open(Some(&scheduled)).await?;
             return self.restart_after(handle, scheduled.fault).await;
@@ -207,7 +207,7 @@ impl SingleNode {
         self.start_until_open(None).await
     }
 
-    /// After a failed fsync the page cache is not what the disk holds: to acknowledge anything more is to lie.
+    /// After a failed fsync the page cache differs from the disk, so the node must not acknowledge anything more.
     async fn check_stopped(&self, handle: &NodeHandle) -> Result<(), Violation> {
         if self.machine.drive().is_none_or(|drive| drive.failed_syncs() == 0) || handle.stopped().is_some() {
             return Ok(());
@@ -279,7 +279,7 @@ impl SingleNode {
         Ok(())
     }
 
-    /// Opens and audits crash images at many places of the record: what a power failure there would have left.
+    /// Opens and audits crash images at many positions of the recording: what a power failure there would have left.
     async fn audit_images(&mut self) -> Result<(), Violation> {
         let recordings = std::mem::take(&mut self.machine.recordings);
         let total: u64 = recordings.iter().map(|recording| recording.ops.len() as u64).sum();

@@ -1,6 +1,6 @@
 //! The timeline of a run, for reports: machine states, leaders, faults, and the node of each call.
 //!
-//! Beside the trace and no part of its hash; kept only in a process that was asked for it.
+//! It is separate from the trace and not part of its hash, and is recorded only on request.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -15,7 +15,7 @@ const EVENTS_MAX: usize = 200_000;
 pub struct Timeline {
     /// In the order of time.
     pub events: Vec<TimelineEvent>,
-    /// Through which node each call went, by its place in the history.
+    /// The node that each call went to, by the call's index in the history.
     pub nodes_of_calls: BTreeMap<usize, u64>,
 }
 
@@ -38,13 +38,13 @@ pub enum EventKind {
         /// Which.
         name: String,
     },
-    /// A machine goes over to another state.
+    /// A machine changes state.
     Machine {
         /// Its number, from 1.
         node: u64,
         /// The state.
         state: State,
-        /// Why, if there is more to say.
+        /// The reason, if any.
         why: String,
     },
     /// A node's status changed.
@@ -67,28 +67,28 @@ pub enum EventKind {
         /// The version.
         version: u32,
     },
-    /// Something goes wrong.
+    /// A fault.
     Fault {
-        /// As the plan says it.
+        /// The fault as the plan specifies it.
         what: Value,
         /// The leader at that time, which the target may refer to.
         leader: Option<u64>,
-        /// When it ends by itself; a single moment when it is the time at which it began.
+        /// When it ends by itself; equal to its start time if it is instantaneous.
         until: u64,
     },
-    /// Other links are cut than before.
+    /// The set of cut links changes.
     Links {
         /// From node to node, one way.
         cut: Vec<(u64, u64)>,
     },
-    /// What all disks held at an earlier moment is opened and audited.
+    /// The crash images of an earlier moment are opened and audited.
     Image {
         /// The moment, as operations recorded so far.
         stamp: u64,
     },
 }
 
-/// What a machine does.
+/// The state of a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {
@@ -104,7 +104,7 @@ pub enum State {
     Paused,
 }
 
-/// A record that is being made, and what is known of each node so that only changes are kept.
+/// A recording in progress, with each node's last state so that only changes are stored.
 #[derive(Default)]
 struct Recorder {
     timeline: Timeline,
@@ -143,7 +143,7 @@ impl Recorder {
         }
     }
 
-    /// Adds what is said of a node, unless the same was said last.
+    /// Adds an event about a node, unless it equals the previous one.
     fn change(&mut self, (node, aspect): (u64, &'static str), event: TimelineEvent) {
         if self.last.get(&(node, aspect)) != Some(&event.what) {
             self.last.insert((node, aspect), event.what.clone());
@@ -180,7 +180,7 @@ pub fn pause(node: u64) {
     machine(node, State::Paused, "");
 }
 
-/// Notes that a machine goes on with what it did before.
+/// Records that a machine returns to its state before the pause.
 pub fn resume(node: u64) {
     let micros = crate::trace::micros();
     with(|recorder| {
@@ -201,14 +201,14 @@ pub fn schema(node: u64, version: u32) {
     change(node, "schema", EventKind::Schema { node, version });
 }
 
-/// Notes that something goes wrong for so many virtual microseconds, while the machine at this place leads.
+/// Records a fault that lasts `lasts_micros` virtual microseconds, while the machine at index `leader` leads.
 pub fn fault(what: &impl Serialize, leader: Option<usize>, lasts_micros: u64) {
     let until = crate::trace::micros().saturating_add(lasts_micros);
     let leader = leader.map(|place| place as u64 + 1);
     add(EventKind::Fault { what: serde_json::to_value(what).unwrap_or(Value::Null), leader, until });
 }
 
-/// Notes all links that are cut from now on, by the places of their machines from 0.
+/// Records all links that are cut from now on, by machine index.
 pub fn links(cut: impl IntoIterator<Item = (usize, usize)>) {
     let cut = cut.into_iter().map(|(from, to)| (from as u64 + 1, to as u64 + 1)).collect();
     add(EventKind::Links { cut });

@@ -52,7 +52,7 @@ pub fn event(subject: &str, what: &str, bytes: &[u8]) {
     }
 }
 
-/// The last events but those of the disk.
+/// The last events, except disk events.
 pub fn last() -> Vec<String> {
     let guard = TRACE.lock().unwrap_or_else(PoisonError::into_inner);
     guard.as_ref().map(|trace| trace.last.iter().cloned().collect()).unwrap_or_default()

@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "verdict")]
 pub enum Verdict {
-    /// Everything held, and enough was met.
+    /// All checks passed, and the run exercised enough.
     Pass,
-    /// Something did not hold.
+    /// A check failed.
     Fail {
         /// What.
         violation: Violation,
     },
-    /// Too little happened for a proof.
+    /// The run exercised too little to prove anything.
     Invalid {
         /// What was missing.
         reason: String,
@@ -44,7 +44,7 @@ impl Verdict {
 pub struct RunStats {
     /// Calls of clients that were answered.
     pub acknowledged: u64,
-    /// Times the power went.
+    /// The number of power failures.
     pub power_cuts: u64,
     /// Times the process was killed.
     pub kills: u64,
@@ -65,7 +65,7 @@ pub struct RunStats {
     /// Times that a process was paused.
     #[serde(default)]
     pub pauses: u64,
-    /// Times that a wall clock began to be wrong in another way.
+    /// Times that a wall clock's skew or drift changed.
     #[serde(default)]
     pub clocks: u64,
     /// Calls between clients and nodes that were lost, delayed or duplicated.
@@ -77,7 +77,7 @@ pub struct RunStats {
     /// Times that a log was damaged or lost.
     #[serde(default)]
     pub logs_lost: u64,
-    /// Times that a minority was left broken, and the others did without it.
+    /// Times that a minority was left broken while the others continued.
     #[serde(default)]
     #[serde(rename = "cores")]
     pub broken_minorities: u64,
@@ -87,7 +87,7 @@ pub struct RunStats {
     /// Terms in which a node of a cluster led.
     #[serde(default)]
     pub terms: u64,
-    /// How often each kind of operation ended how, see [`crate::history::History::kinds`].
+    /// The count of each kind of operation and outcome, see [`crate::history::History::kinds`].
     #[serde(default)]
     pub kinds: BTreeMap<String, u64>,
 }
@@ -99,12 +99,12 @@ impl RunStats {
     }
 }
 
-/// One line of output: all about one run.
+/// The result of one run, printed as one line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// Its seed.
     pub seed: u64,
-    /// Its end.
+    /// Its verdict.
     #[serde(flatten)]
     pub verdict: Verdict,
     /// Its statistics.
@@ -116,10 +116,10 @@ pub struct Report {
     pub events: u64,
     /// Virtual milliseconds.
     pub virtual_ms: u64,
-    /// Milliseconds on the wall, filled in by the driver.
+    /// Wall-clock milliseconds, filled in by the driver.
     #[serde(default)]
     pub wall_ms: u64,
-    /// What muted checkers found, each its first.
+    /// The first finding of each muted checker.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub noted: Vec<Violation>,
     /// The last events of the node and its faults, when the run failed.

@@ -19,12 +19,12 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 use vivarium_storage::runtime;
 
-/// No run takes so long in virtual time: one that does will never end.
+/// A run that exceeds this virtual time counts as hung.
 const VIRTUAL_TIME_MAX: Duration = Duration::from_secs(3600);
-/// Where runs keep their disks: a tmpfs, so that the kernel adds no pace of its own.
+/// Where runs keep their disks: a tmpfs, so that disk speed has no effect.
 const DISKS: &str = "/dev/shm";
 
-/// What the product says while a trace is printed.
+/// The product's log filter while a trace is printed.
 const LOG: &str = "warn,raft=debug,vivarium_consensus=debug,vivarium_schema=debug,vivarium_storage=debug";
 
 static PANIC: Mutex<Option<String>> = Mutex::new(None);
@@ -35,9 +35,9 @@ static STATS: Mutex<Option<RunStats>> = Mutex::new(None);
 pub struct Outputs {
     /// Each event is a line on standard output.
     pub trace: bool,
-    /// Takes all calls.
+    /// The file for all calls.
     pub history: Option<PathBuf>,
-    /// Takes what happened, as data.
+    /// The file for the timeline.
     pub timeline: Option<PathBuf>,
 }
 
@@ -57,12 +57,12 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
         }
     }));
     if print_trace {
-        // The product's own words go between the events. They are not part of the trace.
+        // The product's log lines are printed between the events. They are not part of the trace.
         let log = tracing_subscriber::fmt().with_timer(VirtualTime).with_ansi(false);
         log.with_env_filter(EnvFilter::new(LOG)).init();
     }
     let base = PathBuf::from(DISKS).join(format!("vivarium-sim-{}", std::process::id()));
-    // A worker that was killed left its disks, and its number is ours now.
+    // A killed worker with the same process id may have left its disks behind.
     let _ = std::fs::remove_dir_all(&base);
     trace::begin(print_trace, &base);
     if outputs.timeline.is_some() {
@@ -119,7 +119,7 @@ fn canary(plan: &Plan) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Log lines say the virtual time.
+/// Timestamps log lines with the virtual time.
 struct VirtualTime;
 
 impl FormatTime for VirtualTime {

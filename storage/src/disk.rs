@@ -7,10 +7,10 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Names that [`set_aside`] tries.
+/// The maximum number of names that [`set_aside`] tries.
 const ASIDE_MAX: u32 = 1000;
 
-/// Turns the operating system's error into ours.
+/// Wraps an I/O error with its action and path.
 pub(crate) fn io<'a>(action: &'static str, path: &'a Path) -> impl FnOnce(std::io::Error) -> Error + 'a {
     move |source| Error::Io { action, path: path.to_path_buf(), source }
 }
@@ -32,7 +32,7 @@ pub(crate) fn sync_parent(path: &Path) -> Result<()> {
     }
 }
 
-/// Writes a small file so that after a crash it has either all of its old content or all of the new one.
+/// Atomically replaces a small file: after a crash it has either the old or the new content.
 pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<()> {
     replace(path, bytes, OpenOptions::new().write(true).create(true).truncate(true))
 }

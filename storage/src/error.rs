@@ -1,4 +1,4 @@
-//! What can go wrong with data on disk, one variant per reaction.
+//! Storage errors: one variant per way in which a caller reacts.
 //!
 //! This file and `key` import each other: errors name versions, and key functions return errors.
 
@@ -8,25 +8,25 @@ use std::path::{Path, PathBuf};
 /// The result of every fallible call of this crate.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// What can go wrong with data on disk.
+/// A storage error.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The operating system refused a call. After a failed write or fsync the process must stop.
     #[error("{action} {}: {source}{}", path.display(), hint(source))]
     Io {
-        /// What was being done, as a verb: "write", "fsync", "open".
+        /// The operation, as a verb: "write", "fsync", "open".
         action: &'static str,
-        /// The file or folder it was done to.
+        /// The affected file or folder.
         path: PathBuf,
         /// The operating system's reason.
         source: std::io::Error,
     },
-    /// Bytes that were once acknowledged are not what was written.
+    /// Previously acknowledged data is corrupt.
     #[error("corrupt {what}{}: {detail}", CorruptionSite(path))]
     Corrupt {
         /// The structure that is damaged: "log record", "document", "journal".
         what: &'static str,
-        /// Where it is kept; empty where only its bytes are at hand (see [`Error::within`]).
+        /// Its file or folder; empty if unknown (see [`Error::within`]).
         path: PathBuf,
         /// What was expected and what was found.
         detail: String,
@@ -40,10 +40,10 @@ pub enum Error {
         what: &'static str,
         /// The number of its format.
         found: u32,
-        /// The newest that this release reads.
+        /// The newest format that this release reads.
         reads: u32,
     },
-    /// The folder holds data of something else, or of a release that this one cannot read.
+    /// The folder holds unrelated data, or data of a release that this one cannot read.
     #[error("{} is not a data folder of this release: {detail}", path.display())]
     Foreign {
         /// The folder.
@@ -57,7 +57,7 @@ pub enum Error {
         /// The folder.
         path: PathBuf,
     },
-    /// A key is longer than the store takes.
+    /// A key exceeds the length limit.
     #[error("key of {bytes} bytes is longer than {limit}")]
     KeyTooLong {
         /// Its length.
@@ -65,7 +65,7 @@ pub enum Error {
         /// The limit.
         limit: usize,
     },
-    /// A document is longer than one may be.
+    /// A document exceeds the size limit.
     #[error("document is longer than {limit} bytes")]
     DocumentTooLong {
         /// The limit.
@@ -80,22 +80,22 @@ pub enum Error {
     /// A read below the history watermark: those versions may be gone.
     #[error("version {version} is older than the history that is kept, which begins at {watermark}")]
     HistoryGone {
-        /// The version that was asked for.
+        /// The requested version.
         version: crate::Version,
         /// The oldest version that can be read.
         watermark: crate::Version,
     },
-    /// An earlier write failed with an unknown outcome: only a restart tells what is on disk.
+    /// An earlier write failed with an unknown outcome: only a restart can determine the state on disk.
     #[error("storage stopped after a failed write: {0}")]
     Stopped(String),
 }
 
 impl Error {
-    /// Bytes in memory that are not what was written.
+    /// A corruption error without a path.
     pub(crate) fn corrupt(what: &'static str, detail: impl Into<String>) -> Error {
         Error::Corrupt { what, path: PathBuf::new(), detail: detail.into() }
     }
-    /// Says where corrupt bytes were found, when that was not known yet.
+    /// Sets the path of a corruption error, unless it already has one.
     pub fn within(mut self, place: impl Into<PathBuf>) -> Error {
         if let Error::Corrupt { path, .. } = &mut self
             && path.as_os_str().is_empty()
@@ -115,7 +115,7 @@ fn hint(error: &std::io::Error) -> &'static str {
     }
 }
 
-/// " in PATH", or nothing when there is none.
+/// Formats as " in PATH", or as nothing if the path is empty.
 struct CorruptionSite<'a>(&'a Path);
 
 impl fmt::Display for CorruptionSite<'_> {

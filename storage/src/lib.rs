@@ -1,6 +1,6 @@
-//! How data is kept: the log on disk, the store under fjall, and the bytes of keys and documents.
+//! The storage layer: the write-ahead log, the store on fjall, and the encoding of keys and documents.
 //!
-//! Nothing in here knows Raft, GraphQL or a catalog. Every format is drawn in `docs/internals/format.md`.
+//! This crate is independent of Raft, GraphQL and the catalog. All formats are specified in `docs/internals/format.md`.
 
 mod disk;
 pub mod document;

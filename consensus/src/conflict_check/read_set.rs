@@ -20,7 +20,7 @@ const WATCH_BYTES: usize = 512;
 const WATCHED_KEY_BYTES: usize = 56;
 const WATCHED_RANGE_BYTES: usize = 400;
 
-/// How many spaces there are.
+/// The number of spaces.
 pub(crate) const SPACES: usize = 4;
 
 /// All spaces, in the order of [`space_index`].
@@ -40,7 +40,7 @@ pub struct ReadSet {
 /// The reads in one space.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SpaceReads {
-    /// Sorted and free of repeats once [`ReadSet::normalize`] has run.
+    /// Sorted and deduplicated once [`ReadSet::normalize`] has run.
     keys: Vec<Key>,
     /// Sorted and disjoint once [`ReadSet::normalize`] has run.
     ranges: Vec<KeyRange>,
@@ -96,7 +96,7 @@ impl ReadSet {
         }
     }
 
-    /// An estimate of the memory that it takes while it is watched.
+    /// Its estimated memory usage while it is watched.
     pub fn bytes(&self) -> usize {
         let keys = self.spaces.iter().flat_map(|reads| &reads.keys).map(|key| key.len() + WATCHED_KEY_BYTES);
         let ranges = self.spaces.iter().flat_map(|reads| &reads.ranges);
@@ -127,7 +127,7 @@ impl SpaceReads {
         &self.ranges
     }
 
-    /// True if `key` lies in a scanned range.
+    /// True if `key` is in a scanned range.
     pub fn range_covers(&self, key: &[u8]) -> bool {
         self.range_over(key).is_some()
     }

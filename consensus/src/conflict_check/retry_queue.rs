@@ -1,7 +1,7 @@
 //! A FIFO queue per contended key range, so that conflicting operations retry one at a time.
 //!
-//! Invariant: while an operation is at the front, no other operation of the queue writes its keys. An operation that does not end in time
-//! loses the front to the next one.
+//! Invariant: while an operation is at the front, no other operation of the queue writes its keys. An operation that
+//! does not finish in time loses the front to the next one.
 
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -40,7 +40,7 @@ pub(crate) struct ContendedRange {
 /// How an operation accesses a contended range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum AccessMode {
-    /// It only reads there: operations that read do not conflict with each other.
+    /// It only reads the range; readers do not conflict with each other.
     Reads,
     Writes,
 }

@@ -10,7 +10,7 @@ use vivarium_storage::{Key, Space, Version};
 
 /// How long writes are remembered. Longer than any request may take.
 const WINDOW_MICROS: u64 = 5 * 60 * 1_000_000;
-/// Memory for remembered writes: some six seconds of importing 10,000 documents of five keys a second.
+/// Memory for remembered writes: about six seconds of an import of 10,000 documents per second with five keys each.
 const WINDOW_BYTES_MAX: usize = 32 << 20;
 /// Memory per key beyond its bytes: its entry in the write log, whose capacity may be twice its length, and padding.
 const KEY_OVERHEAD_BYTES: usize = 96;
@@ -62,7 +62,7 @@ impl ConflictWindow {
         })
     }
 
-    /// Remembers a commit. Versions ascend.
+    /// Records a commit. Versions must ascend.
     pub fn add(&mut self, version: Version, keys: Vec<(Space, Key)>) {
         let newest = self.commits.back().map_or(self.floor, |commit| commit.version);
         assert!(version > newest, "commit {version} follows {newest}");
@@ -174,7 +174,8 @@ mod tests {
         }
     }
 
-    /// Keys that begin one another, short ones and ones that differ around the end of the prefix that the log compares first.
+    /// Keys that are prefixes of one another: short ones, and ones that differ near the end of the prefix that the log
+    /// compares first.
     fn random_key(runtime: &Runtime) -> Key {
         let padding = std::iter::repeat_n(1, [0, 13][runtime.random() as usize % 2]);
         padding.chain((0..1 + runtime.random() % 4).map(|_| [0, 1, 0xFF][runtime.random() as usize % 3])).collect()

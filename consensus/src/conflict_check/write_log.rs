@@ -12,7 +12,7 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Key, KeyRange, Space, Version};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The number of a write since the log was made, from 0.
+/// The sequence number of a write in the log, from 0.
 type Sequence = u64;
 
 /// The sizes of the indexes of a [`WriteLog`].
@@ -29,9 +29,10 @@ pub(super) struct WriteLog {
     writes: VecDeque<Write>,
     /// The number of the front of `writes`.
     first: Sequence,
-    /// For each chain, the number after that of its newest write; 0 if it has none.
+    /// For each chain, the sequence number of its newest write plus one; 0 if it is empty.
     heads: Vec<Sequence>,
-    /// From the block of `first` on: the offsets of a block's writes by space and key, once a range has needed them.
+    /// For each block, starting with that of `first`: its write offsets sorted by space and key. Computed when a range
+    /// first needs them.
     orders: VecDeque<OnceLock<Box<[u16]>>>,
     block: u64,
     seed: u64,
@@ -40,13 +41,13 @@ pub(super) struct WriteLog {
 struct Write {
     key: Key,
     version: Version,
-    /// The head of its chain before it.
+    /// The previous head of its hash chain.
     previous: Sequence,
     prefix: Prefix,
 }
 
-/// A space and the first 15 bytes of a key, padded with zeros. Prefixes ascend with their keys, and settle most
-/// comparisons without a look at the key's memory.
+/// A space and the first 15 bytes of a key, padded with zeros. Prefixes sort like their keys, and decide most
+/// comparisons without dereferencing the key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Prefix(u128);
 
@@ -71,7 +72,7 @@ impl WriteLog {
         WriteLog { writes, first: 0, heads: vec![0; buckets], orders, block: block.into(), seed }
     }
 
-    /// The number that the next write gets.
+    /// The sequence number of the next write.
     pub fn end(&self) -> Sequence {
         self.first + self.writes.len() as u64
     }
@@ -94,15 +95,15 @@ impl WriteLog {
         self.writes.push_back(Write { prefix: Prefix::of(space, &key), key, version, previous });
     }
 
-    /// Forgets the writes before `sequence`.
+    /// Discards the writes before `sequence`.
     pub fn truncate_before(&mut self, sequence: Sequence) {
         self.orders.drain(..self.blocks_before(sequence));
         self.writes.drain(..self.offset(sequence));
         self.first = sequence;
     }
 
-    /// Finds a write from `since` on into `reads`, which must be normalized. Returns its version, and the key or range
-    /// that was read.
+    /// Finds a write at or after `since` that overlaps `reads`, which must be normalized. Returns its version, and the
+    /// key or range that was read.
     pub fn find(&self, space: Space, reads: &SpaceReads, since: Sequence) -> Option<(Version, KeyRange)> {
         let written = reads.keys().iter().find_map(|key| self.newest_write(space, key, since));
         if let Some(Write { key, version, .. }) = written {

@@ -34,7 +34,7 @@ impl WriteSet {
         earlier
     }
 
-    /// Puts back what [`WriteSet::write`] returned for a key.
+    /// Restores the earlier write that [`WriteSet::write`] returned for a key.
     pub fn restore(&mut self, space: Space, key: Key, earlier: Option<Option<Vec<u8>>>) {
         match earlier {
             Some(value) => {
@@ -64,7 +64,7 @@ impl WriteSet {
         self.spaces[space_index(space)].is_empty()
     }
 
-    /// What was written under a key; `Some(None)` when it was removed.
+    /// The buffered write of a key; `Some(None)` for a deletion.
     pub fn get(&self, space: Space, key: &[u8]) -> Option<Option<&[u8]>> {
         self.spaces[space_index(space)].get(key).map(Option::as_deref)
     }
@@ -89,7 +89,7 @@ impl WriteSet {
         Scan { limit: scan.limit.saturating_add(hidden), ..scan.clone() }
     }
 
-    /// The rows of the store with the writes over them. `rows` come in the order of the scan.
+    /// Overlays the writes on the store's rows. `rows` must be in scan order.
     pub fn merge<'a, E, I>(&'a self, space: Space, scan: &Scan, rows: I) -> Merge<'a, I>
     where
         I: Iterator<Item = Result<(Bytes, Cell), E>>,
@@ -109,7 +109,7 @@ fn size(value: &Option<Vec<u8>>) -> usize {
     value.as_ref().map_or(0, Vec::len)
 }
 
-/// Two sorted sequences in one; a write wins over the row of the same key.
+/// Merges two sorted sequences; a write overrides the row with the same key.
 pub(crate) struct Merge<'a, I: Iterator> {
     written: Rows<'a>,
     rows: Peekable<I>,

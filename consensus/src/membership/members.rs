@@ -24,9 +24,9 @@ pub struct Member {
     pub state: MemberState,
     /// The node that it replaced after a log loss.
     pub replaces: Option<u64>,
-    /// The last entry that the leader knows it to have on disk. Only a leader knows.
+    /// The last entry that the leader knows it to have on disk. Known only on the leader.
     pub matched_index: Option<u64>,
-    /// Whether the leader heard from it recently. Only a leader knows.
+    /// Whether the leader heard from it recently. Known only on the leader.
     pub active: Option<bool>,
     /// This node's connection to it; `None` for this node itself.
     pub connection: Option<Connection>,
@@ -52,7 +52,7 @@ pub struct Connection {
 pub enum MemberState {
     /// It has an id, but is not yet in the Raft configuration.
     Pending,
-    /// It follows the log and catches up, or the cluster has enough voters.
+    /// It replicates the log without voting: it is catching up, or the cluster has enough voters.
     Learner,
     /// It votes.
     Voter,

@@ -121,7 +121,7 @@ fn decode(payload: Bytes) -> Result<Option<Command>> {
     Ok(Some(Command::decode(&bytes).map_err(corrupt)?))
 }
 
-/// The commit of a decision, with the values of all shards; `None` if no node has them any more.
+/// Rebuilds a decision's commit with the values of all shards; `None` if no node still has them.
 async fn complete(running: &RunningNode, decision: Decision) -> Result<Option<Commit>> {
     let shards = decision.shards();
     let mut part = running.shards.parts.find(decision.prepared, shards)?;

@@ -15,7 +15,7 @@ const PAGE_TIME_MAX: Duration = Duration::from_secs(10);
 const PAGE_ATTEMPTS_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The chunks of all shards at one version. Until it is over, replicas keep that version for it.
+/// The chunks of all shards at one version. Replicas pin that version until the export finishes.
 pub struct ClusterExport {
     export: GatheringExport,
     shards: Arc<LocalShards>,
@@ -41,7 +41,7 @@ impl Node {
 }
 
 impl ClusterExport {
-    /// True when the last chunk was given out.
+    /// True once the last chunk has been returned.
     pub fn is_over(&self) -> bool {
         self.export.is_over()
     }

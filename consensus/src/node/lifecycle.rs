@@ -115,7 +115,7 @@ impl NodeLifecycle {
         }
     }
 
-    /// Closes what is open, see [`super::Node::close`].
+    /// Closes the node if it is open: see [`super::Node::close`].
     ///
     /// # Errors
     /// As [`super::Node::close`].

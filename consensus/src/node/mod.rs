@@ -57,8 +57,8 @@ impl Node {
     /// once every acknowledged commit is applied.
     ///
     /// # Errors
-    /// Storage errors: locked, foreign or corrupt folder, and what the operating system refuses; `Refused` for an empty
-    /// folder where a node of a cluster is expected.
+    /// Storage errors: locked, foreign or corrupt folder, and I/O errors; `Refused` for an empty folder where a node of
+    /// a cluster is expected.
     pub fn open(options: NodeOptions) -> BoxFuture<'static, Result<Node>> {
         Box::pin(async move {
             if options.cluster.is_some() {
@@ -221,7 +221,8 @@ impl Node {
         })
     }
 
-    /// Resolves once a commit after `since` has written into `reads` and can be read on this node. Holds no snapshot.
+    /// Resolves once a commit after `since` has written a key in `reads` and is readable on this node. Holds no
+    /// snapshot.
     ///
     /// It also resolves when that cannot be ruled out: when very many keys were written between `since` and this call,
     /// and when the node reopens, stops or closes. A node that is cut off sees no commits; a strong read detects that.
@@ -303,7 +304,7 @@ impl Node {
     }
 
     /// Removes a member permanently, and returns once it has left the Raft configuration. Its id is never reused. A
-    /// member that can be reached hands its shards over first.
+    /// reachable member first hands over its shards.
     ///
     /// # Errors
     /// `Refused` if there is no such node, or the rest would lack a quorum or a shard; `Unavailable`; `DeadlineExceeded`, after
@@ -315,7 +316,7 @@ impl Node {
     /// Transfers leadership to the voter `to`, or by default to the most up-to-date one, and waits for the transfer.
     ///
     /// # Errors
-    /// `Refused` when it is no voter or does not take over in time, `Unavailable`.
+    /// `Refused` if the target is not a voter or does not take over in time; `Unavailable`.
     pub fn transfer_leadership(&self, to: Option<u64>, deadline: Instant) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move { self.running()?.leader.transfer_leadership(to, deadline).await })
     }
@@ -391,8 +392,8 @@ impl Node {
         &self.handle.lifecycle.options.runtime
     }
 
-    /// Refuses new work, finishes what is in flight, makes everything durable and closes. A node that is closed already
-    /// has nothing left to do. The folder stays locked until the last clone is dropped.
+    /// Refuses new work, finishes what is in flight, makes everything durable and closes. Closing again does nothing.
+    /// The folder stays locked until the last clone is dropped.
     ///
     /// # Errors
     /// Errors of the final fsyncs; `Stopped` if the node had already failed.

@@ -127,7 +127,7 @@ async fn serve_snapshot(
     let permit = limiter.acquire(deadline).await.ok_or(Error::DeadlineExceeded)?;
     let node = running(lifecycle)?;
     let snapshot = node.store.snapshot();
-    // The first shard map may have come during the wait.
+    // A shard map may have been created during the wait.
     if SnapshotSender::requester(body).is_some() && ShardMap::read(&snapshot)?.is_some() {
         return Err(Error::Unavailable { retry_after: RETRY_WHEN_FULL });
     }

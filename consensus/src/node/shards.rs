@@ -24,7 +24,7 @@ const MEASURED_AT_ONCE: usize = 1_000;
 /// Whether shards move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moves {
-    /// Copies under way are completed, but no other begins and no replica is removed.
+    /// Running copies complete, but no new copy starts and no replica is removed.
     Paused,
     /// Shards follow the members and the number of replicas.
     Running,
@@ -34,8 +34,8 @@ impl Node {
     /// Sets the number of replicas of each shard. The shards then move in the background.
     ///
     /// # Errors
-    /// `Refused` outside a cluster, and the first time while a member is unreachable or of an older release; those of
-    /// transactions.
+    /// `Refused` outside a cluster, and the first time while a member is unreachable or of an older release;
+    /// transaction errors.
     pub fn set_replicas(&self, replicas: Replicas, deadline: Instant) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move { rebalance::set_replicas(&self.running()?, replicas, deadline).await })
     }
@@ -43,7 +43,7 @@ impl Node {
     /// Pauses or resumes the moves of shards.
     ///
     /// # Errors
-    /// `Refused` if the number of replicas was never set; those of transactions.
+    /// `Refused` if the number of replicas was never set; transaction errors.
     pub fn set_moves(&self, moves: Moves, deadline: Instant) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let set = |map: &mut ShardMap| {
@@ -54,7 +54,7 @@ impl Node {
         })
     }
 
-    /// Asks every member for its shards. Needs no leader, and takes 1.5 seconds at most.
+    /// Collects every member's shard report. Needs no leader, and takes 1.5 seconds at most.
     ///
     /// # Errors
     /// `Reopened`, `Stopped`, storage errors.
@@ -70,7 +70,7 @@ impl Node {
         self.running()?.shards.report()
     }
 
-    /// The requests about shards that this node has sent to others since its store was opened.
+    /// The number of shard requests that this node has sent since its store was opened.
     ///
     /// # Errors
     /// `Reopened`, `Stopped`.
@@ -126,7 +126,7 @@ pub(super) async fn rebalance(lifecycle: Weak<NodeLifecycle>) {
     join3(moves, plans, purges).await;
 }
 
-/// The running node, once it is not reopening; `None` when it has ended.
+/// The running node, once it is not reopening; `None` if it has stopped or closed.
 async fn next_round(lifecycle: &Weak<NodeLifecycle>) -> Option<Arc<RunningNode>> {
     loop {
         let running = lifecycle.upgrade()?.running();
@@ -138,7 +138,7 @@ async fn next_round(lifecycle: &Weak<NodeLifecycle>) -> Option<Arc<RunningNode>>
     }
 }
 
-/// Lets go of the node, which may have to reopen, and waits for the next round.
+/// Releases the node, which may have to reopen, and waits for the next round.
 async fn pace(round: Result<Pace>, node: Arc<RunningNode>) {
     drop(node);
     match round.inspect_err(|error| tracing::debug!(%error, "shard work is postponed")) {

@@ -13,7 +13,7 @@ pub(super) fn coalesce(messages: Vec<Message>, entry_bytes_max: u64) -> Vec<Mess
         return messages;
     }
     let mut merged: Vec<Message> = Vec::new();
-    // By recipient: the place of its last message, and the bytes of the entries in it.
+    // For each recipient: the index of its last message, and the bytes of that message's entries.
     let mut last = BTreeMap::<u64, (usize, u64)>::new();
     for Message(mut message) in messages {
         let bytes: u64 = message.entries.iter().map(|entry| entry.data.len() as u64).sum();
@@ -33,13 +33,13 @@ pub(super) fn coalesce(messages: Vec<Message>, entry_bytes_max: u64) -> Vec<Mess
     merged
 }
 
-/// True for two appends of one term, of which `next` begins where `previous` ends.
+/// True for two appends of one term, where `next` begins where `previous` ends.
 fn continues(previous: &eraftpb::Message, next: &eraftpb::Message) -> bool {
     let end = previous.entries.last().map_or((previous.index, previous.log_term), |entry| (entry.index, entry.term));
     are_both(previous, next, MessageType::MsgAppend) && (next.index, next.log_term) == end
 }
 
-/// True for two acknowledgements of one term, of which `next` covers `previous`.
+/// True for two acknowledgements of one term, where `next` covers `previous`.
 fn includes(next: &eraftpb::Message, previous: &eraftpb::Message) -> bool {
     let accept = !previous.reject && !next.reject;
     are_both(previous, next, MessageType::MsgAppendResponse) && accept && next.index >= previous.index

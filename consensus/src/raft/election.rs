@@ -36,7 +36,7 @@ impl ElectionInput {
     }
 }
 
-// The finaliser of splitmix64: every bit of the input moves half of the bits of the output.
+// The finaliser of splitmix64: every bit of the input flips half of the bits of the output.
 fn mix(value: u64) -> u64 {
     let value = value.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let value = (value ^ (value >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

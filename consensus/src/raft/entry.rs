@@ -52,7 +52,7 @@ pub(super) fn to_log(entry: &Entry) -> Bytes {
     }
 }
 
-/// The entry that [`to_log`] wrote.
+/// Decodes the output of [`to_log`].
 pub(super) fn from_log(index: u64, term: u64, mut payload: Bytes) -> Entry {
     let mut entry = Entry { index, term, ..Entry::default() };
     if payload.first() == Some(&CONFIGURATION) {

@@ -37,7 +37,8 @@ pub(crate) struct GroupOptions {
     pub seed: u64,
     /// Random per start, so that a read index response meant for an earlier incarnation is not accepted.
     pub incarnation: u64,
-    /// Bytes proposed and not yet committed. More is refused: a leader without its majority must not fill memory.
+    /// The limit on uncommitted bytes. Further proposals are refused, so that a leader without a quorum cannot exhaust
+    /// memory.
     pub uncommitted_bytes_max: usize,
     /// The voters of a new group.
     pub initial_voters: Vec<u64>,
@@ -61,7 +62,7 @@ pub(crate) enum Input {
     Applied(u64),
     /// Requests a read index, tagged with a number that the caller chooses.
     ReadIndex(u64),
-    /// Hand leadership to this voter when it has the whole log.
+    /// Hand leadership to this voter once it has caught up.
     Transfer(u64),
 }
 
@@ -135,7 +136,7 @@ impl Group {
             // The planted bug only shows when entries are replicated one at a time.
             max_size_per_msg: if mutant("raft-04") { 0 } else { MESSAGE_BYTES_MAX },
             max_inflight_msgs: MESSAGES_IN_FLIGHT_MAX,
-            // Planted bugs: a leader without a quorum stays in office, and a partitioned node disrupts the others.
+            // Planted bugs: a leader without a quorum does not step down, and a partitioned node disrupts the others.
             check_quorum: !mutant("live-01") && !mutant("raft-09"),
             pre_vote: !mutant("raft-09"),
             max_uncommitted_size: options.uncommitted_bytes_max as u64,
@@ -300,9 +301,9 @@ impl Group {
         Some(self.raw.raft.leader_id).filter(|leader| *leader != 0)
     }
 
-    /// True if an [`Input::ReadIndex`] can be served; raft-rs silently drops it otherwise (raft-rs #569). A leader that
-    /// is no longer a voter must serve none: with one voter left, raft-rs 0.7.0 skips the quorum check even if that
-    /// voter is another node, which may already be leader.
+    /// True if this node can serve an [`Input::ReadIndex`]; raft-rs silently drops the request otherwise (raft-rs
+    /// #569). A leader that is no longer a voter must serve none: with one voter left, raft-rs 0.7.0 skips the quorum
+    /// check even if that voter is another node, which may already be leader.
     pub fn can_read_index(&self) -> bool {
         match self.role() {
             Role::Leader => self.is_voter() && self.raw.raft.commit_to_current_term(),
@@ -368,7 +369,7 @@ impl Group {
     }
 
     fn receive(&mut self, Message(mut message): Message) {
-        // Proposals of others would carry versions that this leader did not choose.
+        // Forwarded proposals would carry versions that this leader did not assign.
         if message.get_msg_type() == MessageType::MsgPropose {
             return;
         }
@@ -388,7 +389,7 @@ impl Group {
         for (_, progress) in self.raw.raft.mut_prs().iter_mut() {
             progress.next_idx = progress.next_idx.max(progress.matched + 1);
         }
-        // A planted bug: what a majority has counts as committed, whatever term it is of.
+        // A planted bug: an entry on a majority counts as committed regardless of its term.
         if self.role() == Role::Leader && mutant("raft-04") {
             let (index, _) = self.raw.raft.mut_prs().maximal_committed_index();
             self.raw.raft.raft_log.commit_to(index);
@@ -409,7 +410,7 @@ impl Group {
         }
         if let Some(durable) = durable {
             self.raw.on_persist_ready(durable);
-            // A planted bug: what this leader alone has on disk counts as committed.
+            // A planted bug: an entry that is durable only on the leader counts as committed.
             if self.role() == Role::Leader && mutant("raft-01") {
                 let log = &mut self.raw.raft.raft_log;
                 log.commit_to(log.persisted);
@@ -418,7 +419,7 @@ impl Group {
         coalesce(messages, self.raw.raft.max_msg_size)
     }
 
-    /// Runs a step of raft-rs. Its invariants panic; a panic breaks this group and nothing else.
+    /// Runs a step of raft-rs, which panics on a violated invariant. A panic fails only this group.
     pub(super) fn catch_panic<T>(&mut self, act: impl FnOnce(&mut Group) -> T) -> Result<T, GroupFailed> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());

@@ -27,7 +27,7 @@ impl Liveness {
         });
     }
 
-    /// True when a node was heard within the last second.
+    /// True if the node was heard from within the last second.
     pub fn has(&self, node: u64) -> bool {
         self.silent.contains_key(&node)
     }

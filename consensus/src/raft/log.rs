@@ -1,6 +1,6 @@
 //! The `Storage` implementation through which raft-rs reads the log. Writes go through [`super::Ready`].
 //!
-//! Invariant: the log has every entry of `first.0 + 1..=last.0`, those on their way to the disk included.
+//! Invariant: the log has every entry of `first.0 + 1..=last.0`, including those not yet durable.
 
 use super::entry;
 use super::snapshot::SnapshotMeta;
@@ -54,7 +54,7 @@ impl RaftStorage {
             Some(bytes) => decode_hard_state(bytes)?,
             None => HardState::default(),
         };
-        // The log's tail may have been torn off after the commit index was written, when that was not synced.
+        // An unsynced tail may have been lost in a crash, leaving the logged commit index beyond the last entry.
         let commit = hard_state.commit.max(applied).min(recovered.last.0);
         let is_written = commit == hard_state.commit;
         hard_state.commit = commit;
@@ -190,7 +190,7 @@ fn snapshot_at(position: Position, voters: ConfState) -> Snapshot {
     snapshot
 }
 
-/// The bytes of a hard state, as docs/internals/format.md draws them.
+/// Encodes a hard state as specified in docs/internals/format.md.
 pub(super) fn encode_hard_state(state: &HardState) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HARD_STATE_BYTES);
     bytes.push(HARD_STATE_FORMAT);

@@ -39,7 +39,7 @@ struct Fields(String);
 impl Fields {
     fn of(record: &Record<'_>, values: &OwnedKVList) -> String {
         let mut fields = Fields(String::new());
-        // Writing to a string cannot fail, and a value that cannot be shown is left out.
+        // Writing to a string cannot fail, and a value that cannot be formatted is skipped.
         let _ = record.kv().serialize(record, &mut fields);
         let _ = values.serialize(record, &mut fields);
         fields.0

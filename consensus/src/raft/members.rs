@@ -9,7 +9,8 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::mutant;
 
-/// One step of a change of the configuration. Each is safe on its own: its quorums overlap with those before.
+/// One step of a change of the configuration. Each is safe on its own: its quorums overlap with those of the previous
+/// configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MembershipChange {
     /// Adds a non-voting member.
@@ -57,7 +58,7 @@ pub(crate) fn apply_change(
     Ok((voters.into_iter().collect(), learners.into_iter().collect()))
 }
 
-/// The bytes of a change that lets a node vote.
+/// Encodes a change that promotes a node to voter.
 #[cfg(test)]
 pub(crate) fn promotion_of(node: u64) -> Vec<u8> {
     let single = ConfChangeSingle { node_id: node, ..ConfChangeSingle::default() };
@@ -96,7 +97,7 @@ impl Group {
         })
     }
 
-    /// Changes the configuration as a committed entry says, and returns the bytes of the new one.
+    /// Applies a committed configuration change, and returns the encoded new configuration.
     ///
     /// # Errors
     /// [`GroupFailed`].
@@ -112,7 +113,7 @@ impl Group {
             group.trace_reconfigured(&before);
             let mut state = state.expect("a leader proposes one step at least");
             group.raw.mut_store().set_voters(state.clone());
-            // raft-rs keeps sets without an order; all nodes are to store the same bytes.
+            // raft-rs uses unordered sets, but all nodes must store the same bytes.
             state.voters.sort_unstable();
             state.learners.sort_unstable();
             state.voters_outgoing.sort_unstable();

@@ -28,7 +28,7 @@ impl Message {
         self.0.write_to_bytes().expect("a message is encoded in memory")
     }
 
-    /// Reads what [`Message::encode`] wrote, when it is from `from` and for `to`.
+    /// Decodes the output of [`Message::encode`], and checks that its sender is `from` and its recipient `to`.
     ///
     /// # Errors
     /// The bytes are malformed.

@@ -1,4 +1,4 @@
-//! The only place that names raft-rs. Everything else speaks of a `Group`, its `Ready` and its `Payload`s.
+//! The only module that uses raft-rs. Other code sees only a `Group`, its `Ready` and its `Payload`s.
 
 mod backpressure;
 mod coalesce;

@@ -18,7 +18,7 @@ const SNAPSHOT_TICKS_MAX: u32 = 100;
 pub(crate) struct SnapshotMeta {
     /// The last entry that the snapshot includes.
     pub position: Position,
-    /// The configuration as of that entry, as [`crate::raft::Group::reconfigure`] gives it.
+    /// The configuration as of that entry, as [`crate::raft::Group::reconfigure`] encodes it.
     pub configuration: Vec<u8>,
 }
 

@@ -59,7 +59,7 @@ pub(crate) struct ApplierConfig {
     /// Bytes of a segment of the log.
     pub segment_bytes: u64,
     pub segments_kept: u32,
-    /// True when nothing but the applier flushes and compacts the store.
+    /// True if the store has no workers, so that the applier must flush and compact it.
     pub maintains: bool,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Applier {
     config: ApplierConfig,
     state_machine: StateMachine,
     bytes_since_checkpoint: u64,
-    /// When the store is to be measured again.
+    /// When to measure the store's size next.
     measure_at: Instant,
 }
 
@@ -119,7 +119,7 @@ impl Applier {
         panic_guard.disarm();
     }
 
-    /// The next entries, once there are some; `None` when the driver has ended. Measures the store in between.
+    /// Waits for the next entries, measuring the store meanwhile; `None` once the driver has exited.
     async fn next(&mut self) -> Option<Vec<ApplyTask>> {
         loop {
             let left = self.measure_at.saturating_duration_since(now());

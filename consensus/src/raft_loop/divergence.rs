@@ -6,7 +6,7 @@ use vivarium_storage::runtime::{mutant, sometimes};
 
 /// Checks a message for a contradiction with local state.
 pub(super) fn find(group: &Group, message: &Message, context: &ReplicaContext) -> Option<Divergence> {
-    // A planted bug: a node restored from an older copy takes part as if it remembered.
+    // A planted bug: a node restored from an older copy takes part as if it had lost nothing.
     if mutant("raft-11") {
         return None;
     }

@@ -8,9 +8,9 @@ use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
 
 /// How long history stays readable, so that cursors and running queries keep their snapshot.
 const HISTORY: Duration = Duration::from_secs(15 * 60);
-/// How often the watermark moves. History is kept for two of these longer than promised, at most.
+/// How often the watermark moves. History is kept for at most two intervals longer than promised.
 const WATERMARK_EVERY: Duration = Duration::from_secs(60);
-/// When a new leader first moves it: a node that never runs for long must not keep history forever.
+/// The delay before a new leader first advances it, so that a node that restarts often does not keep history forever.
 const WATERMARK_FIRST: Duration = Duration::from_secs(1);
 /// How far the newest version may be ahead of the clock before a warning; small skew is normal.
 const AHEAD_MICROS_MAX: u64 = 60 * 1_000_000;
@@ -59,7 +59,7 @@ impl LeaderState {
         &self.window
     }
 
-    /// The version of the next commit: by the clock, unless the clock is behind the log.
+    /// The version of the next commit: the current time, unless the clock is behind the log.
     pub fn next_version(&self, runtime: &Runtime) -> Version {
         if mutant("time-01") {
             return Version(runtime.now_micros());
@@ -139,7 +139,8 @@ mod tests {
         assert_eq!(leader_state.next_watermark(later, 10 * HISTORY_MICROS, Version(70)), Version(70));
     }
 
-    /// A leader that commits every minute, with a clock that is `ahead` while it writes: the watermarks of an hour.
+    /// The watermarks over one hour of a leader that commits every minute, with a clock that is `ahead` while it
+    /// writes.
     fn an_hour(ahead: impl Fn(u64) -> u64) -> Vec<(u64, u64)> {
         const MINUTE: u64 = 60 * 1_000_000;
         let (began, clock) = (now(), 1_000 * HISTORY_MICROS);

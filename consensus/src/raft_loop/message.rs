@@ -16,7 +16,7 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{mutant, timeout};
 use vivarium_storage::wal::GroupId;
 
-/// Requests that may wait for the driver: some 20 ms of its work.
+/// The maximum number of queued requests: about 20 ms of the driver's work.
 const REQUESTS_MAX: usize = 4096;
 /// Messages handled per iteration before Raft's output is processed.
 const BATCH_MESSAGES_MAX: usize = 1024;

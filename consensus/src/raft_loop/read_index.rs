@@ -9,7 +9,7 @@ use vivarium_storage::runtime::mutant;
 
 type Reader = oneshot::Sender<Result<u64>>;
 
-/// Readers that may wait for an answer. More than any server admits at once.
+/// The maximum number of waiting readers. More than any server admits at once.
 const READERS_MAX: usize = 1 << 16;
 
 /// Ticks after which an unanswered round is retried: messages get lost, and leaders change.

@@ -91,7 +91,7 @@ impl GroupView<'_> {
         next_learner.map(|node| NextStep::Change(MembershipChange::AddLearner(node)))
     }
 
-    /// True when a majority of the voters that stay can be reached.
+    /// True if a majority of the remaining voters is reachable.
     fn has_quorum_without(&self, node: u64) -> bool {
         let stay: Vec<u64> = self.voters.iter().copied().filter(|voter| *voter != node).collect();
         let lives = |voter: &&u64| {

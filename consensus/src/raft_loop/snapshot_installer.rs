@@ -137,7 +137,7 @@ impl SnapshotInstaller {
         if let Some(fetcher) = &self.fetcher
             && let Err(error) = fetcher.folder.discard()
         {
-            // It is tried again before the next one is fetched.
+            // The removal is retried before the next fetch.
             tracing::warn!(%error, "could not remove an obsolete checkpoint");
         }
     }

@@ -1,4 +1,4 @@
-//! What an operator does with shards: sets their number of replicas, and looks where they are.
+//! Operator commands for shards: setting the number of replicas, and reporting their placement.
 
 use super::planner::views;
 use crate::membership::{members_below, read_table};
@@ -24,9 +24,9 @@ pub struct ShardStatus {
     pub is_settled: bool,
     /// The members, ascending.
     pub nodes: Vec<NodeShards>,
-    /// Shards that fewer nodes than wanted were found to serve.
+    /// Shards served by fewer responding nodes than wanted.
     pub under_replicated: ShardSet,
-    /// Shards that no node was found to serve.
+    /// Shards served by no responding node.
     pub unavailable: ShardSet,
 }
 
@@ -39,7 +39,7 @@ pub struct NodeShards {
     pub placement: Placement,
     /// What the shard map assigns to it.
     pub assignment: Assignment,
-    /// What it has; `None` if it did not respond.
+    /// Its report; `None` if it did not respond.
     pub report: Option<ShardReport>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
     };
     let nodes: Vec<NodeShards> = ids.iter().map(describe).collect();
     let wanted = map.replicas.on(nodes.iter().filter(|node| !node.placement.is_leaving).count());
-    // A node that is far behind reports the shards that it had then, and answers no read of today.
+    // A node that lags far behind reports outdated shards, and cannot serve current reads.
     let current = || survey.0.values().filter(|report| report.index >= index);
     let serving = |shard| current().filter(|report| report.served.contains(shard)).count();
     let has_followed = |node: &NodeShards| {
@@ -98,7 +98,7 @@ pub(crate) async fn set_replicas(node: &Arc<RunningNode>, replicas: Replicas, de
     }
 }
 
-/// The map in which every member holds all shards, as it does without one.
+/// The initial map: every member holds all shards, as in a cluster without a map.
 async fn first_map(node: &Arc<RunningNode>, transaction: &mut Transaction) -> Result<ShardMap> {
     let ids: Vec<u64> = read_table(transaction).await?.present().map(|(id, _)| id).collect();
     if ids.is_empty() || node.address_book.transport().is_none() {

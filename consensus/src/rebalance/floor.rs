@@ -13,7 +13,7 @@ const LOG_BYTES_MAX: u64 = 8 << 30;
 /// The size of the log up to which parts are kept for the continuous backups of other nodes.
 const HELD_LOG_BYTES_MAX: u64 = 1 << 30;
 
-/// Raises the floor towards the local checkpoint, and purges what lies below both.
+/// Raises the floor towards the local checkpoint, and purges the entries below both.
 ///
 /// # Errors
 /// Storage errors.

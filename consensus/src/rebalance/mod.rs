@@ -1,6 +1,6 @@
 //! The background work of a cluster with a shard map: planning moves, making them, and purging the log behind them.
 //!
-//! All state is in the map and in the stores, so each round begins afresh and survives a crash or a new leader.
+//! All state is in the map and in the stores, so each round starts from scratch and survives a crash or a new leader.
 
 mod control;
 mod floor;
@@ -21,7 +21,7 @@ const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 /// When the next round begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pace {
-    /// At once: more work is waiting.
+    /// Immediately: more work is pending.
     Busy,
     /// After a pause.
     Idle,

@@ -44,14 +44,14 @@ impl Mover {
         if !(copies & holdings.held).is_empty() || !is_registered && !node.address_book.member_table().is_removed(id) {
             return report(node).await;
         }
-        // A node that leaves, or that has no place yet, keeps what it has.
+        // A node that is leaving, or has no target yet, keeps its shards.
         let surplus = if target.is_empty() { ShardSet::EMPTY } else { holdings.held - holds - copies - target };
         let missing = (holds | copies) - holdings.held;
         if !(holdings.copying - missing).is_empty() {
             fatal(node, node.shards.assign(|holdings| holdings.held | (holdings.copying & missing)))?;
             return Ok(Pace::Busy);
         }
-        // A release that must wait for other replicas does not hold up a copy.
+        // A release that must wait for other replicas does not delay a copy.
         let is_between_copies = holdings.copying.is_empty();
         if !surplus.is_empty() && is_between_copies && release(node).await.unwrap_or(Pace::Idle) == Pace::Busy {
             return Ok(Pace::Busy);
@@ -71,7 +71,7 @@ impl Mover {
         let survey = node.shards.survey(index, Some(id), |_| false).await?;
         let offers = survey.0.iter().filter(|(_, report)| report.index >= index);
         let offers = offers.map(|(peer, report)| (*peer, report.held & shards)).filter(|(_, held)| !held.is_empty());
-        // Among equals, different nodes take different sources.
+        // Break ties so that different nodes choose different sources.
         let best = offers.max_by_key(|(peer, held)| (held.len(), id.wrapping_sub(*peer)));
         let Some((source, shards)) = best else { return Ok(Pace::Idle) };
         tracing::info!(source, %shards, "copying shards");

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::runtime::{Instant, now, sometimes};
 
-/// How long a node may be down or behind before the copies from it are given up.
+/// How long a node may be down or behind before the copies from it are abandoned.
 const GRACE: Duration = Duration::from_secs(10);
 
 /// The task's state between rounds.

@@ -44,7 +44,7 @@ pub(crate) async fn fetch_store(fetcher: &SnapshotFetcher, options: &NodeOptions
 /// The index that a snapshot must reach, and why, if the store is unusable with this log.
 fn required_snapshot(folder: &Arc<DataFolder>, options: &NodeOptions) -> Result<Option<(u64, String)>> {
     if missing_log(folder)?.is_some() {
-        // Opening it would make a new one, and hide that it is lost.
+        // Opening it would create a new one, and hide the loss.
         return Ok(None);
     }
     let wal = Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?;

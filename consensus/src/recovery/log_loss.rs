@@ -28,7 +28,7 @@ pub(crate) fn lost_log(folder: &DataFolder, options: &NodeOptions) -> Result<Opt
         Err(error) => return Err(error.into()),
     };
     let reason = match store.exists().then(|| Store::open(&store, options.store.clone())) {
-        // A store that is damaged tells nothing about the log.
+        // A damaged store is no evidence about the log.
         None | Some(Err(Error::Corrupt { .. })) => None,
         Some(opened) => mismatch(opened?.position(), &wal.recovered(GROUP), &wal),
     };
@@ -44,7 +44,7 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
     if Wal::exists(&folder.log())? {
         return Ok(None);
     }
-    // A log is made before its store is, and before the start is noted.
+    // The log is created before the store and before the start marker.
     if folder.store().exists() {
         return Ok(Some("it is gone, and its store is there: the log was lost or replaced".to_owned()));
     }

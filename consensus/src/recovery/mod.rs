@@ -102,7 +102,7 @@ pub(crate) fn recover(folder: &DataFolder, options: &NodeOptions) -> Result<Reco
 /// Refuses a folder that has a replacement marker.
 ///
 /// # Errors
-/// `Corrupt`, with the way back; storage errors.
+/// `Corrupt`, with recovery advice; storage errors.
 pub(crate) fn check_no_replacement(folder: &DataFolder) -> Result<()> {
     if let Some(replacement) = folder.replacement()? {
         let detail = format!(
@@ -170,7 +170,7 @@ pub(crate) fn open_group(
         node: identity.node,
         seed: options.runtime.random(),
         incarnation: options.runtime.random(),
-        // Half of what the log's queue takes: a leader whose majority is slow does not fill it.
+        // Half of the log queue's capacity, so that a leader with slow followers does not fill it.
         uncommitted_bytes_max: options.wal.queue_bytes_max / 2,
         // Every cluster starts as one node. Later members replay the same log from the same initial configuration.
         initial_voters: if initial_voters.is_empty() { vec![FIRST_NODE] } else { initial_voters },
@@ -260,7 +260,7 @@ fn check_consistency(folder: &DataFolder, position: Position, recovered: &Recove
     Err(corrupt(&dir, detail))
 }
 
-/// How a store contradicts a log that should have all that the store has.
+/// Describes how the store contradicts the log, which must cover every applied entry.
 fn mismatch(position: Position, recovered: &Recovered, wal: &Wal) -> Option<String> {
     let (at, last) = (position.index, recovered.last.0);
     if at > last {

@@ -75,7 +75,7 @@ impl ClusterClock {
 }
 
 impl Readings {
-    /// The local time if a majority agrees with it, or else the earliest time of a voter with which one does.
+    /// The local time if a majority agrees with it, otherwise the earliest voter's time that a majority agrees with.
     fn agreed(&self, own: u64, local: u64, voters: &[u64]) -> Option<u64> {
         let advanced = |peer: &Reading| peer.micros.saturating_add(peer.received_at.elapsed().as_micros() as u64);
         let peers = self.peers.iter().filter(|peer| voters.contains(&peer.node)).map(advanced);

@@ -211,7 +211,7 @@ impl Response {
         postcard::to_extend(self, vec![FORMAT]).expect("bytes in memory can always be encoded")
     }
 
-    /// Reads what [`Response::encode`] wrote.
+    /// Decodes the output of [`Response::encode`].
     ///
     /// # Errors
     /// The bytes are malformed.

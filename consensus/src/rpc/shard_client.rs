@@ -5,7 +5,8 @@ use crate::shard_rpc::Call;
 use crate::transport::{Transport, WaitPolicy};
 use vivarium_storage::runtime::now;
 
-/// Calls peers over `transport`. A peer without a connection fails at once, since another replica may be there.
+/// Calls peers over `transport`. A call to a disconnected peer fails immediately, since another replica may be
+/// available.
 pub(crate) fn shard_call(transport: Option<Transport>) -> Call {
     Box::new(move |peer, body, deadline| {
         let transport = transport.clone();

@@ -55,7 +55,7 @@ pub(crate) struct RunningNode {
     /// The peers' addresses.
     pub address_book: Arc<AddressBook>,
     pub identity: Identity,
-    /// The most that one transaction may write.
+    /// The maximum size of a transaction's writes.
     pub transaction_bytes_max: usize,
     pub two_phase: TwoPhaseOptions,
     /// Triggers the replacement of a corrupt store.
@@ -97,7 +97,7 @@ impl RunningNode {
         }
     }
 
-    /// Recovers what lies in the folder, replays the log into the store, and starts the applier and the driver.
+    /// Recovers the data folder, replays the log into the store, and starts the applier and the driver.
     fn open(
         folder: &Arc<DataFolder>,
         identity: Identity,
@@ -217,7 +217,7 @@ impl RunningNode {
         // A sole voter learns its true commit index, the end of its log, only once it leads. Other nodes learn it from
         // their leader, and strong reads wait for that.
         match self.progress.wait_for_index(self.committed_before, deadline).await {
-            // A leader can stop a member at any moment. The member reports that in one way, however early it happens.
+            // A leader can stop a member at any moment. The member reports that in the same way, even during startup.
             Err(Error::Stopped(_)) if !self.alone => return Ok(()),
             reached => reached?,
         }

@@ -18,7 +18,7 @@ const WARN_INTERVAL: Duration = Duration::from_secs(30);
 /// Maps (peer, request, deadline) to the response; `None` if the peer failed or could not be reached.
 pub(crate) type Call = Box<dyn Fn(u64, Vec<u8>, Instant) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
-/// A node's means of asking its peers. It does not keep the store open.
+/// A node's client for shard requests to its peers. It does not keep the store open.
 pub(crate) struct ShardClient {
     /// The local node's id.
     pub node: u64,
@@ -65,7 +65,7 @@ impl ShardClient {
         self.failed().get(&peer).is_some_and(|at| now() < *at + SUSPICION_TIME)
     }
 
-    /// Logs that a read has given up, unless that was logged recently.
+    /// Logs that a read has failed, unless that was logged recently.
     pub(super) fn warn_unavailable(&self, shards: ShardSet) {
         if self.is_warning_due() {
             tracing::warn!(%shards, "reads fail: no replica of these shards answers; see `vivarium cluster shards`");

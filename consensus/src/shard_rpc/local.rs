@@ -1,4 +1,4 @@
-//! This node's shards: what its tasks share about them, and the responses that it gives to other nodes.
+//! This node's shards: the state that its tasks share, and the handlers for other nodes' requests.
 
 use super::client::ShardClient;
 use super::message::{ShardRequest, ShardResponse};
@@ -53,7 +53,7 @@ impl LocalShards {
         }
     }
 
-    /// Keeps the store's shards as they are.
+    /// Prevents changes to the store's set of shards.
     pub fn lock_assignment(&self) -> MutexGuard<'_, ()> {
         self.assignment.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -61,7 +61,7 @@ impl LocalShards {
     /// As [`Store::assign_shards`], with the shards that `wanted` derives from the current ones.
     ///
     /// # Errors
-    /// Fatal ones only.
+    /// Only fatal errors.
     pub fn assign(&self, wanted: impl FnOnce(&Holdings) -> ShardSet) -> Result<()> {
         let _assignment = self.lock_assignment();
         let snapshot = self.store.snapshot();
@@ -85,7 +85,7 @@ impl LocalShards {
         Ok(outcome)
     }
 
-    /// The shards that keep writes from being accepted.
+    /// The shards whose lagging replicas block writes.
     pub fn stalled(&self) -> ShardSet {
         ShardSet(self.stalled.load(Ordering::Relaxed))
     }
@@ -118,7 +118,8 @@ impl LocalShards {
         })
     }
 
-    /// As [`ShardClient::call`], for any node. This one may have got a shard since a reader's snapshot was taken.
+    /// As [`ShardClient::call`], for any node. The local node may have gained a shard since a reader's snapshot was
+    /// taken.
     pub async fn call(&self, node: u64, request: &ShardRequest, deadline: Instant) -> Option<ShardResponse> {
         match node == self.client.node {
             true => self.respond(request.clone(), deadline).await.ok(),
@@ -135,7 +136,7 @@ impl LocalShards {
         progress.check()?;
         match request {
             ShardRequest::Report { index } => {
-                // The report says how far it has come.
+                // On a timeout, the report shows the index that was reached.
                 let _ = progress.wait_for_index(index, deadline.min(now() + REPORT_WAIT_MAX)).await;
                 Ok(ShardResponse::Report(self.report()?))
             }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use vivarium_storage::Version;
 use vivarium_storage::engine::{ChunkRequest, ExportCursor, ExportPage, ShardChunk, ShardRefusal, ShardSet};
 
-/// A request about the receiver's shards. Each may be repeated.
+/// A request about the receiver's shards. All are safe to retry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum ShardRequest {
     /// Report, once this entry is applied or a second has passed.
@@ -19,7 +19,7 @@ pub(crate) enum ShardRequest {
     Chunk(ChunkRequest),
     /// Store this part durably: the vote of a two-phase commit.
     Prepare(Part),
-    /// What the receiver has of these shards of a transaction.
+    /// Return the stored part of a transaction for these shards.
     Part { prepared: Prepared, shards: ShardSet },
     /// A page of the shards that [`Read::Pin`] has pinned.
     Page { pin: u64, cursor: ExportCursor },

@@ -1,4 +1,4 @@
-//! What nodes ask each other about shards: reads, chunks of copies, parts of two-phase commits, and reports.
+//! Shard requests between nodes: reads, chunks of copies, parts of two-phase commits, and reports.
 //!
 //! Invariant: for the position at which any node's log begins, each shard has a replica that has applied it. A node
 //! therefore gives up a shard, installs a snapshot or purges its log only after a [`Survey`]: docs/decisions/0032.

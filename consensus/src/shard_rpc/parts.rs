@@ -25,8 +25,8 @@ impl LocalShards {
         (decision.shards() & (holdings.held | holdings.copying)) - self.parts.shards(decision.prepared)
     }
 
-    /// Makes the decision at `index` applicable. Stores the missing parts, or gives up the shards whose parts no peer
-    /// has any more: they are copied anew.
+    /// Makes the decision at `index` applicable. Stores the missing parts, or releases the shards whose parts no peer
+    /// still has, so that they are copied again.
     ///
     /// # Errors
     /// `Stopped`, `Reopened`; `ShardsUnavailable` on a node without peers; storage errors.
@@ -48,7 +48,7 @@ impl LocalShards {
         }
     }
 
-    /// What the peers have of `shards` of a transaction, and whether all that were asked have responded.
+    /// Fetches a transaction's part for `shards` from peers. Also returns whether every queried peer responded.
     pub async fn fetch_part(&self, prepared: Prepared, shards: ShardSet) -> (Part, bool) {
         let (client, mut found, mut have_all_responded) = (&self.client, Part::empty(prepared), true);
         let ask = |peer, shards| async move {
@@ -57,7 +57,7 @@ impl LocalShards {
                 _ => None,
             }
         };
-        // The replicas first, each for other shards; then every peer, since the map may have changed.
+        // Query the replicas first, for disjoint shards; then every peer, since the map may have changed.
         let is_usable = |node| node != client.node && !client.suspects(node);
         let cover = client.address_book.shard_map().and_then(|map| map.cover(shards, client.node, is_usable).ok());
         let parts = join_all(cover.into_iter().flatten().map(|(peer, shards)| ask(peer, shards))).await;

@@ -1,4 +1,4 @@
-//! The shards that this node has pinned for exports that other nodes make. Bounded in number and time.
+//! The shards that this node has pinned for other nodes' exports. Bounded in number and time.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,7 +39,7 @@ impl Pins {
         self.pins().remove(&pin);
     }
 
-    /// Releases those of exports that were abandoned.
+    /// Releases the pins of abandoned exports.
     pub fn expire(&self) {
         self.pins().retain(|_, (used, _)| now() < *used + IDLE_TIME_MAX);
     }

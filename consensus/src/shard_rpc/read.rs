@@ -1,16 +1,17 @@
 //! The reads that a replica runs on its shards for a transaction, here or on another node.
 //!
-//! The answers of disjoint sets of shards add up to the whole. An answer is bounded, and says how to go on.
+//! The results for disjoint sets of shards combine into the full result. Each result is bounded, and includes the
+//! remaining read.
 
 use serde::{Deserialize, Serialize};
 use vivarium_storage::engine::{Bytes, ChangePage, CommitChanges, Scan, Shard, ShardReader, ShardSet};
 use vivarium_storage::runtime::buggify;
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Result, Space, Version};
 
-/// Bytes of rows after which an answer ends: a few milliseconds of work.
+/// The size at which a result is cut off: a few milliseconds of work.
 const ANSWER_BYTES: usize = 1 << 20;
 
-/// One batch of reads. Keys and scans carry their place in the batch.
+/// One batch of reads. Keys and scans carry their index in the batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Read {
     Get {
@@ -38,7 +39,7 @@ pub(crate) enum Read {
     },
 }
 
-/// What a scan returns of values.
+/// How a scan returns values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Values {
     Whole,
@@ -46,7 +47,7 @@ pub(crate) enum Values {
     Lengths,
 }
 
-/// What a replica has read, and the read that is left.
+/// The rows that a replica has read, and the remaining read.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Answer {
     pub found: Found,
@@ -84,7 +85,7 @@ impl Read {
         }
     }
 
-    /// Without the keys and scans that have nothing in `shards`.
+    /// Restricts the read to the keys and scans that overlap `shards`.
     pub(super) fn only(&self, shards: ShardSet) -> Read {
         match *self {
             Read::Get { space, ref keys } => {
@@ -152,7 +153,7 @@ fn get(reader: &ShardReader<'_>, space: Space, keys: Vec<(usize, Key)>, bytes_ma
 
 type Scans = Vec<(usize, Scan)>;
 
-/// The first rows, and the scans that are left.
+/// The first rows, and the remaining scans.
 fn scan(reader: &ShardReader<'_>, space: Space, scans: Scans, bytes_max: usize) -> Result<(Vec<Row>, Scans)> {
     let (mut scans, mut rows, mut rest, mut bytes) = (scans.into_iter(), Vec::new(), Vec::new(), 0);
     while bytes < bytes_max

@@ -1,6 +1,6 @@
 //! Routes a read to replicas of its shards: the local snapshot for what it holds, and a cover of peers for the rest.
 //!
-//! Invariant: every row of the read is answered by exactly one replica, also when another takes over halfway.
+//! Invariant: every row is returned by exactly one replica, even if another takes over midway.
 
 use super::local::LocalShards;
 use super::message::{ShardRequest, ShardResponse};
@@ -13,11 +13,11 @@ use vivarium_storage::engine::ShardSet;
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{Snapshot, Version};
 
-/// How long a replica may be silent before another is asked. It doubles each time that all have failed.
+/// How long to wait for a replica before trying another. It doubles each time all of them have failed.
 const PATIENCE: Duration = Duration::from_millis(100);
 /// The pause after all replicas of a shard have failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// How long a read goes on without any answer: several elections, or a restart.
+/// How long a read continues without any response: enough for several elections or a restart.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// One read in progress.
@@ -38,7 +38,7 @@ impl LocalShards {
     /// waiting for peers.
     ///
     /// # Errors
-    /// `ShardsUnavailable`; `VersionGone`; `Reopened` if the read must begin again at a newer snapshot; storage errors.
+    /// `ShardsUnavailable`; `VersionGone`; `Reopened` if the read must restart at a newer snapshot; storage errors.
     pub async fn read(
         &self,
         (snapshot, at): (&Snapshot, Version),
@@ -69,7 +69,7 @@ impl LocalShards {
 }
 
 impl Routing<'_> {
-    /// Asks a cover for each of `reads`, and returns the reads that are left.
+    /// Sends each of `reads` to a cover, and returns the remaining reads.
     async fn round(
         &mut self,
         reads: Vec<(ShardSet, Read)>,
@@ -110,7 +110,7 @@ impl Routing<'_> {
     async fn call(&self, node: u64, shards: ShardSet, read: &Read) -> Option<ShardResponse> {
         let has_alternative = self.cover(shards, |other| other != node).is_ok();
         let deadline = if has_alternative { self.deadline().min(now() + self.patience) } else { self.deadline() };
-        // The last one that is asked may be dead, and the others merely slow.
+        // The last replica tried may be dead, and the others merely slow.
         let deadline = if self.failed.is_empty() { deadline } else { deadline.min(now() + 4 * self.patience) };
         let request = ShardRequest::Read { shards, at: self.at, read: read.clone() };
         self.local.call(node, &request, deadline).await
@@ -129,7 +129,7 @@ impl Routing<'_> {
             .or_else(|_| map.cover(shards, client.node, is_usable))
     }
 
-    /// Waits before the replicas are asked again, or gives up.
+    /// Waits before retrying the replicas, or fails the read.
     async fn pause(&mut self, shards: ShardSet, read: &Read) -> Result<()> {
         match self.gone {
             Some(_) if read.is_of_pairs() => return Err(Error::Reopened),

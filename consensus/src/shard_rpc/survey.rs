@@ -1,4 +1,4 @@
-//! A survey: asks the members which shards they have, and how far they have applied the log.
+//! Polls the members for their shards and their applied log positions.
 //!
 //! An applied entry counts as durable, because a node can replay its own log up to it after a crash.
 
@@ -14,7 +14,7 @@ use std::time::Duration;
 use vivarium_storage::engine::{Shard, ShardSet};
 use vivarium_storage::runtime::now;
 
-/// How long a node waits for the entry that a survey names before it reports.
+/// How long a node waits to apply the requested entry before it reports.
 pub(super) const REPORT_WAIT_MAX: Duration = Duration::from_secs(1);
 const SURVEY_TIME_MAX: Duration = Duration::from_millis(1_500);
 
@@ -50,8 +50,8 @@ pub struct ShardReport {
 pub(crate) struct Survey(pub BTreeMap<u64, ShardReport>);
 
 impl LocalShards {
-    /// Collects reports, this node's included, until all are there or `is_enough`. Each node waits a moment for the
-    /// entry at `index`. The node `except` is left out.
+    /// Collects reports, including this node's, until all have arrived or `is_enough` holds. Each node waits briefly to
+    /// apply the entry at `index`. The node `except` is skipped.
     ///
     /// # Errors
     /// Storage errors.
@@ -74,7 +74,7 @@ impl LocalShards {
         Ok(survey)
     }
 
-    /// Those of `shards` that no node other than `except` is found to serve at `index`.
+    /// The subset of `shards` that no responding node other than `except` serves at `index`.
     ///
     /// # Errors
     /// Storage errors.

@@ -5,8 +5,8 @@ use vivarium_storage::engine::ShardSet;
 use vivarium_storage::runtime::mutant;
 
 impl ShardMap {
-    /// Whom node `local` asks for which of `shards`: itself first, then whichever usable node holds most of the rest.
-    /// Among equals it takes the next id after its own, so that different nodes ask different replicas.
+    /// Chooses the node from which `local` reads each of `shards`: itself first, then the usable node that holds most
+    /// of the rest. Ties go to the next id after its own, so that different nodes use different replicas.
     ///
     /// # Errors
     /// The shards that no usable node holds.

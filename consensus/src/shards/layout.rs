@@ -1,7 +1,9 @@
-//! A layout: the nodes that are to hold each shard. Starts from what exists, and moves single replicas while that helps.
+//! A layout: the target nodes of each shard. Starts from the current placement, and moves single replicas while that
+//! improves the balance.
 //!
-//! In a balanced layout each shard has its number of replicas, spread over the zones as evenly as their sizes allow, and
-//! nodes of one zone differ by at most one shard. Each move lowers the sum of squares of one of these, so moves end.
+//! In a balanced layout each shard has its number of replicas, spread over the zones as evenly as their sizes allow,
+//! and nodes of one zone differ by at most one shard. Each move lowers the sum of squares of one of these, so balancing
+//! terminates.
 
 use super::placement::NodeView;
 use std::cmp::Reverse;
@@ -12,10 +14,10 @@ use vivarium_storage::runtime::mutant;
 /// A set of nodes: bit `n` stands for the `n`th of the layout.
 type NodeSet = u64;
 
-/// The replicas of all shards. Nodes are numbered by their place in the list that it was made from.
+/// The replicas of all shards. Nodes are numbered by their index in the input list.
 pub(super) struct Layout {
     replicas: Vec<NodeSet>,
-    /// Where the data is: a replica there costs no copy.
+    /// The nodes that already have each shard: a replica there needs no copy.
     present: Vec<NodeSet>,
     /// For each node, the nodes of its zone.
     zones: Vec<NodeSet>,
@@ -31,7 +33,7 @@ struct Move {
 }
 
 impl Layout {
-    /// The layout in which each of `nodes` has the shards that `shards_of` gives for its id.
+    /// The layout in which each of `nodes` has the shards that `shards_of` returns for its id.
     pub fn new(nodes: &[&NodeView], shards_of: impl Fn(u64) -> ShardSet) -> Layout {
         assert!(nodes.len() <= NodeSet::BITS as usize, "a cluster has far fewer nodes");
         let set = |is_member: &dyn Fn(&NodeView) -> bool| {
@@ -80,13 +82,13 @@ impl Layout {
     }
 
     /// Prefers, in this order: zones, balance, no copy, and sets of replicas that are common. Few distinct sets keep
-    /// covers small, and make it less likely that some failures take all replicas of a shard.
+    /// covers small, and make it less likely that several failures destroy all replicas of a shard.
     fn best_move(&self) -> Option<Move> {
         let mut uses = BTreeMap::<NodeSet, usize>::new();
         self.replicas.iter().for_each(|set| *uses.entry(*set).or_default() += 1);
         self.improvements().max_by_key(|step @ Move { shard, from, to }| {
             let (before, after) = (self.replicas[*shard], self.replicas[*shard] ^ 1 << from ^ 1 << to);
-            // A replica that is not there yet can go elsewhere for free.
+            // A replica that has not been copied yet can be reassigned for free.
             let saved = u8::from(has(self.present[*shard], *to)) + u8::from(!has(self.present[*shard], *from));
             (self.gains(*step), saved, uses.get(&after).copied(), Reverse(uses[&before]))
         })
@@ -100,7 +102,8 @@ impl Layout {
         moves.filter(|step| self.gains(*step) > (0, 1))
     }
 
-    /// How many fewer replicas of its shard the new node has in its zone than the old one, and how many fewer shards.
+    /// The gain of a move, as the old node's count minus the new node's: first of the shard's other replicas in the
+    /// node's zone, then of the node's shards.
     fn gains(&self, Move { shard, from, to }: Move) -> (isize, isize) {
         let others = self.replicas[shard] ^ 1 << from;
         let fewer = |old: usize, new: usize| old.cast_signed() - new.cast_signed();

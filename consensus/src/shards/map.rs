@@ -1,4 +1,4 @@
-//! The shard map: for each node the shards that it holds, copies and is to have. One row: docs/internals/format.md, "Shards".
+//! The shard map: each node's held, copying and target shards. One row: docs/internals/format.md, "Shards".
 //!
 //! Invariant: some node holds each shard, and no node both holds and copies one.
 
@@ -10,15 +10,15 @@ use vivarium_storage::{Error, Result, Snapshot, Space};
 const FORMAT: u8 = 1;
 /// `[node u64][holds u64][copies u64][target u64]`
 const ASSIGNMENT_BYTES: usize = 32;
-/// The longest name of a zone.
+/// The maximum length of a zone name.
 pub const ZONE_BYTES_MAX: usize = 64;
 
-/// How many nodes are to hold each shard.
+/// The number of replicas of each shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replicas {
     /// Every node.
     All = 0,
-    /// One node: no failure is survived.
+    /// One node: tolerates no failure.
     One = 1,
     /// Three nodes, of which one may fail.
     Three = 3,
@@ -29,15 +29,15 @@ pub enum Replicas {
 /// The shards of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Assignment {
-    /// It answers for these.
+    /// The shards that it serves.
     pub holds: ShardSet,
-    /// It copies these from another node.
+    /// The shards that it is copying from another node.
     pub copies: ShardSet,
-    /// It is to hold these once all moves are done.
+    /// The shards that it will hold once all moves are done.
     pub target: ShardSet,
 }
 
-/// What decides where the shards of a member go.
+/// A member's inputs to shard placement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placement {
     /// Its failure domain, of at most [`ZONE_BYTES_MAX`] bytes. Nodes without one share the empty name.
@@ -46,7 +46,7 @@ pub struct Placement {
     pub is_leaving: bool,
 }
 
-/// Where the shards are.
+/// The placement of all shards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShardMap {
     /// The wanted number of replicas. A cluster with fewer nodes has one on each.
@@ -66,7 +66,7 @@ impl ShardMap {
     /// The map of a cluster that has no row: each of `nodes` holds everything.
     ///
     /// # Panics
-    /// Without a node.
+    /// If `nodes` is empty.
     pub fn fully_replicated(nodes: impl IntoIterator<Item = u64>) -> ShardMap {
         let all = Assignment { holds: ShardSet::ALL, copies: ShardSet::EMPTY, target: ShardSet::ALL };
         let nodes: BTreeMap<_, _> = nodes.into_iter().map(|node| (node, all)).collect();
@@ -103,13 +103,13 @@ impl ShardMap {
         self.nodes.get(&node).copied().unwrap_or_default()
     }
 
-    /// The nodes that have shards or are to get some, ascending.
+    /// The nodes that have current or target shards, ascending.
     pub fn assignments(&self) -> impl Iterator<Item = (u64, Assignment)> {
         self.nodes.iter().map(|(node, assignment)| (*node, *assignment))
     }
 
-    /// Takes the report of a node that its store holds `held`. Only shards that it was told to copy count, so a late
-    /// report does not bring back a replica that was removed.
+    /// Records a node's report that its store holds `held`. Only shards that it was assigned to copy count, so a late
+    /// report cannot restore a removed replica.
     pub fn cut_over(&mut self, node: u64, held: ShardSet) {
         if let Some(Assignment { holds, copies, .. }) = self.nodes.get_mut(&node) {
             (*holds, *copies) = (*holds | (*copies & held), *copies - held);
@@ -130,7 +130,7 @@ impl ShardMap {
         row
     }
 
-    /// Reads what [`ShardMap::encode`] wrote.
+    /// Decodes the output of [`ShardMap::encode`].
     ///
     /// # Errors
     /// `Corrupt`.

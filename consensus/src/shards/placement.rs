@@ -1,7 +1,8 @@
 //! The next change to the shard map. It follows membership, zones and the number of replicas, never load or liveness.
 //!
-//! The map keeps its target until that no longer suits the nodes, and every other step leads towards it, so steps end.
-//! A replica is removed only when all replicas of the target hold its shard, and a majority of them can be reached.
+//! The map keeps its target until that no longer suits the nodes, and every other step leads towards it, so the steps
+//! terminate. A replica is removed only when all replicas of the target hold its shard, and a majority of them can be
+//! reached.
 
 use super::layout::Layout;
 use super::map::{Assignment, ShardMap};
@@ -9,7 +10,7 @@ use std::collections::BTreeMap;
 use vivarium_storage::engine::{Shard, ShardSet};
 use vivarium_storage::runtime::mutant;
 
-/// Reachable nodes that copy at the same time. Each copy makes its source read its whole store.
+/// The maximum number of reachable nodes that copy concurrently. Each copy makes its source read its whole store.
 pub(super) const COPIES_MAX: usize = 2;
 
 /// A member of the cluster, as the leader sees it. A node of the map that is not listed is leaving and unreachable.
@@ -21,7 +22,7 @@ pub struct NodeView {
     pub zone: String,
     /// Its removal was requested: it gives up all shards.
     pub is_leaving: bool,
-    /// The leader hears from it.
+    /// The leader has heard from it recently.
     pub is_reachable: bool,
 }
 
@@ -59,7 +60,7 @@ pub fn next_step(map: &ShardMap, nodes: &[NodeView]) -> Option<Step> {
 }
 
 impl ShardMap {
-    /// Takes a step of [`next_step`].
+    /// Applies a step returned by [`next_step`].
     ///
     /// # Panics
     /// If it removes the last replica of a shard.
@@ -80,7 +81,7 @@ impl ShardMap {
     }
 }
 
-/// A new target, as close as may be to where the data is, if the current one is not balanced over `staying`.
+/// A new target, as close as possible to the current placement, if the current one is not balanced over `staying`.
 fn plan(map: &ShardMap, staying: &[&NodeView]) -> Option<Step> {
     let count = map.replicas.on(staying.len());
     let is_placed = |(id, node): (u64, Assignment)| node.target.is_empty() || staying.iter().any(|node| node.id == id);
@@ -96,7 +97,7 @@ fn plan(map: &ShardMap, staying: &[&NodeView]) -> Option<Step> {
 fn removal(map: &ShardMap, reachable: &[(u64, Assignment)]) -> Option<Step> {
     let is_settled = |shard: &Shard| {
         let targets = || map.nodes.values().filter(|node| node.target.contains(*shard));
-        // A planted bug: a replica goes while its successor still copies.
+        // A planted bug: a replica is removed while its successor is still copying.
         let has = |node: &Assignment| node.holds.contains(*shard) || mutant("place-01") && node.copies.contains(*shard);
         let alive = reachable.iter().filter(|(_, node)| node.target.contains(*shard)).count();
         targets().all(has) && 2 * alive > targets().count()

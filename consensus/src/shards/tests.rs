@@ -81,7 +81,7 @@ impl Cluster {
         true
     }
 
-    /// Runs until nothing is left to do, and returns how many replicas that copied.
+    /// Runs until the map is settled, and returns the number of replicas copied.
     fn settle(&mut self) -> usize {
         let before = self.copied;
         assert!((0..STEPS_MAX).any(|_| !self.step() && !self.finish_copy()), "the steps do not end");
@@ -133,7 +133,7 @@ impl Cluster {
         }
     }
 
-    /// The most other nodes that a node asks for all shards.
+    /// The largest number of peers that any node needs to read all shards.
     fn widest_cover(&self) -> usize {
         self.staying().map(|node| self.map.cover(ShardSet::ALL, node.id, |_| true).unwrap().len() - 1).max().unwrap()
     }

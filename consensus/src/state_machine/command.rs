@@ -14,7 +14,7 @@ const FORMAT: u8 = 1;
 const COMMIT: u8 = 1;
 const WATERMARK: u8 = 2;
 const DECISION: u8 = 3;
-/// What precedes the writes of a decision: `[id u128][expires u64]`.
+/// The prefix of a decision's writes: `[id u128][expires u64]`.
 const PREPARED_BYTES: usize = 24;
 /// Format, kind, version.
 const HEADER_BYTES: usize = 10;
@@ -22,9 +22,9 @@ const HEADER_BYTES: usize = 10;
 /// A command for the state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    /// Write this, unconditionally.
+    /// Apply these writes unconditionally.
     Commit(Commit),
-    /// The same, with values that were sent to the replicas before.
+    /// A commit whose values were sent to the replicas beforehand.
     Decision(Decision),
     /// Allow history below a version to be garbage-collected.
     Watermark {
@@ -140,7 +140,7 @@ pub(crate) fn decision(payload: &[u8]) -> Option<Decision> {
 }
 
 impl Command {
-    /// Reads what [`EncodedCommit::finish`] or [`watermark`] wrote.
+    /// Decodes the output of [`EncodedCommit::finish`] or [`watermark`].
     ///
     /// # Errors
     /// The bytes are malformed.
@@ -196,7 +196,7 @@ fn space(tag: u8) -> Result<Space, String> {
         .ok_or_else(|| format!("a write to the unknown space {tag}"))
 }
 
-/// What follows the header of a commit, as postcard encodes it.
+/// The body of a commit, after its header, encoded with postcard.
 #[derive(Serialize, Deserialize)]
 struct Body<'a> {
     snapshot: u64,

@@ -45,7 +45,7 @@ impl MemberTable {
     /// The member table as of a snapshot.
     ///
     /// # Errors
-    /// Storage errors; `Corrupt` for a row that no release wrote.
+    /// Storage errors; `Corrupt` for a malformed row.
     pub fn read(snapshot: &Snapshot) -> Result<MemberTable> {
         let rows = snapshot.scan(Space::Meta, &member_scan(), snapshot.version())?;
         let mut member_table = MemberTable::default();
@@ -142,8 +142,8 @@ pub(crate) enum PriorJoin {
 }
 
 impl MemberRecord {
-    /// True unless the node is marked removed and has left the Raft configuration. Until then it is needed: of two
-    /// voters, both must commit the removal of one.
+    /// True unless the node is marked removed and has left the Raft configuration. Until then it is needed: with two
+    /// voters, both must commit the removal of either.
     pub fn belongs(&self, is_counted: bool) -> bool {
         !self.removed || is_counted
     }

@@ -1,5 +1,5 @@
-//! The two halves of a two-phase commit: the decision, which has every key, and the parts, which have the values of
-//! records and pairs. docs/internals/format.md, "Two-phase commits".
+//! The two halves of a two-phase commit: the decision holds every key, and the parts (prepared writes) hold the values
+//! of records and pairs. docs/internals/format.md, "Two-phase commits".
 
 use super::command::Commit;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use vivarium_storage::{Space, Version};
 pub(crate) struct Prepared {
     /// A hash of the values, so that equal ids mean equal parts.
     pub id: u128,
-    /// The leader decides nothing at or after this version, so a part may be deleted once the log has passed it.
+    /// The leader accepts no decision at or after this version, so a part may be deleted once the log has passed it.
     pub expires: Version,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct Part {
 /// The value of one write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartValue {
-    /// The write's place in the decision.
+    /// The write's index in the decision.
     pub nth: usize,
     /// The number of its shard.
     pub shard: u8,
@@ -40,18 +40,18 @@ pub(crate) struct Decision {
     pub commit: Commit,
 }
 
-/// The shard in whose part the value of a key travels; `None` if it stays in the decision.
+/// The shard whose part carries the value of a key; `None` if the value stays in the decision.
 pub(crate) fn part_shard(space: Space, key: &[u8]) -> Option<Shard> {
     matches!(space, Space::Document | Space::KeyValue).then(|| Shard::of_key(space, key)).flatten()
 }
 
 impl Part {
-    /// The part of no shard.
+    /// A part with no shards.
     pub fn empty(prepared: Prepared) -> Part {
         Part { prepared, shards: ShardSet::EMPTY, values: Vec::new() }
     }
 
-    /// The part of those of `shards` that it has.
+    /// Restricts the part to `shards`.
     pub fn only(&self, shards: ShardSet) -> Part {
         let is_wanted = |value: &&PartValue| Shard::new(value.shard).is_some_and(|shard| shards.contains(shard));
         let values = self.values.iter().filter(is_wanted).cloned().collect();

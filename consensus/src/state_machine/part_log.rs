@@ -1,4 +1,4 @@
-//! The parts that this node has stored, in its write-ahead log beside the entries of Raft.
+//! The parts of two-phase commits that this node has prepared, stored in its write-ahead log beside the Raft entries.
 //!
 //! Invariant: a part is found only once it is durable, so a replay after a crash finds every part that was applied.
 
@@ -53,7 +53,7 @@ impl PartLog {
         Ok(log)
     }
 
-    /// Calls `on_failure` when a write fails, also if its caller no longer waits for it.
+    /// Calls `on_failure` when a write fails, even if its caller no longer waits for it.
     pub fn reporting(self, on_failure: impl Fn(&vivarium_storage::Error) + Send + Sync + 'static) -> PartLog {
         PartLog { on_failure: Arc::new(on_failure), ..self }
     }
@@ -90,12 +90,12 @@ impl PartLog {
         self.wal.backlog().takes(part.bytes())
     }
 
-    /// The shards of a transaction that it has.
+    /// The shards for which it has a part of the transaction.
     pub fn shards(&self, prepared: Prepared) -> ShardSet {
         self.records(prepared).into_iter().fold(ShardSet::EMPTY, |all, (_, shards)| all | shards)
     }
 
-    /// What it has of `shards` of a transaction.
+    /// The stored part of a transaction, restricted to `shards`.
     ///
     /// # Errors
     /// Storage errors.
@@ -111,7 +111,7 @@ impl PartLog {
         Ok(found)
     }
 
-    /// Deletes the oldest parts, as far as they have expired by `version`. No replica may need the log up to there.
+    /// Deletes the oldest parts that have expired by `version`. No replica may still need the log up to that version.
     pub fn purge(&self, version: Version) {
         let mut index = self.index();
         let before = index.purged;

@@ -1,7 +1,7 @@
 //! Limits the combined bandwidth of all snapshots that a node sends.
 //!
-//! Requests queue for bandwidth, in FIFO order, before the store is read. Each waits off the bytes of its predecessor,
-//! so even a chunk larger than one second's budget is sent.
+//! Requests queue for bandwidth, in FIFO order, before the store is read. Each is delayed in proportion to its
+//! predecessor's size, so even a chunk larger than one second's budget is sent.
 
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
@@ -15,7 +15,7 @@ const SLOW: Duration = Duration::from_millis(700);
 /// Limits the bandwidth of outgoing snapshots.
 pub(crate) struct RateLimiter {
     bytes_per_second_max: u64,
-    /// When the bytes sent so far have been waited off.
+    /// When the delay for the bytes sent so far ends.
     free_at: Mutex<Option<Instant>>,
 }
 

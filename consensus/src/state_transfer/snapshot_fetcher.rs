@@ -21,7 +21,7 @@ const RESPONSE_TIME_MAX: Duration = Duration::from_secs(10);
 const FAILURES_MAX: u32 = 10;
 /// The same before the transfer has begun, when there is no progress to lose.
 const BEGIN_FAILURES_MAX: u32 = 3;
-/// Bytes of cache for a store that is only written: its own check reads little.
+/// The cache size of a store that is being received. It is only written, apart from a small validation read.
 const CACHE_BYTES: u64 = 1 << 20;
 /// Consecutive corrupt chunks that are tolerated.
 const DAMAGED_MAX: u32 = 5;

@@ -25,7 +25,7 @@ pub(super) const IDLE_TIME_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct SnapshotSender {
     initial_voters: Vec<u8>,
     runtime: Runtime,
-    /// The Raft term in which all that the store has was known to be committed.
+    /// The Raft term in which all of the store's entries were known to be committed.
     term: AtomicU64,
     pins: Mutex<BTreeMap<u64, PinnedSnapshot>>,
 }
@@ -50,7 +50,7 @@ struct ChunkStream {
 }
 
 impl SnapshotSender {
-    /// `initial_voters` is the configuration that counts while the store holds none.
+    /// `initial_voters` is the configuration that applies while the store holds none.
     pub fn new(initial_voters: Vec<u8>, term: u64, runtime: Runtime) -> SnapshotSender {
         SnapshotSender { initial_voters, runtime, term: AtomicU64::new(term), pins: Mutex::default() }
     }
@@ -117,7 +117,7 @@ impl SnapshotSender {
         if snapshot.position().index < at_least {
             return Ok(TransferStatus::Behind);
         }
-        // Read after the snapshot was taken: what is in it was committed in this term or an earlier one.
+        // Read after the snapshot was taken: its entries were committed in this term or an earlier one.
         let term = self.term.load(Ordering::Acquire);
         let transfer_id = self.runtime.random();
         tracing::info!(node, index = meta.position.index, "sending a checkpoint");
@@ -174,7 +174,7 @@ impl ChunkStream {
         number <= self.next && self.back(number) <= self.kept.len()
     }
 
-    /// How far a chunk lies before the next one.
+    /// How many chunks before the next one a chunk is.
     fn back(&self, number: u32) -> usize {
         self.next.saturating_sub(number) as usize
     }

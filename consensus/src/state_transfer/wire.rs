@@ -29,7 +29,7 @@ pub(super) enum TransferRequest {
 /// A response other than a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum TransferStatus {
-    /// Ask for chunk `next`.
+    /// Request chunk `next`.
     Begun {
         transfer_id: u64,
         meta: SnapshotMeta,
@@ -43,7 +43,7 @@ pub(super) enum TransferStatus {
     Busy,
     /// The sender has not applied the required entry: retry, or try another peer.
     Behind,
-    /// Not understood: another release.
+    /// The message could not be decoded: it is from another release.
     Unknown,
 }
 
@@ -86,7 +86,7 @@ impl TransferResponse {
         }
     }
 
-    /// What cannot be understood is [`TransferStatus::Unknown`].
+    /// An undecodable response becomes [`TransferStatus::Unknown`].
     pub fn decode(bytes: &[u8]) -> TransferResponse {
         match bytes {
             [VERSION, CHUNK, chunk @ ..] => TransferResponse::Chunk(chunk.to_vec()),

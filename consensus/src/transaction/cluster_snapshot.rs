@@ -145,14 +145,14 @@ impl<'a> RoutedReader<'a> {
             };
             for found in self.read(Read::Changes { collection, after, limit }).await.map_err(gone)? {
                 let Found::Changes(page) = found else { return Err(malformed()) };
-                // A planted bug: a page of changes ends where the replica that has come furthest ends.
+                // A planted bug: a page of changes extends to the end of the furthest replica's page.
                 through = if mutant("shard-10") { through } else { through.min(page.through) };
                 page.commits
                     .into_iter()
                     .for_each(|commit| merged.entry(commit.version).or_default().extend(commit.changes));
             }
             let (mut page, mut count) = (ChangePage { commits: Vec::new(), through }, 0);
-            // Only up to there has every replica answered.
+            // The pages of all replicas are complete only up to `through`.
             for (version, mut changes) in merged.into_iter().take_while(|(version, _)| *version <= through) {
                 if let Some(last) = page.commits.last().filter(|_| count >= limit) {
                     page.through = last.version;

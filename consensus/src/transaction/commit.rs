@@ -31,7 +31,7 @@ impl Transaction {
     /// Waits up to two seconds for a leader that is unknown or whose log has no room.
     ///
     /// # Errors
-    /// `Conflict` and `Reopened` (nothing written: run again), `Unavailable` and `DeadlineExceeded` (nothing written),
+    /// `Conflict` and `Reopened` (nothing written: retry), `Unavailable` and `DeadlineExceeded` (nothing written),
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
     /// [`crate::Node::outcome`]), `TooLarge`, `Stopped` (nothing written), `Storage` for a key that is too long.
     pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<Outcome>> {
@@ -114,7 +114,8 @@ impl Transaction {
         Ok(if keyed { outcome } else { Outcome { answer, ..outcome } })
     }
 
-    /// Refuses data while the log is full. Metadata passes, so that members can still come and go.
+    /// Refuses data writes while the log is full. Metadata writes are allowed, so that members can still join and
+    /// leave.
     fn check_not_stalled(&self) -> Result<()> {
         let stalled = self.node.shards.stalled();
         let is_metadata = || self.writes.iter().all(|(space, ..)| space == Space::Meta);
@@ -125,7 +126,7 @@ impl Transaction {
         if mutant("txn-06") {
             return Ok(None);
         }
-        // The newest snapshot, not this transaction's: the first try may have committed since.
+        // The newest snapshot, not this transaction's: the first attempt may have committed since.
         let newest = self.node.store.snapshot();
         let record = idempotency::find(&newest, key)?;
         Ok(record.filter(|record| record.expiry > newest.version()).map(|record| record.outcome))

@@ -1,4 +1,4 @@
-//! Reads of the past: forks at earlier versions, the changes of a collection or record, and their retention.
+//! Historical reads: forks at earlier versions, the changes of a collection or record, and their retention.
 
 use super::Transaction;
 use super::cluster_snapshot::RoutedReader;
@@ -48,7 +48,7 @@ impl Transaction {
     ///
     /// # Errors
     /// `VersionGone` if some of these changes are not kept, or `after` is later than the transaction; `VersionLost`;
-    /// those of [`Transaction::get_many`].
+    /// the errors of [`Transaction::get_many`].
     pub fn changes(
         &mut self,
         database: DatabaseId,
@@ -108,7 +108,7 @@ impl Transaction {
         })
     }
 
-    /// Sets the retention of a collection from this commit on; `None` releases its retained history for good. Writes
+    /// Sets the retention of a collection from this commit on; `None` releases its retained history permanently. Writes
     /// nothing if nothing changes. A retention requires [`FeatureLevel::LIVE_DATA`] of every member.
     ///
     /// # Errors

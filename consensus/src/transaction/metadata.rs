@@ -19,7 +19,8 @@ impl Transaction {
         }
     }
 
-    /// As [`Transaction::peek`], in any space: it may ask a replica. Not for links, since it ignores tombstones.
+    /// As [`Transaction::peek`], in any space: it may read from another node. Not for links, since it ignores
+    /// tombstones.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -62,7 +63,7 @@ impl Transaction {
     }
 
     /// From this commit on, a node below `level` can neither join nor open the store. The commit conflicts with a
-    /// concurrent change of a member's level, which a join is too.
+    /// concurrent change of a member's level, which includes a join.
     ///
     /// # Errors
     /// As [`Transaction::peek`].

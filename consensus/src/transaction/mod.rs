@@ -53,7 +53,7 @@ pub struct Transaction {
     relinked: Vec<Key>,
 }
 
-/// A key that was written, and the write of the same transaction that was there before.
+/// An undo record: a written key, and this transaction's previous write to it.
 type Undo = (Space, Key, Option<Option<Vec<u8>>>);
 
 impl Transaction {
@@ -107,7 +107,7 @@ impl Transaction {
         self.snapshot.catalog_version(database)
     }
 
-    /// How many documents there are, approximately.
+    /// The approximate number of documents.
     pub fn documents(&self) -> u64 {
         self.snapshot.documents()
     }
@@ -132,7 +132,7 @@ impl Transaction {
         !self.is_historical() && self.writes.is_untouched(Space::Document)
     }
 
-    /// Remembers how many documents a collection has, after they were counted.
+    /// Caches the result of a full count of a collection.
     pub fn cache_count(&self, database: DatabaseId, collection: CollectionId, count: u64) {
         if self.sees_newest_documents() {
             self.snapshot.cache_count(database, collection, count);
@@ -169,7 +169,8 @@ impl Transaction {
     /// A cell that this transaction wrote itself has version [`Transaction::OWN`].
     ///
     /// # Errors
-    /// `VersionGone`, `Storage`, `ShardsUnavailable`, `Reopened` (run again); `ReadsTooMuch`, `DeadlineExceeded` where its reads have a limit.
+    /// `VersionGone`, `Storage`, `ShardsUnavailable`, `Reopened` (retry); `ReadsTooMuch`, `DeadlineExceeded` where its
+    /// reads have a limit.
     pub async fn get_many(&mut self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         match self.start_get(space, keys)? {
             StartedRead::Done(cells) => Ok(cells),
@@ -255,7 +256,7 @@ impl Transaction {
         }
     }
 
-    /// The keys that it has written in a space so far, ascending; those that it removed too.
+    /// The keys that it has written or deleted in a space so far, ascending.
     pub fn written(&self, space: Space) -> Vec<Key> {
         self.writes.iter().filter(|(at, ..)| *at == space).map(|(_, key, _)| key.clone()).collect()
     }

@@ -20,7 +20,7 @@ pub(crate) const VISITED_AT_ONCE: usize = 5_000;
 /// How long a transaction reads before it yields. Yielding costs a few microseconds.
 const TIME_SLICE: Duration = Duration::from_micros(500);
 
-/// The most that a transaction may read.
+/// The limits on a transaction's reads.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadLimit {
     /// Rows of the store: records, entries of indexes and links.
@@ -36,14 +36,14 @@ pub(crate) enum StartedRead<'a, T> {
     Waiting(BoxFuture<'a, Result<T>>),
 }
 
-/// What a transaction has read so far.
+/// A transaction's read usage so far.
 pub(crate) struct ReadBudget {
     rows: u64,
     /// Replaces `rows` once the transaction has been forked.
     shared_rows: OnceLock<Arc<AtomicU64>>,
     limit: Option<ReadLimit>,
     slice_start: Instant,
-    /// Shared with forks. Allocated on first use, which most transactions never have.
+    /// Shared with forks. Allocated on first use, since most transactions never need it.
     remote_wait_micros: OnceLock<Arc<AtomicU64>>,
 }
 

@@ -22,7 +22,7 @@ impl Transaction {
     /// [`Transaction::release_savepoints`]. Not to be mixed with [`Transaction::savepoint`].
     ///
     /// # Errors
-    /// `TooLarge` if the undo log is.
+    /// `TooLarge` if the undo log exceeds its limit.
     pub fn savepoint_after(&mut self, previous: Savepoint) -> Result<Savepoint> {
         let undo = self.undo.get_or_insert_default();
         let added = undo[previous.writes..].iter();
@@ -51,7 +51,7 @@ impl Transaction {
         self.undo = None;
     }
 
-    /// Fails as soon as the commit would.
+    /// Fails early if the writes are too large to commit.
     ///
     /// # Errors
     /// `TooLarge`.

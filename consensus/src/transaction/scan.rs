@@ -87,8 +87,8 @@ impl Transaction {
         })
     }
 
-    /// Calls `visit` with the key of each row of a scan, own writes included. Gives the last one when the scan ended at
-    /// its limit. What was visited joins the read set.
+    /// Calls `visit` with the key of each row of a scan, own writes included. Returns the last key if the scan reached
+    /// its limit. The visited range joins the read set.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].
@@ -123,8 +123,8 @@ impl Transaction {
         Ok(last)
     }
 
-    /// Whether rows of a range of index entries were added or removed after a version; `None` where there are more than `limit`. Own
-    /// writes count. What was removed before the history that is kept is not known.
+    /// Whether index entries in a range were added or removed after a version; `None` if there are more than `limit`.
+    /// Own writes count. Removals older than the retained history are not detected.
     ///
     /// # Errors
     /// As [`Transaction::get_many`].

@@ -29,7 +29,7 @@ impl Transaction {
 /// Changes the shard map, with retries. `change` must be idempotent.
 ///
 /// # Errors
-/// `Refused` if there is no map; those of `change` and of transactions.
+/// `Refused` if there is no map; errors of `change`; transaction errors.
 pub(crate) async fn update_shard_map(
     node: &Arc<RunningNode>,
     deadline: Instant,

@@ -117,7 +117,7 @@ impl Tombstones {
             return false;
         }
         let index = |key: &[u8]| key.get(..8).map(<[u8]>::to_vec);
-        // A range that ends where an index begins has none of it.
+        // A range that ends at the start of an index excludes that index.
         let end = if range.end.len() > 8 { Bound::Included } else { Bound::Excluded };
         match (index(&range.start), index(&range.end)) {
             (Some(first), Some(last)) if first <= last => {

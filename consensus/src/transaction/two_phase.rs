@@ -48,7 +48,7 @@ impl Transaction {
             return Ok(None);
         };
         let decision = EncodedCommit::commit(self.version, &writes, idempotency).into_decision(values.prepared);
-        // A planted bug: what was prepared at former replicas is decided.
+        // A planted bug: a transaction is decided although it was prepared at former replicas.
         if !mutant("prepare-02") {
             self.read_set.key(Space::Meta, &ShardMap::KEY.into());
             self.read_set.range(Space::Meta, member_scan().range);

@@ -30,7 +30,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// False when no link of a database was ever taken away with [`Transaction::unlink`].
+    /// False if [`Transaction::unlink`] was never used in the database.
     pub fn may_have_tombstoned_links(&self, database: DatabaseId) -> bool {
         self.snapshot.catalog_version(tombstone::tombstone_marker(database)) != Version::default()
     }
@@ -68,8 +68,8 @@ impl Transaction {
         Ok(())
     }
 
-    /// The value to write for an index entry that may be a dead link. Where the link may be on another node,
-    /// [`Transaction::revive_links`] sees to it at the commit.
+    /// The value to write for an index entry that may be a dead link. If the link may be on another node,
+    /// [`Transaction::revive_links`] handles it at commit time.
     pub(super) fn relink_value(&mut self, key: &Key, value: Vec<u8>) -> Vec<u8> {
         if !self.tombstones.as_ref().is_some_and(|tombstones| tombstones.hides(key, Version::default())) {
             return value;
@@ -84,7 +84,7 @@ impl Transaction {
         self.reviving_value(key, &value, stored).unwrap_or(value)
     }
 
-    /// Gives the links that [`Transaction::relink_value`] has put off their values.
+    /// Sets the values of the links that [`Transaction::relink_value`] has deferred.
     pub(super) async fn revive_links(&mut self) -> Result<()> {
         let keys = std::mem::take(&mut self.relinked);
         self.load_tombstones(Space::Index, keys.first().map(|key| &**key))?;

@@ -17,9 +17,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use vivarium_storage::runtime::{Task, Threads, reset_due, sleep, spawn};
 
-/// Connections that are open at once: many times the nodes of a cluster, for those that reconnect or join.
+/// The maximum number of open connections: many times the cluster size, to allow for reconnects and joins.
 const CONNECTIONS_MAX: usize = 128;
-/// How long to wait when the operating system has no more file handles.
+/// How long to wait when the operating system runs out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Requests being served at once, across all connections.
@@ -67,7 +67,7 @@ impl InboundConnections {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the tasks of all connections, for the caller to end.
+    /// Takes the tasks of all connections, for the caller to cancel.
     pub fn take_all(&self) -> Vec<Task> {
         std::mem::take(&mut *self.connections()).into_values().map(|connection| connection.task).collect()
     }
@@ -217,7 +217,7 @@ impl ResponseQueue {
     }
 }
 
-/// A request that is being answered. When it is dropped without a response, the connection ends.
+/// A request that is being served. Dropping it without a response closes the connection.
 struct InFlightRequest {
     responses: Arc<ResponseQueue>,
     number: u64,

@@ -30,7 +30,7 @@ const DRAIN_FOR: Duration = Duration::from_millis(500);
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// When the other side was heard last, and how much was written since.
+/// When the peer was last heard from, and the bytes written since.
 struct LastHeard(Mutex<(Instant, u64)>);
 
 impl LastHeard {
@@ -74,10 +74,10 @@ pub(super) fn halves(stream: Box<dyn Duplex>) -> (Incoming, Outgoing) {
 }
 
 impl Incoming {
-    /// The other side's first eight bytes.
+    /// Reads and checks the peer's first eight bytes.
     ///
     /// # Errors
-    /// `ForeignProtocol` when they are not ours.
+    /// `ForeignProtocol` if they are not the protocol's magic.
     pub async fn magic(&mut self) -> Result<(), DisconnectReason> {
         while self.buffer.len() < MAGIC.len() {
             if !MAGIC.starts_with(&self.buffer) {
@@ -96,7 +96,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// The next frame, whole and checked.
+    /// Reads and validates the next frame.
     ///
     /// # Errors
     /// The connection closed or timed out, or the frame is malformed.
@@ -150,7 +150,7 @@ impl Incoming {
 }
 
 impl Outgoing {
-    /// Writes all of it at once.
+    /// Writes all of `bytes`.
     ///
     /// # Errors
     /// When the connection is broken.

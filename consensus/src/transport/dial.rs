@@ -1,4 +1,4 @@
-//! The connection that we dial to one peer, kept up for as long as the peer is in the address book.
+//! The outbound connection to one peer, maintained for as long as the peer is in the address book.
 
 use super::connection::{Duplex, Incoming, Outgoing, first, halves};
 use super::disconnect::{DisconnectReason, LogThrottle};
@@ -21,7 +21,7 @@ const BACKOFF_MS_MIN: u64 = 50;
 const BACKOFF_MS_MAX: u64 = 2_000;
 /// A connection that lasts this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(2);
-/// Memory of a batch that is kept for the next one.
+/// The capacity of the batch buffer that is kept for reuse.
 const BATCH_BYTES_KEPT: usize = 2 << 20;
 
 /// One peer of the address book.

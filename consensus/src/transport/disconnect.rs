@@ -39,10 +39,10 @@ pub(super) enum DisconnectReason {
     MalformedFrame(#[from] MalformedFrame),
     #[error("the other side sent {0} unexpectedly")]
     UnexpectedFrame(&'static str),
-    /// The other side refuses us.
+    /// The peer refuses this node.
     #[error("{1}")]
     Refused(&'static str, String),
-    /// We refuse the other side.
+    /// This node refuses the peer.
     #[error("{1}")]
     Refusing(Refusal, String),
     #[error("an answer of {0} bytes is larger than a frame")]

@@ -10,7 +10,7 @@ pub(super) const MAGIC: [u8; 8] = *b"VIVPEER\n";
 pub(super) const PROTOCOLS: (u16, u16) = (1, 1);
 /// The largest request or response body: a 32 MiB snapshot chunk plus its envelope.
 pub(super) const BODY_BYTES_MAX: usize = 33 << 20;
-/// Kind and body of the largest frame: such a body with its number, or as many bytes of messages.
+/// The maximum size of a frame's kind and body: the largest body plus its request number, or as many bytes of messages.
 pub(super) const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64;
 /// The frame limit before authentication, which bounds the memory that an unknown peer can claim.
 pub(super) const HANDSHAKE_FRAME_BYTES_MAX: usize = 256;
@@ -41,7 +41,7 @@ pub(super) struct Challenge {
     pub proof: [u8; 32],
 }
 
-/// Why a side ends the connection. Codes that are not known yet are kept as they are.
+/// Why a side closes the connection. Unknown codes are preserved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     OtherCluster,
@@ -176,15 +176,15 @@ impl Frame {
         }
     }
 
-    /// The frame as bytes of its own.
+    /// Encodes the frame into a new buffer.
     pub fn bytes(&self) -> Vec<u8> {
         let mut out = Vec::new();
         self.put(&mut out);
         out
     }
 
-    /// The first frame of `bytes` and how many of them it takes; `Err` with the bytes that are missing at least, when
-    /// it is not whole yet.
+    /// Decodes the first frame of `bytes` and returns it with its length. If it is incomplete, the inner `Err` is the
+    /// minimum number of missing bytes.
     ///
     /// # Errors
     /// [`MalformedFrame`] if more input cannot help. The length is checked before waiting for the body.
@@ -309,7 +309,7 @@ impl Reason {
     }
 }
 
-/// What is left of a frame's body.
+/// The unread remainder of a frame's body.
 struct Body<'a>(&'a [u8]);
 
 impl<'a> Body<'a> {

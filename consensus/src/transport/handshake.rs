@@ -51,7 +51,7 @@ impl LoopbackDetector {
 pub(crate) enum Endpoint {
     /// This very process.
     Itself,
-    /// The node with this number, which may be this node's own: then another process runs under it.
+    /// The node with this id. If that is this node's own id, another process is using it.
     Node(u64),
 }
 
@@ -299,7 +299,7 @@ mod tests {
         let challenge = two.challenge(&hello).unwrap();
         let proof = one.respond(&hello, &challenge).unwrap();
         assert!(two.verify(Side::Dialer, &hello, &challenge, &proof));
-        // It serves once: not in the other role, not under another nonce, not for another hello.
+        // A proof is valid only once: not for the other role, another nonce or another hello.
         assert!(!two.verify(Side::Acceptor, &hello, &challenge, &proof));
         assert!(!two.verify(Side::Dialer, &hello, &two.challenge(&hello).unwrap(), &proof));
         assert!(!two.verify(Side::Dialer, &one.hello(2), &challenge, &proof));

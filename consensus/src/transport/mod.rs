@@ -42,7 +42,7 @@ use vivarium_storage::wal::GroupId;
 /// How often a request's wait policy is re-evaluated: a fraction of an election timeout.
 const WAIT_POLICY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The id under which a new folder listens until it has one. It takes connections of non-members only.
+/// The id under which a new folder listens until it is assigned one. It accepts connections only from non-members.
 pub(crate) const UNASSIGNED: u64 = u64::MAX;
 
 /// The 32 secret bytes of a cluster. Never printed.
@@ -81,9 +81,9 @@ pub(crate) struct TransportOptions {
     pub node: u64,
     /// Nodes of the cluster before its last recovery are refused.
     pub epoch: Epoch,
-    /// What both sides of a connection prove that they know.
+    /// The secret that both sides of a connection must prove they know.
     pub secret: Secret,
-    /// `host:port`; port 0 takes a free one.
+    /// `host:port`; port 0 selects a free port.
     pub listen: String,
     /// TLS, when the network is not private. All nodes of a cluster have it, or none.
     pub tls: Option<PeerTls>,
@@ -100,9 +100,9 @@ pub(crate) trait InboundHandler: Send + Sync + 'static {
     fn messages(&self, from: u64, messages: Vec<(GroupId, Vec<u8>)>);
     /// Serves a request. `from` is 0 for a non-member. The future is cancelled if its connection closes.
     fn request(&self, from: u64, body: Vec<u8>) -> ResponseFuture;
-    /// A peer says that this node was removed from the cluster, which is final. Must not block.
+    /// A peer reports that this node was removed from the cluster, which is final. Must not block.
     fn removed(&self, by: u64);
-    /// A caller looked for another node of this cluster at this address. It is not authenticated. Must not block.
+    /// A caller expected another node of this cluster at this address. It is not authenticated. Must not block.
     fn misdialled(&self) {}
 }
 
@@ -144,9 +144,9 @@ pub(crate) struct PeerStatus {
     pub since_micros: u64,
     /// Why the newest attempt failed, or the newest connection ended.
     pub last_error: Option<String>,
-    /// Bytes of messages and requests that wait for the connection.
+    /// Bytes of messages and requests queued for sending.
     pub queued_bytes: usize,
-    /// Raft messages that were dropped here, ever.
+    /// Total Raft messages dropped locally.
     pub dropped_messages: u64,
 }
 
@@ -205,7 +205,7 @@ impl Transport {
         self.inner.peers.notify_removed(node);
     }
 
-    /// Sends a Raft message, or drops it: when the peer is unknown, or too much waits for it. Never blocks.
+    /// Sends a Raft message, or drops it if the peer is unknown or its queue is full. Never blocks.
     pub fn send(&self, to: u64, group: GroupId, message: Vec<u8>) {
         let peer = match self.inner.peers.get(to) {
             Ok(peer) => peer,
@@ -291,7 +291,7 @@ impl Transport {
         self.inner.peers.statuses()
     }
 
-    /// Stops listening, ends every connection and waits until all of that has ended. Then the address is free.
+    /// Stops listening, closes every connection and waits for their tasks to exit. The address is then free.
     pub async fn close(&self) {
         let peers = self.inner.peers.close();
         // Stop the listener first, so that no connection is added afterwards.

@@ -102,7 +102,7 @@ impl Peers {
         self.state().dialled.values().map(|(peer, _)| peer.status()).collect()
     }
 
-    /// Stops accepting peers, and returns the connections to end.
+    /// Stops accepting peers, and returns the connections to close.
     pub fn close(&self) -> Closing {
         let mut state = self.state();
         state.closed = true;
@@ -110,14 +110,14 @@ impl Peers {
     }
 }
 
-/// Connections that remain to be ended.
+/// Connections that remain to be closed.
 pub(super) struct Closing {
     dialled: BTreeMap<u64, (Arc<Peer>, Task)>,
     removed: Vec<Task>,
 }
 
 impl Closing {
-    /// Ends all connections, failing queued requests as not sent. Removal notices get a short grace period.
+    /// Closes all connections, failing queued requests as not sent. Removal notices get a short grace period.
     pub async fn end(self) {
         for (peer, task) in self.dialled.into_values() {
             task.end().await;

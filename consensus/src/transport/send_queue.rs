@@ -9,15 +9,15 @@ use tokio::sync::{Notify, oneshot};
 use vivarium_storage::runtime::{buggify, sometimes};
 use vivarium_storage::wal::GroupId;
 
-/// Raft messages that may wait: more of them are stale before they are written.
+/// The maximum number of queued Raft messages; any more would be stale before they are sent.
 const MESSAGES_MAX: usize = 4096;
-/// Bytes of Raft messages that may wait: a few of the largest entries, so that one does not keep the next out.
+/// The maximum bytes of queued Raft messages: a few of the largest entries, so that one does not crowd out the next.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// Requests that may be queued.
 const WAITING_MAX: usize = 1024;
-/// Bytes of requests that may wait.
+/// The maximum bytes of queued requests.
 const WAITING_BYTES_MAX: usize = 128 << 20;
-/// Requests in flight on one connection. The other side ends a connection that exceeds this.
+/// Requests in flight on one connection. The other side closes a connection that exceeds this.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
 /// Bytes of requests in flight on one connection; one alone may be larger.
 const IN_FLIGHT_BYTES_MAX: usize = 64 << 20;
@@ -56,7 +56,7 @@ pub(super) struct PendingRequest<'a> {
 }
 
 impl PendingRequest<'_> {
-    /// Takes the request back. False when it was written: it may have arrived.
+    /// Withdraws the request. False if it was already written, and so may have arrived.
     pub fn withdraw(&self) -> bool {
         self.queue.locked().take_waiting(self.number).is_some()
     }
@@ -115,7 +115,7 @@ impl SendQueue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a Raft message, or drops it when too much waits.
+    /// Queues a Raft message, or drops it if the queue is full.
     pub fn push(&self, group: GroupId, message: Vec<u8>) {
         let mut state = self.locked();
         let bytes = state.message_bytes + message.len() + MESSAGE_EXTRA;
@@ -217,7 +217,7 @@ impl SendQueue {
         }
     }
 
-    /// Drops the messages that wait: the peer cannot be reached, and Raft has newer ones when it can.
+    /// Drops the queued messages: the peer is unreachable, and Raft sends newer ones after it reconnects.
     pub fn drop_messages(&self) {
         let mut state = self.locked();
         state.dropped += state.messages.len() as u64;
@@ -239,7 +239,7 @@ impl SendQueue {
         self.lost();
     }
 
-    /// Bytes that wait, and messages that were dropped.
+    /// The queued bytes and the number of dropped messages.
     pub fn statistics(&self) -> (usize, u64) {
         let state = self.locked();
         (state.message_bytes + state.waiting_bytes, state.dropped)

@@ -1,4 +1,4 @@
-//! TLS 1.3 between nodes, when certificates are given: each side shows one that the cluster's authority signed.
+//! TLS 1.3 between nodes, when certificates are given: each side presents one that the cluster's authority signed.
 //!
 //! TLS provides confidentiality. Membership is still proved by the handshake inside it.
 

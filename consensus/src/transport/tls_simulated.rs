@@ -1,4 +1,4 @@
-//! The simulator has no TLS: there the network is as private as the plan says.
+//! The simulator has no TLS: its network is controlled by the run's plan.
 
 use super::PeerTls;
 use super::connection::Duplex;
@@ -10,7 +10,7 @@ pub(super) enum Tls {}
 
 impl Tls {
     /// # Errors
-    /// Always.
+    /// Always fails.
     pub fn new(_files: &PeerTls) -> Result<Tls, String> {
         Err("the simulator has none".to_owned())
     }

@@ -1,4 +1,4 @@
-//! Finds the watches that a written key concerns, in logarithmic time.
+//! Finds the watches that match a written key, in logarithmic time.
 //!
 //! Hashes of keys and truncated bounds of ranges yield a superset of them; each read set then decides exactly.
 
@@ -15,7 +15,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// The bytes of a key that a [`Point`] keeps: an index prefix, a UUID element and the start of another element.
 const KEY_BYTES_KEPT: usize = 38;
 
-/// `[space][key, truncated or padded with zeros][0]` as big-endian words. Points sort as their keys do, but for ties.
+/// `[space][key, truncated or padded with zeros][0]` as big-endian words. Points sort as their keys do, except for
+/// ties.
 type Point = [u64; 5];
 
 /// Never reused within a table.

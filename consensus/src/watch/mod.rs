@@ -66,7 +66,7 @@ impl WatchTable {
         Some(Watch { table: self, id, fired })
     }
 
-    /// Fires the watches that these writes concern. The snapshot that has them must be published.
+    /// Fires the watches that match these writes. The snapshot that contains them must already be published.
     pub fn publish(&self, written: Vec<WrittenKey>) {
         let mut state = self.state();
         let fired = if mutant("watch-04") { Vec::new() } else { state.index.remove_matches(&written) };
@@ -81,7 +81,7 @@ impl WatchTable {
         self.state().index.remove_matches(written);
     }
 
-    /// Fires all watches, and every later one at once: no further commit will be published.
+    /// Fires all watches, and every later one immediately: no further commit will be published.
     pub fn close(&self) {
         let open = std::mem::replace(&mut *self.state(), State { is_closed: true, ..State::default() });
         drop(open);

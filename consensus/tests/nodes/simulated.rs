@@ -1,4 +1,4 @@
-//! A node under the simulator's clock: what takes minutes is seen in moments.
+//! A node under the simulator's virtual clock, for behaviour that takes minutes of real time.
 #![cfg(madsim)]
 
 use std::time::Duration;

@@ -1,8 +1,8 @@
-//! The closed set of GraphQL error codes, and a failure that carries one. This is the only file that names them.
+//! The closed set of GraphQL error codes, and the error type that carries one. This is the only file that names them.
 
 use serde::Serialize;
 
-/// `extensions.code`: what a client switches on.
+/// `extensions.code`: the machine-readable error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 #[allow(missing_docs, reason = "the names are the documentation; docs/reference/errors.md explains each")]
@@ -38,32 +38,32 @@ pub enum Code {
 pub enum PathItem {
     /// A response key or an input field.
     Name(String),
-    /// A place in a list.
+    /// An index in a list.
     Index(usize),
 }
 
 /// One entry of a response's `errors`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiError {
-    /// What a client switches on.
+    /// The machine-readable error code.
     pub code: Code,
-    /// A sentence that says what to do.
+    /// A message that says how to fix the error.
     pub message: String,
-    /// Where in the operation's text, as (line, column) from 1.
+    /// Positions in the operation's text, as 1-based (line, column).
     pub locations: Vec<(u32, u32)>,
-    /// Where in the answer.
+    /// The path in the response.
     pub path: Vec<PathItem>,
     /// Further members of `extensions`: `inputPath`, `constraint`, `fields`, `cost`, `limit`, ...
     pub extra: Vec<(&'static str, serde_json::Value)>,
-    /// Further failures, reported in the same response.
+    /// Further errors, reported in the same response.
     pub next: Option<Box<ApiError>>,
 }
 
-/// The most failures per response: more would add no information.
+/// Maximum errors per response: more would add no information.
 const REPORTED_MAX: usize = 50;
 
 impl ApiError {
-    /// A failure without a location.
+    /// An error without a location.
     pub fn new(code: Code, message: impl Into<String>) -> ApiError {
         ApiError {
             code,
@@ -80,7 +80,7 @@ impl ApiError {
         self
     }
 
-    /// Appends a later failure.
+    /// Appends a later error.
     pub fn and(mut self, other: ApiError) -> ApiError {
         let (mut end, mut count) = (&mut self.next, 1);
         while end.is_some() && count < REPORTED_MAX {
@@ -91,7 +91,7 @@ impl ApiError {
         self
     }
 
-    /// Flattens the chain of failures.
+    /// Flattens the chain of errors.
     pub fn all(self) -> Vec<ApiError> {
         let mut next = Some(Box::new(self));
         let mut one = || {
@@ -102,7 +102,7 @@ impl ApiError {
         std::iter::from_fn(&mut one).take(REPORTED_MAX).collect()
     }
 
-    /// Modifies every failure in the chain.
+    /// Modifies every error in the chain.
     pub fn each(&mut self, change: &mut dyn FnMut(&mut ApiError)) {
         let mut next = Some(self);
         while let Some(failure) = next {
@@ -122,12 +122,12 @@ impl ApiError {
     }
 }
 
-/// Collects the failures of one input.
+/// Collects the errors of one input.
 #[derive(Default)]
 pub struct ApiErrorCollector(Option<ApiError>);
 
 impl ApiErrorCollector {
-    /// Returns the value, or records the failure.
+    /// Returns the value, or records the error.
     pub fn take<T>(&mut self, read: Result<T, ApiError>) -> Option<T> {
         match read {
             Ok(value) => Some(value),
@@ -142,7 +142,7 @@ impl ApiErrorCollector {
     }
 
     /// # Errors
-    /// Fails with the collected failures, if there are any.
+    /// The collected errors, if any.
     pub fn end(self) -> Result<(), ApiError> {
         self.0.map_or(Ok(()), Err)
     }

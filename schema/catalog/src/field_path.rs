@@ -2,7 +2,7 @@
 
 use vivarium_storage::{Document, DocumentId, FieldId, ValueRef};
 
-/// The value at the end of a path through embedded values; null where one of them is.
+/// The value at the end of a path through embedded values; null if any of them is null.
 pub fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
     let Some((first, rest)) = path.split_first() else { return ValueRef::Null };
     rest.iter().fold(document.field(*first), |value, field| match value {
@@ -11,7 +11,7 @@ pub fn value_at<'a>(document: Document<'a>, path: &[FieldId]) -> ValueRef<'a> {
     })
 }
 
-/// Every value that a path through lists ends at. A list that is null or empty has none.
+/// All values at a path through lists. A null or empty list contributes none.
 pub fn collect<'a>(document: Document<'a>, path: &[FieldId], out: &mut Vec<ValueRef<'a>>) {
     if let Some((first, rest)) = path.split_first() {
         collect_below(document.field(*first), rest, Within::Value, out);

@@ -1,6 +1,6 @@
 //! `id: ID!`, the global, opaque identity of a record: 27 characters of base64url over collection and UUIDv7.
 //!
-//! One record has exactly one text form: what [`GlobalId::parse`] accepts, [`GlobalId::write`] wrote.
+//! One record has exactly one text form: [`GlobalId::parse`] accepts only the output of [`GlobalId::write`].
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -16,12 +16,12 @@ const CHARACTERS: usize = 27;
 pub struct GlobalId {
     /// Its collection, by the number that survives renames.
     pub collection: CollectionId,
-    /// Which document.
+    /// The document id.
     pub document: DocumentId,
 }
 
 impl GlobalId {
-    /// Appends the text form: what clients see. It needs no escape in JSON.
+    /// Appends the text form that clients see. It needs no escaping in JSON.
     pub fn write(&self, out: &mut Vec<u8>) {
         let mut bytes = [0; BYTES];
         bytes[..4].copy_from_slice(&self.collection.0.to_be_bytes());
@@ -32,7 +32,7 @@ impl GlobalId {
         out.extend_from_slice(&text);
     }
 
-    /// Reads the text form; `None` for anything that [`GlobalId::write`] did not write.
+    /// Parses the text form; `None` for anything that [`GlobalId::write`] did not write.
     pub fn parse(text: &str) -> Option<GlobalId> {
         if text.len() != CHARACTERS {
             return None;

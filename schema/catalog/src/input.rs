@@ -1,4 +1,4 @@
-//! Input values after variables are bound: what arguments hold before they are given a stored type.
+//! Input values after variables are bound, and before they are coerced to a stored type.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -12,7 +12,7 @@ pub enum Input {
     Null,
     /// `true` or `false`.
     Bool(bool),
-    /// A whole number that fits.
+    /// An integer that fits in 64 bits.
     Int(i64),
     /// Any other number, by its digits, so that a Decimal keeps them.
     Number(String),
@@ -60,7 +60,7 @@ impl Input {
         if let Input::Coerced(coerced) = self { &coerced.source } else { self }
     }
 
-    /// A field of an object: `None` when it is absent or this is no object.
+    /// A field of an object: `None` when it is absent or this is not an object.
     pub fn field(&self, name: &str) -> Option<&Input> {
         match self {
             Input::Object(fields) => fields.iter().find(|(field, _)| field == name).map(|(_, value)| value),

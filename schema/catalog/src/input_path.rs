@@ -9,7 +9,7 @@ use crate::{ApiError, Code, PathItem};
 pub enum InputPath<'a> {
     /// The path of the input, as given by the caller.
     Root(&'a [PathItem]),
-    /// As `Root`, but all failures below it are reported at the root itself.
+    /// As `Root`, but all errors below it are reported at the root itself.
     Whole(&'a [PathItem]),
     /// A field of an input object.
     Name(&'a InputPath<'a>, &'a str),
@@ -46,12 +46,12 @@ impl<'a> InputPath<'a> {
         }
     }
 
-    /// A failure here.
+    /// An error at this path.
     pub fn fail(&self, code: Code, message: impl Into<String>) -> ApiError {
         self.blame(ApiError::new(code, message))
     }
 
-    /// Adds this path to a failure.
+    /// Adds this path to an error.
     pub fn blame(&self, failure: ApiError) -> ApiError {
         let path = serde_json::to_value(self.items()).expect("names and numbers are JSON");
         failure.with("inputPath", path)

@@ -1,9 +1,9 @@
 //! Advice in error messages: the name that was probably meant, and the nodes to upgrade.
 
-/// The least similarity for a suggestion, from 0 (nothing in common) to 1 (equal).
+/// The minimum similarity for a suggestion, from 0 (nothing in common) to 1 (equal).
 const SIMILARITY_MIN: f64 = 0.8;
 
-/// Words that other APIs have for ours.
+/// Terms of other APIs, with our equivalents.
 const SYNONYMS: [(&str, &str); 15] = [
     ("all", "every"),
     ("any", "some"),
@@ -45,14 +45,14 @@ fn similarity(given: &str, name: &str) -> f64 {
     if is_short_for(given, &name) { alike.max(SIMILARITY_MIN) } else { alike }
 }
 
-/// `cnt` for `count`: letters were left out, and not the first.
+/// Whether `given` abbreviates `name` by dropping letters other than the first, as `cnt` does `count`.
 fn is_short_for(given: &str, name: &str) -> bool {
     let mut rest = name.chars();
     let begins = given.chars().count() > 1 && given.chars().next() == name.chars().next();
     begins && name.len() <= 2 * given.len() && given.chars().all(|letter| rest.any(|next| next == letter))
 }
 
-/// The way out when a feature needs a newer release on these nodes.
+/// The advice for a feature that needs a newer release on these nodes.
 pub fn upgrade_advice(outdated: &[u64]) -> String {
     let nodes: Vec<String> = outdated.iter().map(|node| format!("node {node}")).collect();
     format!("Finish the upgrade first: this release is not known to run on {}.", nodes.join(", "))

@@ -1,7 +1,7 @@
 //! A user's credentials: password hash, sessions and mailed tokens, in one cell outside all collections.
 //!
-//! A token's own cell only leads to the account. The token is valid while the account lists it or its session, so one
-//! write ends any number of tokens.
+//! A token's own cell only points to the account. The token is valid while the account lists it or its session, so one
+//! write revokes any number of tokens.
 
 use super::cells::CellKind;
 use super::time::{DAY, HOUR, MINUTE, SECOND};
@@ -16,13 +16,13 @@ use vivarium_storage::{DatabaseId, Key, Space, Version};
 
 const SESSION_IDLE_MAX: u64 = 30 * DAY;
 const SESSION_AGE_MAX: u64 = 90 * DAY;
-/// Sessions per user. A further one ends the one that would expire first.
+/// Maximum sessions per user. A new one evicts the session that would expire first.
 const SESSIONS_MAX: usize = 32;
 /// How long a replaced token still works, for requests in flight and for a retried refresh.
 const REFRESH_GRACE: u64 = 30 * SECOND;
 /// Refreshes per session, each of which leaves a cell: more than one every 15 minutes for 90 days.
 const REFRESHES_MAX: u32 = 10_000;
-/// The least time between two mails of one kind to one address.
+/// The minimum interval between two mails of one kind to one address.
 const MAIL_INTERVAL_MIN: u64 = MINUTE;
 /// Valid mailed tokens per user and kind. No more are issued until one expires, so a stranger's requests can neither
 /// flood a mailbox nor invalidate a token in it.
@@ -71,7 +71,7 @@ pub struct Mail {
 pub struct StoredPassword {
     /// The user's record.
     pub user: GlobalId,
-    /// The hash, as the server made it.
+    /// The hash, as computed by the server.
     pub hash: Secret,
 }
 
@@ -115,7 +115,7 @@ pub(crate) struct SentMail {
 pub(crate) struct SessionToken {
     user: String,
     pub session: u64,
-    /// For a replaced token, the end of its grace.
+    /// For a replaced token, the end of its grace period.
     pub grace_until: Option<u64>,
 }
 
@@ -236,7 +236,7 @@ impl Account {
         Ok(SignedIn { token, expires_at: self.session_expiry(transaction, id)?, user: self.user.id })
     }
 
-    /// Ends the sessions whose ids `ends` accepts, and invalidates the credential caches of the database.
+    /// Ends the sessions for whose ids `ends` returns true, and invalidates the credential caches of the database.
     pub(crate) fn end_sessions(&mut self, transaction: &mut Transaction, ends: impl Fn(u64) -> bool) {
         self.state.sessions.retain(|session| !ends(session.id));
         Marker::Revocation(self.user.database).touch(transaction);
@@ -245,7 +245,7 @@ impl Account {
     /// When a session expires unless it is used; 0 if it was ended.
     pub(super) fn session_expiry(&self, transaction: &Transaction, id: u64) -> Result<u64, Error> {
         let (Some(session), database) = (self.session(id), self.user.database) else { return Ok(0) };
-        // Backups leave out the cells of tokens.
+        // Backups omit token cells.
         if transaction.peek(&CellKind::SessionToken.key(database, &session.token.0))?.is_none() {
             return Ok(0);
         }

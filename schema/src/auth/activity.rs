@@ -1,4 +1,4 @@
-//! What authentication observes but cannot write in a reader's transaction. A background task commits it.
+//! Token activity that authentication cannot write in a reader's transaction. A background task commits it.
 //!
 //! A token's last use has a cell of its own that no read set includes, so recording it causes no conflicts.
 
@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::DatabaseId;
 
-/// Observations that wait for a commit. Further ones are dropped, and made again by the token's next request.
+/// Maximum observations waiting for a commit. Excess ones are dropped; the token's next request repeats them.
 const PENDING_MAX: usize = 4_096;
 
 /// An observation about the token with this owner and digest.

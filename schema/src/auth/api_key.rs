@@ -1,4 +1,5 @@
-//! API keys. Within its owner a name has one current key, and the keys that rotation replaced until their grace ends.
+//! API keys. Within its owner a name has one current key, and the keys that rotation replaced until their grace period
+//! ends.
 
 use super::cells::CellKind;
 use super::scram::ScramKeys;
@@ -17,7 +18,7 @@ use vivarium_storage::{DatabaseId, Space};
 pub const ROTATION_GRACE: Duration = Duration::from_micros(DAY);
 
 const DEFAULT_LIFETIME: u64 = 90 * DAY;
-/// Keys per owner: every change reads them all.
+/// Maximum keys per owner, because every change reads them all.
 const KEYS_MAX: usize = 1_000;
 const ROLES_MAX: usize = 32;
 const NAME_BYTES_MAX: usize = 64;
@@ -69,7 +70,7 @@ pub struct IssuedKey {
     pub token: Secret,
     /// The key.
     pub info: KeyInfo,
-    /// Whether this key closed the cluster.
+    /// Whether this is the first key, which turns on authentication for the cluster.
     pub first: bool,
 }
 
@@ -78,7 +79,7 @@ pub struct IssuedKey {
 pub enum Installed {
     /// The token is now a key.
     Created,
-    /// It was one already.
+    /// The token was already a key.
     Unchanged,
     /// It was revoked, rotated or replaced earlier, or has expired. Nothing was changed.
     Revoked,
@@ -94,19 +95,19 @@ pub(crate) struct ApiKey {
     pub created_at: u64,
     pub expires_at: Option<u64>,
     pub rotated: bool,
-    /// Absent from the keys that earlier releases made.
+    /// Absent from keys created by earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scram: Option<ScramKeys>,
 }
 
-/// What is stored of a key's token.
+/// The stored verifiers of a key's token.
 #[derive(Clone, Copy)]
 pub(crate) struct Verifiers {
     digest: Digest,
     scram: ScramKeys,
 }
 
-/// What remains of a revoked key. It names the key in the log, and keeps a key file from installing it again.
+/// The tombstone of a revoked key. It names the key in the log, and keeps a key file from installing it again.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RevokedKey {
     pub name: String,
@@ -117,7 +118,7 @@ pub(crate) struct RevokedKey {
 pub(crate) struct KeyRing(pub Vec<ApiKey>);
 
 impl KeyInfo {
-    /// The key that a cell of the meta space holds, if any. For reading backups; the last use is left out.
+    /// The key that a cell of the meta space holds, if any. For reading backups; the last use is omitted.
     pub fn from_cell(key: &[u8], value: &[u8]) -> Option<KeyInfo> {
         let (_, CellKind::ApiKey, _) = CellKind::split(key)? else { return None };
         Some(meta::decode::<ApiKey>(value).ok()?.info())

@@ -9,9 +9,9 @@ use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{DatabaseId, Key, KeyRange, Space};
 
-/// Entries that are read at once.
+/// Maximum entries per read.
 const PAGE_MAX: usize = 1_000;
-/// Longer details are cut.
+/// Longer details are truncated.
 const DETAIL_CHARS_MAX: usize = 4_096;
 
 /// One change of privileges.
@@ -83,7 +83,7 @@ pub(crate) fn append(transaction: &mut Transaction, owner: DatabaseId, event: Ev
     Ok(())
 }
 
-/// How an admin is named; one without a credential has no name of its own.
+/// The actor name of an admin. An admin without a credential has no name of its own.
 pub(super) fn actor(name: &str) -> &str {
     if name.is_empty() { "local" } else { name }
 }

@@ -41,7 +41,7 @@ enum Bearer<'a> {
     Jwt(&'a Jwt),
 }
 
-/// A principal, and whether its roles hold for the whole cluster.
+/// A principal, and whether its roles apply to the whole cluster.
 type Caller = (Arc<Principal>, bool);
 
 #[derive(Clone)]
@@ -65,7 +65,7 @@ impl Authenticator {
         }
     }
 
-    /// The caller as of the transaction's snapshot. Whatever could revoke it joins the read set.
+    /// The caller as of the transaction's snapshot. Every cell that could revoke it is added to the read set.
     pub(crate) async fn identify(
         &self,
         session: &Session,
@@ -112,7 +112,7 @@ impl Authenticator {
         transaction.depend_on(Space::Meta, &self.closed_key);
         match origin {
             Origin::Local => (self.admin.clone(), true),
-            // Another database may have rules, which a page could bypass with a cluster key of its own making.
+            // Another database may have rules, which a web page could bypass by creating a cluster key.
             Origin::ForeignPage if !directory.catalog.has_rules() => {
                 (self.admin.clone(), !Marker::Registry.is_set(transaction))
             }

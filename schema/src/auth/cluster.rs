@@ -1,4 +1,4 @@
-//! What access control needs of the cluster: a release that enforces it on every member, and a shared key for cursors.
+//! Cluster prerequisites of access control: a release that enforces it on every member, and a shared key for cursors.
 
 use super::cells::CellKind;
 use crate::{TransactionError, feature_level, meta};
@@ -9,7 +9,7 @@ use vivarium_storage::runtime::Runtime;
 /// The key that signs a database's snapshot cursors. It exists once the first API key does, and never changes.
 ///
 /// # Errors
-/// Those of the transaction.
+/// Transaction errors.
 pub async fn cursor_key(
     transaction: &mut Transaction,
     database: DatabaseId,

@@ -1,4 +1,4 @@
-//! Verifies an API key, a session token or a JWT against a snapshot, and says how long the result may be cached.
+//! Verifies an API key, a session token or a JWT against a snapshot, and determines how long the result may be cached.
 
 use super::account::{Account, SessionToken};
 use super::activity::{self, Activity, ActivityQueue};
@@ -51,7 +51,7 @@ impl Credential {
 }
 
 impl Verifier<'_> {
-    /// Whether the result of a verification in another snapshot, older or newer, holds in this one.
+    /// Whether the result of a verification in another snapshot, older or newer, is valid in this one.
     pub(super) async fn still_holds(&mut self, cached: &Credential, jwt: Option<&Jwt>) -> Result<bool, Error> {
         if cached.revocation != Marker::Revocation(cached.owner).version(self.transaction) && !mutant("auth-01") {
             sometimes("a revocation invalidates a cached credential");

@@ -9,7 +9,7 @@ use crate::meta::{self, CLUSTER};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::Space;
 
-/// How long an expired key stays listed, a revoked key's name is known, and a JWT subject's sign-out is kept.
+/// How long an expired key stays listed, a revoked key's name is remembered, and a JWT subject's sign-out is kept.
 const RETENTION: u64 = 30 * DAY;
 
 /// Whether a credential cell can be removed.

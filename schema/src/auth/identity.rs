@@ -10,7 +10,7 @@ use vivarium_storage::Version;
 pub struct Identity {
     /// The input of authorization.
     pub principal: Arc<Principal>,
-    /// Whether its roles also hold for the cluster and for all other databases.
+    /// Whether its roles also apply to the cluster and to all other databases.
     pub cluster_wide: bool,
     /// Whether local callers need no credential: no key exists yet, or this is a development session.
     pub open: bool,
@@ -92,12 +92,12 @@ impl From<Refusal> for TransactionError {
     }
 }
 
-/// The answer to every invalid token, whatever is wrong with it.
+/// The error for every invalid token, regardless of the cause.
 pub fn invalid_token() -> ApiError {
     ApiError::new(Code::Unauthenticated, "This token is not valid: sign in again.")
 }
 
-/// The answer to an unknown login and to a wrong password alike.
+/// The error for both an unknown login and a wrong password.
 pub fn wrong_password() -> ApiError {
     ApiError::new(Code::Unauthenticated, "The address or password is incorrect.")
 }

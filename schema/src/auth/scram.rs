@@ -1,6 +1,6 @@
 //! SCRAM-SHA-256 (RFC 5802, RFC 7677) for API keys: the user is the key's name, and the password its token.
 //!
-//! Invariant: what is stored lets the server check a proof, and lets no one make one.
+//! Invariant: the stored keys suffice to verify a proof, but not to forge one.
 
 use super::api_key::ApiKey;
 use super::{Digest, Secret, Token, TokenKind};
@@ -8,7 +8,7 @@ use hmac::{Hmac, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
-/// The least that clients accept. A token has 256 random bits, so more would add nothing.
+/// The minimum that clients accept. A token has 256 random bits, so more would add nothing.
 pub const ITERATIONS: u32 = 4_096;
 
 /// `StoredKey` and `ServerKey` of RFC 5802.
@@ -18,18 +18,18 @@ pub(crate) struct ScramKeys {
     server_key: Digest,
 }
 
-/// What can verify the tokens of one name. It has the same salt whether or not there is such a key.
+/// The verifiers for the tokens of one key name. The salt is the same whether or not the key exists.
 pub struct Challenge {
     salt: [u8; 16],
     /// Several during a rotation, or if the cluster has a key of the same name.
     keys: Vec<(Digest, Option<ScramKeys>)>,
 }
 
-/// A proof that holds.
+/// A valid proof.
 pub struct Proven {
     /// The token that the client has.
     pub token: Token,
-    /// `ServerSignature`, by which the client knows the server.
+    /// `ServerSignature`, which authenticates the server to the client.
     pub signature: [u8; 32],
 }
 
@@ -52,7 +52,7 @@ impl ScramKeys {
         }
     }
 
-    /// The server's signature, if the proof holds. Digests are compared, so the time of the comparison tells nothing of use.
+    /// The server's signature, if the proof is valid. It compares digests, so timing reveals nothing useful.
     fn verify(&self, message: &[u8], proof: [u8; 32]) -> Option<[u8; 32]> {
         let client_key = xor(proof, hmac(&self.stored_key.0, message));
         (Digest::of(&client_key) == self.stored_key).then(|| hmac(&self.server_key.0, message))
@@ -69,12 +69,12 @@ impl Challenge {
         &self.salt
     }
 
-    /// Whether a key has the name.
+    /// Whether a key with this name exists.
     pub fn has_key(&self) -> bool {
         !self.keys.is_empty()
     }
 
-    /// False if a token of this name was made by an earlier release: only the token itself can be checked then.
+    /// False if a token of this name was created by an earlier release: only the token itself can be checked then.
     pub fn takes_scram(&self) -> bool {
         self.keys.iter().all(|(_, scram)| scram.is_some())
     }
@@ -87,7 +87,7 @@ impl Challenge {
         })
     }
 
-    /// Checks that a token is one of this name.
+    /// Checks that a token belongs to a key of this name.
     pub fn verify_token(&self, token: &Secret) -> Option<Token> {
         Token::parse(token.expose()).filter(|token| self.keys.iter().any(|(digest, _)| *digest == token.digest))
     }

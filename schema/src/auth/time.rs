@@ -7,7 +7,7 @@ pub(crate) const MINUTE: u64 = 60 * SECOND;
 pub(crate) const HOUR: u64 = 60 * MINUTE;
 pub(crate) const DAY: u64 = 24 * HOUR;
 
-/// Longer durations are cut to this, so that every stored time is a valid date.
+/// Longer durations are clamped to this, so that every stored time is a valid date.
 const DURATION_MAX: u64 = 36_500 * DAY;
 
 pub(crate) fn micros(duration: Duration) -> u64 {

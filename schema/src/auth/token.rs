@@ -34,7 +34,7 @@ pub enum TokenKind {
 /// A well-formed token, without its secret text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Token {
-    /// What its prefix says.
+    /// The kind, from its prefix.
     pub kind: TokenKind,
     /// The digest of the whole text.
     pub digest: Digest,
@@ -53,7 +53,7 @@ impl Secret {
 }
 
 impl Token {
-    /// Reads a token; `None` if its format or checksum is wrong.
+    /// Parses a token; `None` if its format or checksum is wrong.
     pub fn parse(text: &str) -> Option<Token> {
         let kinds = [TokenKind::Key, TokenKind::Session, TokenKind::Mail];
         let (kind, digits) = kinds.into_iter().find_map(|kind| Some((kind, text.strip_prefix(kind.prefix())?)))?;

@@ -13,7 +13,7 @@ pub struct UserInfo {
     pub login: Option<String>,
     /// Its JWT subject.
     pub subject: Option<String>,
-    /// Whether the login is verified; `None` if the schema does not ask for that.
+    /// Whether the login is verified; `None` if the schema does not require verification.
     pub verified: Option<bool>,
     /// Whether an admin has blocked it.
     pub blocked: bool,
@@ -56,8 +56,8 @@ impl User {
         Ok(transaction.peek_in(Space::Document, &key).await?.map(|cell| User { database, id, cell }))
     }
 
-    /// The commit that created the record. Clients can choose ids, so only this tells a record from a deleted one with
-    /// the same id.
+    /// The commit that created the record. Clients can choose ids, so only this distinguishes a record from a deleted
+    /// one with the same id.
     pub(crate) fn created(&self) -> Version {
         Document::trusted(&self.cell.value).created().unwrap_or(self.cell.version)
     }
@@ -84,7 +84,7 @@ impl User {
 }
 
 impl Directory<'_> {
-    /// Whether an id is one of the `@account` collection.
+    /// Whether an id belongs to the `@account` collection.
     pub(crate) fn covers(self, id: GlobalId) -> bool {
         self.catalog.account.is_some_and(|account| account.collection == id.collection)
     }

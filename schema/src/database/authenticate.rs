@@ -16,11 +16,12 @@ use vivarium_storage::runtime::{self, BoxFuture, Instant};
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
 
 impl Database {
-    /// The caller as of the transaction's snapshot, whose catalog is `catalog`. Whatever could revoke it joins the read set.
+    /// The caller as of the transaction's snapshot, whose catalog is `catalog`. Every cell that could revoke it is
+    /// added to the read set.
     ///
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
-    /// impersonation; `NOT_FOUND` in a dropped database; those of the transaction.
+    /// impersonation; `NOT_FOUND` in a dropped database; transaction errors.
     pub async fn authenticate(
         &self,
         session: &Session,
@@ -57,7 +58,7 @@ impl Database {
         Box::pin(async move { self.identify_at(session, Consistency::Stale).await?.0 })
     }
 
-    /// Commits what authentication has observed: the use of tokens, and the reuse of replaced ones.
+    /// Commits the token activity that authentication recorded: uses, and reuses of replaced tokens.
     pub(super) async fn flush_activity(&self) -> Result<(), TransactionError> {
         let queue = &self.inner.authenticator.activity;
         let pending = &queue.pending();

@@ -24,7 +24,7 @@ use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
 /// Retries of one request after a catalog change or a reopened node.
 pub(super) const CHANGES_MAX: usize = 5;
 
-/// What a caller may name and do under one catalog.
+/// A caller's API and permissions under one catalog.
 #[derive(Clone)]
 pub(super) struct Authorization {
     pub(super) schema: Arc<CompiledSchema>,
@@ -40,7 +40,7 @@ pub(super) struct Authorization {
     pub(super) as_of: Option<Version>,
 }
 
-/// Callers with equal rights get equal answers.
+/// Callers with equal rights get equal results.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rights {
     pub(super) schema: Version,
@@ -55,9 +55,9 @@ pub(super) struct Restriction {
     /// Weak, so that cached callers do not keep evicted APIs in memory.
     api: Weak<CompiledApi>,
     policy: Policy,
-    /// Of the caller's identity, roles and values.
+    /// Covers the caller's identity, roles and values.
     fingerprint: Fingerprint,
-    /// Of its roles and values alone.
+    /// Covers only its roles and values.
     policy_fingerprint: Fingerprint,
     roles: Roles,
 }
@@ -69,7 +69,7 @@ impl Database {
     /// The SDL of the caller's API, and the schema's version.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED`; those of the node.
+    /// `UNAUTHENTICATED`; node errors.
     pub fn api_for<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(Arc<str>, u32), TransactionError>> {
         Box::pin(async move {
             let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
@@ -78,7 +78,8 @@ impl Database {
     }
 
     /// The catalog that the caller's API is generated from: as of this node's store with `Consistency::Stale`, which
-    /// needs no leader and may miss a revocation. It still holds what the API omits, marked as hidden or not writable.
+    /// needs no leader and may miss a revocation. It still contains the fields that the API omits, marked as hidden or
+    /// not writable.
     ///
     /// # Errors
     /// As [`Database::api_for`].
@@ -130,8 +131,8 @@ impl Database {
         }
     }
 
-    /// Authenticates and authorizes a session. The catalog, the credential and the user's record join the read set, so that no
-    /// commit crosses a change of any of them.
+    /// Authenticates and authorizes a session. The catalog, the credential and the user's record are added to the read
+    /// set, so that a commit conflicts with a change to any of them.
     pub(super) async fn authorize(
         &self,
         session: &Session,
@@ -263,7 +264,7 @@ impl Authorization {
         self.policy().is_none_or(|policy| policy.diagnostics)
     }
 
-    /// Whether an operation that was prepared for `other` is right for this authorization too.
+    /// Whether an operation that was prepared for `other` is valid for this authorization too.
     pub(super) fn is_equivalent(&self, other: &Authorization) -> bool {
         let rights = |each: &Authorization| each.restriction.as_ref().map(|restriction| restriction.fingerprint);
         self.schema.version == other.schema.version && rights(self) == rights(other)

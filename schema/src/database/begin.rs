@@ -19,7 +19,7 @@ use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// How long after its revocation a credential can still make stale reads.
 pub(super) const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
-/// How long a node waits for a version that a client names, before it asks the leader whether that version exists.
+/// How long a node waits for a version that a client specifies, before it asks the leader whether that version exists.
 const VERSION_WAIT: Duration = Duration::from_millis(100);
 
 type Prepared = Result<PreparedOperation, Vec<ApiError>>;
@@ -111,11 +111,11 @@ impl Start<'_> {
             && (idempotency_key.is_some() || ready.plan.idempotency.is_some() || explain.is_some())
     }
 
-    /// The consistency that a query asks for, raised to what its caller's rights need.
+    /// The consistency that a query requests, raised to the level that authorizing its caller requires.
     fn consistency(&self, ready: &PreparedOperation) -> Consistency {
         let is_guarded = self.session.is_revocable() || ready.caller.policy().is_some();
         match ready.freshness.consistency(self.request, &ready.bound) {
-            // The data is that of the cursor's snapshot, but the caller is judged as of now.
+            // The data comes from the cursor's snapshot, but the caller is authorized at the current version.
             _ if is_guarded && matches!(ready.freshness, Freshness::Snapshot(_)) => Consistency::Strong,
             Consistency::Stale if self.bounds_staleness() => Consistency::Within(REVOCATION_LAG_MAX),
             Consistency::Within(age) if self.bounds_staleness() => Consistency::Within(age.min(REVOCATION_LAG_MAX)),
@@ -168,7 +168,7 @@ impl Start<'_> {
         })
     }
 
-    /// Moves to the snapshot in the operation's cursors, if it asks for that, and signs the version for its next cursors.
+    /// Moves to the snapshot in the operation's cursors, if requested, and signs the version for its next cursors.
     async fn pin_version(
         &self,
         mut ready: PreparedOperation,

@@ -17,13 +17,13 @@ const DOCUMENT_BYTES: usize = 4 << 10;
 
 /// The API of admins, or of one set of roles.
 pub(super) struct CompiledApi {
-    /// What it is generated from.
+    /// The catalog that it is generated from.
     pub(super) catalog: Arc<Catalog>,
     /// The generated SDL.
     pub(super) sdl: Arc<str>,
     pub(super) schema: Valid<Schema>,
     pub(super) implementers: HashMap<Name, Implementers>,
-    /// With the fields of federation; compiled when a gateway first asks.
+    /// The schema with the federation fields; compiled on a gateway's first request.
     subgraph: OnceLock<Valid<Schema>>,
     prepared: BoundedCache<DocumentKey, Arc<PreparedDocument>, PlanWeighter>,
 }
@@ -74,7 +74,7 @@ impl CompiledApi {
     /// The parsed and validated document, and whether it came from the cache.
     ///
     /// # Errors
-    /// Those of [`PreparedDocument::new`]; they are not remembered.
+    /// Those of [`PreparedDocument::new`]; they are not cached.
     pub(super) fn prepare(
         &self,
         limits: &Limits,

@@ -11,9 +11,9 @@ use quick_cache::UnitWeighter;
 use std::sync::Arc;
 use vivarium_storage::Version;
 
-/// Only roles that the schema names count, so there are few sets of them.
+/// Only roles that appear in the schema count, so there are few distinct sets.
 const ROLE_APIS_MAX: usize = 32;
-/// A caller that was evicted has its rules compiled again, in microseconds.
+/// Recompiling the rules of an evicted caller takes microseconds.
 const CALLERS_MAX: usize = 4_096;
 
 /// Everything that is derived from one version of the catalog.

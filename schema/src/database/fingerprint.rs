@@ -1,7 +1,7 @@
 //! Request fingerprints, which detect an idempotency key that is reused for another mutation.
 //!
-//! Invariant: variables with equal values have one fingerprint, however they are written. An outbox in a JSON column gives them
-//! back with their keys in another order.
+//! Invariant: variables with equal values have one fingerprint, however they are written. An outbox in a JSON column
+//! returns them with their keys in another order.
 
 use super::request::Request;
 use crate::scalar;
@@ -26,7 +26,7 @@ pub(super) fn verbatim(request: &Request) -> Fingerprint {
     with_variables(request, request.variables.as_deref().unwrap_or_default())
 }
 
-/// Whether a stored fingerprint of either kind is that of this request.
+/// Whether a stored fingerprint of either kind matches this request.
 pub(super) fn is_of(fingerprint: &Fingerprint, request: &Request) -> bool {
     *fingerprint == verbatim(request) || *fingerprint == of(request)
 }
@@ -52,7 +52,7 @@ fn shorten(value: &mut Value) {
     }
 }
 
-/// Each part with its length, so that no two lists of parts are alike.
+/// Hashes each part with its length, so that different lists of parts have different encodings.
 pub(super) fn hash<'p>(parts: impl Iterator<Item = &'p [u8]>) -> Fingerprint {
     let mut hasher = Sha256::new();
     for part in parts {
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn fingerprints_of_the_first_release_still_count() {
         let sent = request(r#"{"b": 1, "a": 2}"#);
-        // SHA-256 over each part behind its length in eight bytes.
+        // SHA-256 over the parts, each prefixed with its length in eight bytes.
         let mut bytes = Vec::new();
         for part in ["mutation { a }", "", r#"{"b": 1, "a": 2}"#] {
             bytes.extend((part.len() as u64).to_be_bytes());

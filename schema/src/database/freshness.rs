@@ -10,13 +10,13 @@ use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_storage::{Value, Version};
 
-/// What `@consistency` asks for.
+/// The freshness that `@consistency` requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Freshness {
     Newest,
     /// The version in its cursors.
     Snapshot(Version),
-    /// At most so old.
+    /// A stale read, with an optional maximum age.
     Stale(Option<Duration>),
 }
 
@@ -48,7 +48,7 @@ impl Freshness {
         Ok(Freshness::Stale(age_max))
     }
 
-    /// Where to begin.
+    /// The consistency to begin the transaction with.
     pub(super) fn consistency(self, request: &Request, bound: &Bound) -> Consistency {
         let age_max = match self {
             Freshness::Newest => return Consistency::Strong,

@@ -8,17 +8,17 @@ use vivarium_storage::IndexId;
 /// The length of the history, in minutes.
 const MINUTES: usize = 60;
 const MINUTE_MICROS: u64 = 60_000_000;
-/// Indexes that are remembered, those that were dropped since among them: some 3 MB.
+/// Maximum tracked indexes, including dropped ones: about 3 MB.
 const INDEXES_MAX: usize = 10_000;
 
 /// How often operations read an index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IndexUse {
-    /// Operations that were executed and read it, however many of its entries.
+    /// Executed operations that read the index, regardless of how many entries.
     pub operations: u64,
-    /// When the last of them was, in microseconds since 1970; `None` before the first.
+    /// The time of the last use, in microseconds since 1970; `None` if it was never used.
     pub last_micros: Option<u64>,
-    /// How many of them there were in each of the last 60 minutes, the newest last. The last minute is not over.
+    /// Operations in each of the last 60 minutes, oldest first. The last minute is incomplete.
     pub per_minute: Vec<u32>,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct IndexUsage {
 struct UsageCounter {
     operations: u64,
     last_micros: u64,
-    /// The newest minute that is counted, and a ring of counts, each at its minute's remainder.
+    /// The newest counted minute, and a ring buffer of counts indexed by minute modulo its length.
     minute: u64,
     ring: [u32; MINUTES],
 }
@@ -88,7 +88,7 @@ impl UsageCounter {
         self.ring[place(self.minute)] += 1;
     }
 
-    /// Empties the minutes that have begun since. A clock that was set back counts as its newest minute.
+    /// Clears the slots of the minutes since the last call. If the clock was set back, the newest minute is used.
     fn turn(&mut self, now_micros: u64) {
         let now = now_micros / MINUTE_MICROS;
         let begun = now.saturating_sub(self.minute).min(MINUTES as u64);

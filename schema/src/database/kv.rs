@@ -1,4 +1,4 @@
-//! Key-value requests without GraphQL: each is one linearizable transaction, which runs again when it conflicts.
+//! Key-value requests without GraphQL: each is one linearizable transaction, which is retried on conflict.
 
 use super::authorize::Authorization;
 use super::fingerprint::{Fingerprint, hash};
@@ -10,14 +10,14 @@ use vivarium_consensus::{self as consensus, Error, IdempotencyKey, ReadLimit};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
-/// Sets these idempotency keys apart from those of mutations, whose stored answers have another format.
+/// Separates these idempotency keys from those of mutations, whose stored responses have a different format.
 const KEY_SUFFIX: u8 = b'k';
 
 impl Database {
     /// Runs one key-value operation under the caller's bucket rules.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED`, `FORBIDDEN`, `BAD_USER_INPUT`, `PAGE_TOO_LARGE`, `PRECONDITION_FAILED`; those of the node.
+    /// `UNAUTHENTICATED`, `FORBIDDEN`, `BAD_USER_INPUT`, `PAGE_TOO_LARGE`, `PRECONDITION_FAILED`; node errors.
     pub fn kv<'f>(
         &'f self,
         request: &'f Request,
@@ -87,7 +87,7 @@ impl Call<'_> {
         if self.request.idempotency_key.is_none() {
             return Ok(Some(written));
         }
-        // A repeated request brings the value of a put again, so that is not stored twice.
+        // A retried put carries its value again, so the value is not stored twice.
         if let (Change::Put { .. }, Some(entry)) = (&write.change, &mut written.entry) {
             entry.value.clear();
         }

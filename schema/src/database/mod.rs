@@ -1,4 +1,4 @@
-//! One database: the way in for every request, and for everything that the control plane does.
+//! One database: the entry point for every request and every control-plane call.
 
 mod account_record;
 mod authenticate;
@@ -100,10 +100,10 @@ pub enum Error {
     /// These changes lose data or break clients, and were neither accepted nor forced. Nothing was applied.
     #[error("nothing was applied, because this breaks clients or loses data:{}", lines(.0))]
     Breaking(Vec<Change>),
-    /// The data does not fit the change. Nothing was applied.
+    /// Existing data violates the change. Nothing was applied.
     #[error("{0}")]
     Refused(String),
-    /// Another client changed the schema in between.
+    /// Another client changed the schema concurrently.
     #[error("the schema is at version {found}, not {expected}: review the diff again")]
     VersionMismatch {
         /// The version that the caller had seen.
@@ -111,15 +111,15 @@ pub enum Error {
         /// The version that is applied.
         found: u32,
     },
-    /// The text was the schema once, and another one has taken its place.
+    /// The SDL is that of an earlier schema version, which has since been replaced.
     #[error("this was version {version} of the schema, which is at version {found}")]
     Outdated {
-        /// The version that it was.
+        /// The version that had this SDL.
         version: u32,
         /// The version that is applied.
         found: u32,
     },
-    /// The layer below.
+    /// An error from the consensus layer.
     #[error(transparent)]
     Consensus(#[from] vivarium_consensus::Error),
 }
@@ -129,18 +129,18 @@ fn lines(changes: &[Change]) -> String {
 }
 
 impl TransactionError {
-    /// The failure to report. The message of an `INTERNAL_SERVER_ERROR` is for the log, not for the client.
+    /// The error to report. The message of an `INTERNAL_SERVER_ERROR` is for the log, not for the client.
     pub fn into_failure(self) -> ApiError {
         response::failure(self)
     }
 }
 
 impl Database {
-    /// Opens a database of a node. A schema change that was interrupted goes on while requests are answered. A database without
-    /// a catalog is empty, and waits for a schema.
+    /// Opens a database of a node. An interrupted schema change resumes while requests are served. A database without a
+    /// catalog is empty, and waits for a schema.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn open(node: Node, database: DatabaseId, limits: Limits) -> BoxFuture<'static, Result<Database, Error>> {
         Box::pin(async move {
             let opened = Database::new(node, database, limits, Arc::default());
@@ -150,16 +150,16 @@ impl Database {
         })
     }
 
-    /// Answers one GraphQL request. Never fails: what goes wrong is in the answer.
+    /// Executes one GraphQL request. Never fails: errors are reported in the response.
     pub fn execute(&self, request: Arc<Request>, session: &Session) -> impl Future<Output = Response> + Send + use<> {
         // The work is boxed already, and starts at the first poll.
         runtime::offload(operation::preparing(&request), operation::execute(self.clone(), request, session.clone()))
     }
 
-    /// The plan of an operation without running it, as text for people.
+    /// The plan of an operation as human-readable text, without running it.
     ///
     /// # Errors
-    /// The failures that the operation would have been refused with, as a response.
+    /// A response with the errors that would have rejected the operation.
     pub fn explain<'f>(&'f self, request: Request, session: &'f Session) -> BoxFuture<'f, Result<String, Response>> {
         Box::pin(async move {
             runtime::offload(operation::preparing(&request), operation::explain(self.clone(), request, session.clone()))
@@ -170,7 +170,7 @@ impl Database {
     /// The generated SDL and the schema version that it belongs to (an ETag).
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn api(&self) -> BoxFuture<'_, Result<(Arc<str>, u32), Error>> {
         Box::pin(async move {
             let compiled_schema = self.latest_schema().await?;
@@ -235,14 +235,14 @@ impl Database {
         runtime::now() + Duration::from_millis(self.inner.limits.timeout_ms)
     }
 
-    /// What the newest catalog serves.
+    /// The compiled schema of the newest catalog.
     async fn latest_schema(&self) -> Result<Arc<CompiledSchema>, Error> {
         let mut transaction = transact::begin(self.node(), Consistency::Strong, self.default_deadline()).await?;
         transaction.read_only();
         Ok(self.compiled_schema(&mut transaction).await?)
     }
 
-    /// What the catalog of a transaction's snapshot serves. Derived anew when it has changed.
+    /// The compiled schema of a transaction's snapshot. Recompiled when the catalog has changed.
     async fn compiled_schema(&self, transaction: &mut Transaction) -> vivarium_consensus::Result<Arc<CompiledSchema>> {
         let current = self.inner.compiled_schema.load_full();
         let version = transaction.catalog_version(self.id());

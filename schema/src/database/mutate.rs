@@ -1,4 +1,4 @@
-//! Mutations: one transaction for the whole operation, run again when it conflicts, remembered under its key.
+//! Mutations: one transaction per operation, retried on conflict, with the response stored under its idempotency key.
 
 use super::Database;
 use super::authorize::Authorization;
@@ -22,10 +22,10 @@ use vivarium_consensus::{IdempotencyKey, Outcome, ReadLimit, Transaction};
 use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
-/// Characters of an idempotency key.
+/// Maximum characters in an idempotency key.
 const KEY_CHARS_MAX: usize = 255;
 
-/// The answer that was given to an earlier request under the key in the request's header, if there is one.
+/// The stored response for the idempotency key in the request's header, if any.
 ///
 /// # Errors
 /// If the outcome cannot be read. The mutation may then have committed, so the caller must not report a final refusal.
@@ -44,7 +44,7 @@ pub(super) async fn remembered(
             runtime::sometimes("a mutation that the schema forbids by now is answered as it was");
             Ok(Some(response))
         }
-        // The key is that of another operation: this one was not done.
+        // The key belongs to another operation, so this one was not executed.
         Err(TransactionError::Failed(failure)) if failure.code == Code::BadUserInput => Ok(None),
         Err(abort) => Err(abort),
     }
@@ -53,8 +53,8 @@ pub(super) async fn remembered(
 /// A response as it is stored under an idempotency key, with placeholders for the commit's version and time.
 #[derive(Serialize, Deserialize)]
 struct StoredResponse {
-    /// Of the request as it was sent: another one under the same key is a mistake. If the canonical fingerprint differs, it
-    /// follows the encoded struct, where older releases ignore it.
+    /// Covers the request as sent: a different request under the same key is an error. If the canonical fingerprint
+    /// differs, it follows the encoded struct, where older releases ignore it.
     fingerprint: Fingerprint,
     data: Vec<u8>,
     versions: Vec<u32>,
@@ -70,7 +70,7 @@ pub(super) enum MutationResult {
     Replan,
 }
 
-/// Runs a mutation to its end.
+/// Runs a mutation to completion.
 pub(super) async fn run(
     database: &Database,
     (request, session): (&Request, &Session),
@@ -140,7 +140,7 @@ impl<'a> Mutation<'a> {
         Ok(Mutation { database, request, session, ready, writes, key, deadline })
     }
 
-    /// The answer; `None` if the operation must be planned again.
+    /// The response; `None` if the operation must be planned again.
     async fn outcome(&self, first: OpenTransaction) -> Result<Option<Response>, TransactionError> {
         let first = Attempt::new(self.database, first, self.ready.caller.schema.clone());
         let options = TransactOptions::until(self.deadline);
@@ -152,7 +152,7 @@ impl<'a> Mutation<'a> {
         };
         self.database.note_use(&self.indexes());
         if self.key.is_some() {
-            // An earlier commit under the same key may have won: its answer is the answer.
+            // An earlier commit with the same key may have won: return its response.
             return self.replayed(&outcome).map(Some);
         }
         Ok(Some(response::executed(self.request, answer, &extensions, outcome.version, true)))
@@ -214,7 +214,7 @@ impl<'a> Mutation<'a> {
         Ok(out.answer)
     }
 
-    /// The indexes that led it to records.
+    /// The indexes that it used to find records.
     fn indexes(&self) -> Vec<IndexId> {
         let mut found = index_usage::indexes(&self.ready.plan, &self.ready.bound);
         found.extend(self.writes.iter().flatten().filter_map(|write| write.by.as_ref()?.index()));
@@ -243,13 +243,13 @@ impl<'a> Mutation<'a> {
         Ok(bytes)
     }
 
-    /// The answer that was given to the first request under the key.
+    /// The response to the first request with the key.
     fn replayed(&self, outcome: &Outcome) -> Result<Response, TransactionError> {
         replayed(self.request, outcome)
     }
 }
 
-/// The answer that was given to the first request under a key.
+/// The response to the first request with a key.
 fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, TransactionError> {
     let (remembered, rest) =
         postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;

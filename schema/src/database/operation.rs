@@ -1,4 +1,4 @@
-//! One request from its text to its answer. Reads are answered here, mutations in `mutate`.
+//! One request from its text to its response. Queries run here, mutations in `mutate`.
 
 use super::Database;
 use super::authorize::CHANGES_MAX;
@@ -24,9 +24,9 @@ use vivarium_consensus::{Error, ReadLimit, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
-/// Parsing, validating and planning a byte of a document, or reading one of variables.
+/// The time to parse, validate and plan one byte of a document, or to read one byte of variables.
 const PREPARING_A_BYTE: Duration = Duration::from_nanos(50);
-/// Answering a question about a schema, which may be large.
+/// The time for an introspection query, since the schema may be large.
 const INTROSPECTING: Duration = Duration::from_millis(10);
 
 /// The estimated CPU time of a request before its first read.
@@ -35,9 +35,9 @@ pub(super) fn preparing(request: &Request) -> Duration {
     introspecting + PREPARING_A_BYTE * u32::try_from(request.text_bytes()).unwrap_or(u32::MAX)
 }
 
-/// Answers a request. A panic is caught and reported as an error.
+/// Executes a request. A panic is caught and reported as an error.
 pub(super) fn execute(database: Database, request: Arc<Request>, session: Session) -> BoxFuture<'static, Response> {
-    // What it logs belongs to the request, whatever thread it is on.
+    // Keeps its log lines in the request's span on any thread.
     let span = tracing::Span::current();
     Box::pin(async move {
         let answered = catch_panic(pin!(run(&database, &request, &session))).instrument(span).await;
@@ -158,7 +158,7 @@ pub(super) async fn read(
     Ok(out.answer)
 }
 
-/// An empty answer of the size that most have.
+/// An empty response, preallocated to a typical size.
 pub(super) fn new_json_writer<'a>(
     bound: &'a Bound,
     version: Version,
@@ -188,7 +188,7 @@ fn larger_than(limit: usize, setting: &str) -> ApiError {
     ApiError::new(Code::QueryTooComplex, message).with("limit", limit)
 }
 
-/// Runs a future; a panic of it becomes an internal error.
+/// Runs a future, and converts a panic to an internal error.
 pub(super) async fn catch_panic<T>(mut future: Pin<&mut impl Future<Output = T>>) -> Result<T, ApiError> {
     std::future::poll_fn(move |context| {
         // After a panic the future is dropped, and with it everything that it held.

@@ -89,7 +89,7 @@ impl PreparedOperation {
         self.caller.has_diagnostics() || mutant("acc-24")
     }
 
-    /// What goes beside the data, as far as it is known by now.
+    /// The response extensions that are known so far.
     pub(super) fn extensions(&self, request: &Request) -> Extensions {
         if !self.has_diagnostics() {
             return Extensions { cost: Some(self.bound.cost), ..Extensions::default() };
@@ -102,7 +102,7 @@ impl PreparedOperation {
         Explainer { plan: &self.plan, bound: &self.bound, catalog: &self.caller.schema.catalog }
     }
 
-    /// What `__schema`, `__type` and `_service` answer, by response key.
+    /// The results of `__schema`, `__type` and `_service`, by response key.
     pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, ApiError> {
         let services = self.plan.services.iter().map(|(key, fields)| (key.clone(), self.service(fields)));
         if !self.plan.introspects {

@@ -17,7 +17,7 @@ impl Database {
     /// is compared with the latest result.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn measure(&self) -> BoxFuture<'_, Result<u64, TransactionError>> {
         Box::pin(async move {
             let mut bytes = 0;

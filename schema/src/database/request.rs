@@ -1,34 +1,34 @@
-//! What comes in and what goes out.
+//! Requests and responses.
 
 use crate::Code;
 use std::time::Duration;
 use vivarium_storage::Version;
 
-/// One GraphQL request, decoded from whatever brought it.
+/// One GraphQL request, independent of its transport.
 #[derive(Clone, Debug, Default)]
 pub struct Request {
     /// The document.
     pub query: String,
-    /// Which of its operations; needed when there are several.
+    /// The operation to run; required if the document has several.
     pub operation_name: Option<String>,
-    /// The variables as JSON text: an object or nothing.
+    /// The variables as the JSON text of an object, if any.
     pub variables: Option<String>,
-    /// Came by GET: a mutation is refused.
+    /// Set for GET requests: mutations are rejected.
     pub read_only: bool,
-    /// How long it may take; the limit's default when absent.
+    /// The timeout. Defaults to the configured limit.
     pub timeout: Option<Duration>,
     /// Lowers `limits.cost_max` for this request.
     pub cost_max: Option<u64>,
     /// Wait until this version can be read (`Prefer-Version`).
     pub at_least: Option<Version>,
-    /// `Idempotency-Key` header: as `@idempotent(key:)`, which wins.
+    /// The `Idempotency-Key` header. `@idempotent(key:)` takes precedence.
     pub idempotency_key: Option<String>,
     /// The request that this one was translated from. It identifies the operation under its idempotency key, because a
     /// translation changes with the schema.
     pub original: Option<String>,
     /// For `extensions.requestId` and the log.
     pub request_id: String,
-    /// Names the version in `extensions.version` too, for clients that see no headers.
+    /// Reports the version in `extensions.version` too, for clients that see no headers.
     pub want_version: bool,
     /// `x-explain`: puts the plan into `extensions.plan`.
     pub explain: Option<Explain>,
@@ -52,12 +52,12 @@ pub enum Explain {
     Analyze,
 }
 
-/// The answer.
+/// A GraphQL response.
 #[derive(Clone, Debug)]
 pub struct Response {
     /// The whole JSON body.
     pub body: Vec<u8>,
-    /// `Some` when nothing was executed (`data` is absent): what HTTP maps to a status.
+    /// `Some` when nothing was executed (`data` is absent): the code that HTTP maps to a status.
     pub refused: Option<Code>,
     /// The codes of all errors, for metrics.
     pub errors: Vec<Code>,
@@ -67,19 +67,19 @@ pub struct Response {
     pub mutation: bool,
     /// For `Retry-After`.
     pub retry_after: Option<Duration>,
-    /// Where the time went; `None` when nothing was executed.
+    /// The time per phase; `None` if nothing was executed.
     pub timing: Option<Timing>,
 }
 
-/// Where the time of an operation that was executed went.
+/// The time per phase of an executed operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timing {
     /// The document was cached, so it was neither parsed nor validated again.
     pub known: bool,
-    /// To parse, validate and plan it, and to fill in its variables.
+    /// Parsing, validation, planning and binding variables.
     pub prepare: Duration,
-    /// To wait for the snapshot that it reads, with all that the other nodes are asked for it.
+    /// Waiting for the read snapshot, including any requests to other nodes.
     pub snapshot: Duration,
-    /// To read, write, commit and put the answer together, with every further attempt.
+    /// Reading, writing, committing and building the response, including retries.
     pub execute: Duration,
 }

@@ -10,19 +10,19 @@ use vivarium_storage::{Error as StorageError, Version, runtime};
 
 /// The prefix of the data buffer, so that a response without errors is completed in place.
 pub(super) const DATA: &[u8] = b"{\"data\":";
-/// When to ask a node again that is being opened again: renaming two folders and opening them takes no longer.
+/// The retry hint while a node reopens: enough time to rename two folders and open them.
 const REOPENING_MS: u64 = 500;
 
-/// What goes into `extensions` of an answer.
+/// The `extensions` of a response.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Extensions {
     pub(super) cost: Option<u64>,
     pub(super) warnings: Vec<String>,
-    /// What `x-explain` asked for.
+    /// The plan that `x-explain` requested.
     pub(super) plan: Option<Value>,
 }
 
-/// An answer to a request that was not executed.
+/// The response to a request that was not executed.
 pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<ApiError>) -> Response {
     let code = failures.first().map_or(Code::InternalServerError, |failure| failure.code);
     let mut body = b"{\"errors\":".to_vec();
@@ -39,7 +39,7 @@ pub(super) fn refused(request: &Request, mutation: bool, failures: Vec<ApiError>
     }
 }
 
-/// An answer to a mutation that was rolled back.
+/// The response to a mutation that was rolled back.
 pub(super) fn rolled_back(request: &Request, failures: Vec<ApiError>) -> Response {
     let refused = refused(request, true, failures);
     let mut body = refused.body;
@@ -48,7 +48,7 @@ pub(super) fn rolled_back(request: &Request, failures: Vec<ApiError>) -> Respons
     Response { body, refused: None, ..refused }
 }
 
-/// An answer with data, which begins with [`DATA`].
+/// A response with data, which begins with [`DATA`].
 pub(super) fn executed(
     request: &Request,
     answer: ResponseData,
@@ -78,7 +78,7 @@ pub(super) fn executed(
     }
 }
 
-/// What would be done, without doing it. There is no data, so this is no response of GraphQL.
+/// The plan, without executing it. It has no data, so it is not a GraphQL response.
 pub(super) fn planned(request: &Request, extensions: &Extensions, version: Version, mutation: bool) -> Response {
     let answer = ResponseData { data: b"{".to_vec(), ..ResponseData::default() };
     let planned = executed(request, answer, extensions, version, mutation);
@@ -263,12 +263,12 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
                 "The snapshot {version} is gone, the oldest that is kept is {watermark}: start from the first page."
             ),
         ),
-        // Why it stopped names folders of the server: that is for its log and its operators, not for clients.
+        // The reason contains server paths, so it goes to the log and not to clients.
         Error::Stopped(_) => {
             ApiError::new(Code::Unavailable, "This node has stopped serving requests. See its log for the reason.")
         }
         Error::Refused(reason) => ApiError::new(Code::BadUserInput, format!("Refused: {reason}.")),
-        // The last two belong to how nodes start; an operation never meets them.
+        // The last two occur only at node startup, never in an operation.
         error @ (Error::Storage(_) | Error::Listen { .. } | Error::Peer { .. }) => {
             ApiError::new(Code::InternalServerError, error.to_string())
         }

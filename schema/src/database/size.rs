@@ -8,28 +8,27 @@ use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, KeyRange, Space, key};
 
-/// Rows that are counted: some tens of milliseconds.
+/// Maximum rows to count: tens of milliseconds.
 const COUNTED_MAX: u32 = 100_000;
 /// Rows that are counted between yields.
 const AT_ONCE: usize = 5_000;
 
-/// What was counted of a collection or an index.
+/// The counted size of a collection or an index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
-    /// Records, or entries: all there are, or the first 100,000.
+    /// The number of records or entries, capped at 100,000.
     pub rows: u32,
-    /// There are no more.
+    /// The count is complete.
     pub whole: bool,
-    /// Bytes of their keys, before compression. The keys are all there is of most indexes: entries of a unique one hold an
-    /// id besides.
+    /// Bytes of their keys, before compression. Most index entries are only a key; unique ones also store an id.
     pub key_bytes: u64,
 }
 
 impl Database {
-    /// How large an index is.
+    /// The size of an index.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn index_size(&self, index: IndexId) -> BoxFuture<'_, Result<Size, Error>> {
         Box::pin(async move { Ok(entries(self.node(), self.id(), index).await?) })
     }
@@ -37,14 +36,14 @@ impl Database {
     /// How many records a collection has.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn collection_size(&self, collection: CollectionId) -> BoxFuture<'_, Result<Size, Error>> {
         Box::pin(async move { Ok(records(self.node(), self.id(), collection).await?) })
     }
 }
 
-/// How large the collections and relations are that a plan reads. The cost is shown to the caller, so what has hidden records
-/// is not counted.
+/// The sizes of the collections and relations that a plan reads. The cost is shown to the caller, so those with hidden
+/// records are not counted.
 pub(super) async fn of_plan(
     database: &Database,
     plan: &Plan,
@@ -75,7 +74,7 @@ pub(super) async fn records(
     count(node, Space::Document, key::documents(database, collection)).await
 }
 
-/// How many entries an index has, or links a relation.
+/// The number of entries in an index, or of links in a relation.
 pub(super) async fn entries(node: &Node, database: DatabaseId, index: IndexId) -> vivarium_consensus::Result<Size> {
     count(node, Space::Index, KeyRange::prefix(&key::index(database, index))).await
 }

@@ -16,7 +16,7 @@ use vivarium_storage::{DatabaseId, Key, KeyRange, Space, Version};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Links deleted per commit, two keys each: few enough not to delay other commits.
 const BATCH: usize = 2_000;
-/// Tombstones that are read at once.
+/// Tombstones per read.
 const TOMBSTONES: usize = 1_000;
 /// Attempts per batch. After the last, the next poll starts over.
 const ATTEMPTS_MAX: u32 = 50;

@@ -1,4 +1,4 @@
-//! What has to be known of a request before it is validated: its operation type, and the arguments of `@asOf`.
+//! Request properties that are needed before validation: the operation type, and the arguments of `@asOf`.
 
 use super::Request;
 use super::operation_kind::{OperationKind, TOKENS_MAX};
@@ -29,7 +29,7 @@ impl Request {
         self.kind() == Some(OperationKind::Mutation)
     }
 
-    /// The version that a query's `@asOf` names. `None` without the directive, or if its arguments are null.
+    /// The version that a query's `@asOf` specifies. `None` without the directive, or if its arguments are null.
     pub(super) fn as_of(&self, tokens_max: usize) -> Result<Option<Version>, ApiError> {
         if !self.query.contains('@') || !self.query.contains("asOf") {
             return Ok(None);

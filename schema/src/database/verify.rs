@@ -1,4 +1,4 @@
-//! Verification: every document readable, every index equal to its documents, every link in both directions.
+//! Verifies that every document decodes, every index matches its documents, and every link exists in both directions.
 //!
 //! Everything is read at one snapshot, a chunk at a time, so that memory does not grow with the data.
 
@@ -21,14 +21,14 @@ use vivarium_storage::{
     ValueRef,
 };
 
-/// What verification found.
+/// The result of verification.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct VerifyReport {
     /// Documents read.
     pub documents: u64,
     /// Index entries and links read.
     pub entries: u64,
-    /// What is wrong, one sentence each, at most 100.
+    /// One message per problem, at most 100.
     pub problems: Vec<String>,
 }
 
@@ -47,21 +47,21 @@ pub struct IndexInfo {
     pub unique: bool,
     /// Whether queries may read it.
     pub ready: bool,
-    /// Made for a relation.
+    /// Created for a relation.
     pub relation: bool,
 }
 
 /// The most problems that a report lists; the first ones suffice for a diagnosis.
 const PROBLEMS_MAX: usize = 100;
 
-/// Rows that are looked at together: enough for one sorted batch, little enough to hold.
+/// Rows per chunk: enough for one sorted batch, few enough to hold in memory.
 const CHUNK_ROWS: usize = 512;
 
 /// How long verification waits for the node to begin.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Database {
-    /// Reads everything at one snapshot and compares.
+    /// Verifies the whole database at one snapshot.
     ///
     /// # Errors
     /// Node errors.
@@ -116,7 +116,7 @@ fn fields(catalog: &Catalog, collection: &Collection, index: &Index) -> Vec<Stri
     index.elements.iter().map(|element| collection.element_name(catalog, element)).collect()
 }
 
-/// Reads everything that this node has of a database at one snapshot and compares. Needs no other node.
+/// Verifies this node's part of a database at one snapshot. Needs no other node.
 ///
 /// # Errors
 /// Node errors.
@@ -173,7 +173,7 @@ impl<'c> Verification<'c> {
         }
     }
 
-    /// The next rows of a range, which then begins after them. Damaged bytes are a problem and end the range.
+    /// Reads the next rows of a range, and advances the range. Corrupt bytes are reported and end the range.
     async fn chunk(&mut self, space: Space, range: &mut KeyRange) -> Result<Vec<(Bytes, Cell)>, Error> {
         let scan = Scan { range: range.clone(), reverse: false, limit: CHUNK_ROWS };
         let rows = match self.transaction.scan_many(space, &[scan]).await {
@@ -190,7 +190,7 @@ impl<'c> Verification<'c> {
         Ok(rows)
     }
 
-    /// The cells of keys, sorted and each once, as a lookup.
+    /// Reads the cells of the sorted, deduplicated keys into a lookup table.
     async fn cells(&mut self, space: Space, mut keys: Vec<Key>) -> Result<Cells, Error> {
         keys.sort_unstable();
         keys.dedup();

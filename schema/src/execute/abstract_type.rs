@@ -13,12 +13,12 @@ use crate::view::Record;
 pub(crate) struct AbstractTypeLevel {
     /// The records of the page, by member.
     pub(crate) records: Vec<Vec<Record>>,
-    /// The page: the member of each record, and its place among the member's records.
+    /// The page: the member of each record, and its index among the member's records.
     pub(crate) order: Vec<(usize, usize)>,
     /// Their sort keys.
     pub(crate) keys: SortKeys,
     pub(crate) page: Page,
-    /// What was read below the records, for each view and each member.
+    /// The nested results, for each view and each member.
     pub(crate) views: Vec<Vec<Vec<Child>>>,
 }
 

@@ -10,7 +10,7 @@ use vivarium_storage::{DocumentId, Value};
 /// The rows of one aggregate node.
 #[derive(Debug)]
 pub(crate) struct AggregateLevel {
-    /// One for each parent, as places in `aggregated`.
+    /// For each parent, an index into `aggregated`.
     pub(crate) of: Vec<usize>,
     pub(crate) aggregated: Vec<Vec<AggregateRow>>,
     /// The records that group keys refer to, for each selection of them.

@@ -20,7 +20,7 @@ use vivarium_storage::{DocumentId, FieldId, Version};
 #[derive(Debug)]
 pub(crate) struct HistoryLevel(Vec<CommitLevel>);
 
-/// The changes of a commit that the caller gets.
+/// The changes of a commit that are visible to the caller.
 #[derive(Debug)]
 struct CommitLevel {
     version: Version,
@@ -42,7 +42,7 @@ struct Change {
 #[derive(Debug, Default)]
 struct State {
     records: Vec<Record>,
-    /// What was read below them, for each field of the plan.
+    /// Their nested results, for each field of the plan.
     children: Vec<Vec<Child>>,
 }
 
@@ -52,7 +52,7 @@ enum Side {
     After,
 }
 
-/// What changes are read for, which decides the rules that apply.
+/// The purpose of reading changes, which determines the rules that apply.
 #[derive(Clone, Copy)]
 enum Purpose<'a> {
     Stream { filter: Option<&'a Filter>, kinds: &'a [ChangeKind] },
@@ -151,7 +151,7 @@ impl Resolver<'_> {
         Ok(CommitLevel { version, changes, before, after })
     }
 
-    /// The record of each id that is given, at a version.
+    /// The record of each given id, at a version.
     async fn seen(
         &mut self,
         plan: &ChangePlan,

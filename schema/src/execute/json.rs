@@ -1,4 +1,4 @@
-//! The answer's JSON, in one pass over what was read.
+//! Writes the response's JSON in one pass over the read results.
 //!
 //! A null in a non-null position propagates to the nearest nullable ancestor, as the specification says.
 
@@ -21,7 +21,7 @@ pub(crate) enum Placeholder {
     Time,
 }
 
-/// An answer's data, perhaps with places that the commit fills in.
+/// A response's data, possibly with placeholders that are filled in after the commit.
 #[derive(Debug, Default)]
 pub(crate) struct ResponseData {
     pub(crate) data: Vec<u8>,
@@ -39,15 +39,15 @@ pub(crate) struct Null;
 
 pub(super) type Written = Result<(), Null>;
 
-/// Writes one answer.
+/// Writes one response.
 pub(crate) struct JsonWriter<'a> {
     pub(crate) answer: ResponseData,
     pub(crate) bound: &'a Bound,
     /// The snapshot that was read, for cursors.
     pub(crate) version: Version,
-    /// The version that records are shown at: the snapshot's, or that of the commit to come.
+    /// The version that records are shown at: the snapshot's, or that of the upcoming commit.
     pub(crate) shown: Version,
-    /// What `__schema` and `__type` answer, by response key.
+    /// The results of `__schema` and `__type`, by response key.
     pub(crate) introspection: &'a [(String, Vec<u8>)],
     pub(crate) bytes_max: usize,
     pub(crate) too_large: bool,
@@ -57,14 +57,14 @@ pub(crate) struct JsonWriter<'a> {
 #[derive(Clone, Copy)]
 struct Scope<'a> {
     source: Source<'a>,
-    /// What was planned and read below the record, for references in embedded values too.
+    /// The plans and results nested below the record, also used for references in embedded values.
     plans: &'a [ChildPlan],
     children: &'a [Child],
 }
 
 #[derive(Clone, Copy)]
 enum Source<'a> {
-    /// A record, and its place in its level.
+    /// A record, and its index in its level.
     Record {
         record: &'a Record,
         document: Document<'a>,
@@ -145,7 +145,7 @@ impl JsonWriter<'_> {
         self.nullable(|out| out.record(&variants[variant], &level.records[at], &level.children, at))
     }
 
-    /// Ends an answer that has outgrown its limit.
+    /// Aborts a response that exceeds its size limit.
     pub(super) fn check_size(&mut self) -> Written {
         if self.answer.data.len() > self.bytes_max {
             self.too_large = true;
@@ -154,7 +154,7 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
-    /// Writes a record as an object. `at` is its place in its level.
+    /// Writes a record as an object. `at` is its index in its level.
     pub(super) fn record(&mut self, plan: &RecordPlan, record: &Record, children: &[Child], at: usize) -> Written {
         self.check_size()?;
         let source = Source::Record { record, document: record.document(), at, collection: plan.collection };
@@ -367,8 +367,8 @@ impl JsonWriter<'_> {
         match (leaf, value) {
             (Leaf::Scalar(kind), value) => scalar::write_json(*kind, value, &mut self.answer.data),
             (Leaf::Enum(names), ValueRef::Int(number)) => {
-                // A value that the enum has no more cannot be written: the schema change that took it away
-                // is refused while documents hold it.
+                // A removed enum value cannot occur: the schema change that removes it is rejected while documents hold
+                // it.
                 let found = names.binary_search_by_key(&number, |(number, _)| *number);
                 let name = found.map_or(b"null".as_slice(), |at| &names[at].1);
                 self.answer.data.extend_from_slice(name);
@@ -377,7 +377,7 @@ impl JsonWriter<'_> {
         }
     }
 
-    /// A null: an error where the type allows none.
+    /// Writes a null, or reports an error if the type is non-null.
     fn absent(&mut self, required: bool, selected: &Selected<RecordField>) -> Written {
         if !required {
             return self.null();
@@ -407,7 +407,7 @@ impl JsonWriter<'_> {
         if required { write(self) } else { self.nullable(write) }
     }
 
-    /// Writes an object. A failure below is given the field's name as its path unwinds.
+    /// Writes an object. The field's name is prepended to the paths of nested errors.
     pub(super) fn object<T>(
         &mut self,
         fields: &[Selected<T>],
@@ -454,7 +454,7 @@ impl JsonWriter<'_> {
         Ok(())
     }
 
-    /// Puts a step in front of the paths of all failures since `from`.
+    /// Prepends a segment to the paths of all errors since `from`.
     pub(super) fn place(&mut self, from: usize, item: impl Fn() -> PathItem) {
         for failure in &mut self.answer.failures[from..] {
             failure.path.insert(0, item());

@@ -1,4 +1,4 @@
-//! What was read for one node of the plan: records, and below them the levels of its children.
+//! The results for one plan node: records, and below them the levels of its children.
 
 use super::aggregate::AggregateLevel;
 use crate::TransactionError;
@@ -11,7 +11,7 @@ use crate::view::{IndexRef, Record};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DocumentId, FieldId, ValueRef};
 
-/// Records of one selection, and what was read below them.
+/// The records of one selection, with their nested results.
 #[derive(Debug, Default)]
 pub(crate) struct Level {
     pub(crate) records: Vec<Record>,
@@ -23,7 +23,7 @@ pub(crate) struct Level {
 pub(crate) enum Child {
     /// Found by the id that a document refers to: records ascending by id.
     Reference(Level),
-    /// For each record above: the place of the one that refers to it.
+    /// For each parent record, the index of the record that refers to it.
     OneToOne {
         level: Level,
         of: Vec<Option<usize>>,
@@ -36,15 +36,15 @@ pub(crate) enum Child {
 pub(crate) struct ConnectionLevel {
     pub(crate) records: Vec<Record>,
     pub(crate) keys: SortKeys,
-    /// One for each record above.
+    /// One for each parent record.
     pub(crate) pages: Vec<Page>,
-    /// What was read below the records, for each view.
+    /// The nested results, for each view.
     pub(crate) views: Vec<Vec<Child>>,
     pub(crate) aggregates: Vec<AggregateLevel>,
 }
 
 impl Level {
-    /// The place of a record in a level that is sorted by id.
+    /// The index of a record in a level that is sorted by id.
     pub(crate) fn place(&self, id: DocumentId) -> Option<usize> {
         self.records.binary_search_by(|record| record.id.cmp(&id)).ok()
     }
@@ -63,7 +63,7 @@ impl<'a> Resolver<'a> {
         Resolver { reader: Reader { analysis: bound.analysis.as_ref(), ..reader }, bound }
     }
 
-    /// Reads what lies below records.
+    /// Reads the selections nested below records.
     pub(super) async fn level(&mut self, plan: &RecordPlan, records: Vec<Record>) -> Result<Level, TransactionError> {
         self.reader.memory.keep(&records, &[])?;
         let began = self.reader.start_step();
@@ -125,7 +125,7 @@ impl<'a> Resolver<'a> {
         })
     }
 
-    /// Reads what lies below a connection's records, once for each selection of them.
+    /// Reads the selections nested below a connection's records, once for each selection of them.
     pub(super) async fn connection(
         &mut self,
         plan: &ConnectionPlan,

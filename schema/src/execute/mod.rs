@@ -1,7 +1,7 @@
 //! GraphQL execution: resolves a bound plan level by level with the query core, and writes JSON straight into the
 //! buffer.
 //!
-//! Reading comes first, one batch for each node of the plan; then one pass writes what was read.
+//! Reading comes first, one batch for each node of the plan; then one pass writes the results.
 
 mod abstract_type;
 mod aggregate;

@@ -50,7 +50,7 @@ impl MutationAttempt<'_> {
     /// Runs every root field in order and writes their payloads.
     ///
     /// # Errors
-    /// The first thing that goes wrong, with the path of its root field: nothing is committed then.
+    /// The first error, with the path of its root field. Nothing is committed.
     pub(crate) async fn run(
         &mut self,
         roots: &[Selected<Root>],
@@ -163,7 +163,7 @@ impl MutationAttempt<'_> {
         self.write_payload(plan, &touched, levels, out).await
     }
 
-    /// The record that a write's key names, if there is one.
+    /// The record that a write's key identifies, if there is one.
     async fn find_target(
         &mut self,
         collection: &Collection,
@@ -175,7 +175,7 @@ impl MutationAttempt<'_> {
         Ok(found.into_iter().flatten().next())
     }
 
-    /// Creates the record of an upsert, which has to be the one that its key names.
+    /// Creates the record of an upsert, which must match the upsert's key.
     async fn create_at(
         &mut self,
         collection: &Collection,
@@ -324,7 +324,7 @@ impl MutationAttempt<'_> {
 }
 
 impl Resolver<'_> {
-    /// The records that a write was about, all of which the caller must be able to read.
+    /// The records that a write affected, all of which the caller must be able to read.
     async fn payload_records(
         &mut self,
         collection: CollectionId,
@@ -341,12 +341,12 @@ impl Resolver<'_> {
     }
 }
 
-/// The records that a write was about.
+/// The records that a write affected.
 struct AffectedRecords {
     ids: Vec<DocumentId>,
     /// How many of them were written.
     affected: usize,
-    /// They were not there before.
+    /// They were newly created.
     created: bool,
 }
 
@@ -379,7 +379,7 @@ fn abort_at_root(abort: TransactionError, root: &Selected<Root>) -> TransactionE
     }
 }
 
-/// Adds a root field's path and location to a failure.
+/// Adds a root field's path and location to an error.
 fn locate_at_root(failure: &mut ApiError, root: &Selected<Root>) {
     failure.each(&mut |failure| {
         failure.path.insert(0, PathItem::Name(root.key.to_string()));

@@ -15,14 +15,14 @@ use vivarium_storage::{CollectionId, DocumentId, KeyRange, key};
 pub(crate) enum RootLevel {
     /// Nothing has to be read.
     Plain,
-    /// Null was given for an argument that is never null.
+    /// A non-null argument was null.
     Unanswered,
     Get(Level),
     List(ConnectionLevel),
     AbstractType(AbstractTypeLevel),
     History(HistoryLevel),
     Kv(kv::Outcome),
-    /// Of each id: which variant, and the place among its records.
+    /// For each id: its variant, and its index among that variant's records.
     Nodes {
         places: Vec<Option<(usize, usize)>>,
         variants: Vec<Level>,
@@ -79,7 +79,7 @@ impl Resolver<'_> {
         })
     }
 
-    /// The document of the next unique entry behind a key, for a planted bug.
+    /// The document of the next unique entry after a key, for a planted bug.
     async fn next_of(
         &mut self,
         collection: CollectionId,

@@ -11,7 +11,7 @@ use crate::write::SET_MAX;
 use crate::{Input, TransactionError};
 
 impl MutationAttempt<'_> {
-    /// Names what has changed since the given version: the record, or a relation that the write replaces. A relation
+    /// Returns what has changed since the given version: the record, or a relation that the write replaces. A relation
     /// larger than `set` can handle counts as changed.
     pub(super) async fn changed_since(
         &mut self,

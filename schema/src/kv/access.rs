@@ -46,7 +46,7 @@ pub(super) fn forbidden(bucket: &str, keys: &str, operations: &[AccessOperation]
     ApiError::new(Code::Forbidden, message).with("bucket", bucket)
 }
 
-/// A value with the separator would reach into another owner's keys, and owns nothing.
+/// A value with the separator would reach into another owner's keys, so it owns nothing.
 fn owner(value: &Input) -> Option<String> {
     match value {
         Input::String(text) if !text.is_empty() && !text.contains(SEPARATOR) => Some(text.clone()),

@@ -34,26 +34,26 @@ pub enum Operation {
 /// A scan in the byte order of keys.
 #[derive(Clone, Debug)]
 pub struct List {
-    /// What all keys begin with.
+    /// The key prefix.
     pub prefix: String,
     /// The last key of the previous page.
     pub after: Option<String>,
-    /// The most entries to return.
+    /// The maximum number of entries to return.
     pub first: usize,
 }
 
-/// A conditional change of one entry. Its encoding is the fingerprint under an idempotency key, and must stay as it is.
+/// A conditional change of one entry. Its encoding is the fingerprint under an idempotency key, and must not change.
 #[derive(Clone, Debug, Serialize)]
 pub struct Write {
     /// The entry's key.
     pub key: String,
-    /// What becomes of it.
+    /// The change to apply.
     pub change: Change,
-    /// What must hold of it beforehand.
+    /// The precondition.
     pub condition: Condition,
 }
 
-/// What becomes of an entry.
+/// A change to an entry.
 #[derive(Clone, Debug, Serialize)]
 pub enum Change {
     /// Replaces the value and the expiry.
@@ -65,7 +65,7 @@ pub enum Change {
     },
     /// Adds to a 64-bit integer. A missing entry counts as 0.
     Increment {
-        /// The summand.
+        /// The amount to add.
         by: i64,
         /// The lifetime of a new entry. An existing one keeps its expiry.
         ttl: Option<Duration>,
@@ -100,11 +100,11 @@ pub struct Response {
 /// The result of each kind of operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Of a get.
+    /// The result of a get.
     Entry(Option<Entry>),
-    /// Of a list.
+    /// The result of a list.
     Page(Page),
-    /// Of a write.
+    /// The result of a write.
     Written(Written),
 }
 
@@ -124,7 +124,7 @@ pub struct Entry {
 /// Consecutive entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    /// In key order. Fewer than were asked for if their values are large.
+    /// In key order. Fewer than requested if their values are large.
     pub entries: Vec<Entry>,
     /// Whether another entry follows.
     pub has_more: bool,

@@ -11,13 +11,13 @@ use vivarium_storage::{Key, KeyRange};
 
 /// A page ends once its values have this size.
 const PAGE_BYTES_MAX: usize = 8 << 20;
-/// Pairs that are read at once: each may have a megabyte.
+/// Pairs per read: each may be up to a megabyte.
 const BATCH: usize = 32;
 
 /// The entry under a key.
 ///
 /// # Errors
-/// `BAD_USER_INPUT`, `FORBIDDEN`; those of the transaction.
+/// `BAD_USER_INPUT`, `FORBIDDEN`; transaction errors.
 pub(crate) async fn get(view: &mut View<'_>, bucket: &str, key: &str) -> Result<Option<Entry>, TransactionError> {
     let pair = locate(view, bucket, key)?;
     access::require(view, bucket, &pair, &[AccessOperation::Read])?;

@@ -10,7 +10,7 @@ use vivarium_storage::runtime::mutant;
 /// Applies one write. Lifetimes begin at `now_micros`.
 ///
 /// # Errors
-/// `BAD_USER_INPUT`, `FORBIDDEN`, `PRECONDITION_FAILED`; those of the transaction.
+/// `BAD_USER_INPUT`, `FORBIDDEN`, `PRECONDITION_FAILED`; transaction errors.
 pub(crate) async fn write(
     view: &mut View<'_>,
     bucket: &str,

@@ -90,7 +90,7 @@ pub(crate) enum KeyField {
         field: FieldId,
         leaf: Leaf,
     },
-    /// A number in [`AggregateNode::relations`].
+    /// An index into [`AggregateNode::relations`].
     Record {
         field: FieldId,
         relation: usize,

@@ -22,7 +22,7 @@ use std::borrow::Cow;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, IndexId, Version};
 
-/// Records that one `nodes(ids:)` may ask for at most, or a plan's page limit if that is less.
+/// Maximum ids in one `nodes(ids:)`. The page limit applies if it is lower.
 const IDS_MAX: usize = 1_000;
 
 /// The maximum offset in a list of an abstract type: every member reads that many records.
@@ -33,7 +33,7 @@ pub(crate) const AFFECTED_MAX: usize = 10_000;
 
 /// Binds the plan of one request.
 pub(crate) struct Binder<'a> {
-    /// The catalog of the caller's API. The planner has the whole one.
+    /// The catalog of the caller's API. The planner has the full one.
     pub(crate) catalog: &'a Catalog,
     pub(crate) planner: Planner<'a>,
     pub(crate) limits: &'a Limits,
@@ -157,7 +157,7 @@ impl Binder<'_> {
         order_by::compile(self.catalog, self.collection(slot.collection), order.as_deref())
     }
 
-    /// The lists of all members, with cursors that fit each of them.
+    /// The lists of all members, with cursors that are valid for each of them.
     fn abstract_type(&self, slots: &[ListSlot], warnings: &mut Vec<String>) -> Result<BoundAbstractType, ApiError> {
         let orders = slots.iter().map(|slot| self.order(slot)).collect::<Result<Vec<_>, _>>()?;
         let hash = Order::merged_hash(orders.iter());
@@ -187,7 +187,7 @@ impl Binder<'_> {
         Ok(Aggregate { aggregations, keys, groups: Some(groups) })
     }
 
-    /// Reports the full scans of an aggregate that was planned with its list, or else what is wrong with its arguments.
+    /// Reports the full scans of an aggregate that was planned with its list, or else the errors in its arguments.
     fn check_aggregate(
         &self,
         slot: &AggregateSlot,
@@ -344,7 +344,7 @@ impl Binder<'_> {
         }
     }
 
-    /// The record that an input of a Key type names.
+    /// The record that an input of a Key type identifies.
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath`.

@@ -13,7 +13,7 @@ use crate::{ApiError, Code, GlobalId, Input, PathItem};
 use std::borrow::Cow;
 use vivarium_storage::{DocumentId, Version};
 
-/// A root field of a mutation with its arguments bound: what each attempt begins with.
+/// A root field of a mutation with its arguments bound: the input of each attempt.
 #[derive(Debug)]
 pub(crate) struct BoundWrite<'a> {
     /// The input of each record to create.
@@ -32,7 +32,7 @@ pub(crate) struct BoundWrite<'a> {
     pub(crate) restore: Option<(Vec<DocumentId>, Version)>,
 }
 
-/// The arguments of a root field, as far as they can be checked before anything is read.
+/// Binds a root field's arguments, with all checks that need no reads.
 pub(crate) fn bind<'a>(
     binder: &Binder<'_>,
     plan: &'a WritePlan,
@@ -72,7 +72,7 @@ pub(crate) fn bind<'a>(
         _ => Edit::default(),
     };
     for (name, template) in [("data", &plan.data), ("update", &edits.update)] {
-        // A condition that is left out by mistake would delete too much.
+        // A condition that is omitted by mistake would delete too much.
         if let Some(below) = template.as_ref().and_then(|template| template.missing_within("deleteMany", variables)) {
             let path: Vec<PathItem> = argument(name).into_iter().chain(below).collect();
             let message = "A variable of deleteMany has no value: give it one, or leave the condition out.";

@@ -16,7 +16,7 @@ use vivarium_storage::{CollectionId, Version};
 #[derive(Debug)]
 pub(crate) struct Bound {
     pub(crate) slots: Vec<BoundSlot>,
-    /// Records that the answer may hold at most.
+    /// The maximum number of records in the response.
     pub(crate) cost: u64,
     /// Filters and orders that no index serves.
     pub(crate) warnings: Vec<String>,

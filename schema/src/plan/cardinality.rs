@@ -1,7 +1,6 @@
 //! The cost of an operation: an upper bound on the records in its response, from page sizes or collection sizes.
 //!
-//! It is never less than what the answer holds in the end, as long as nothing is written meanwhile.
-//! The cost of a change stream is that of one change.
+//! The bound holds unless there are concurrent writes. The cost of a change stream is that of one change.
 
 use super::bound::BoundSlot;
 use super::tree::{ListSlot, Plan, Slot};
@@ -9,7 +8,7 @@ use crate::query::RelationPath;
 use std::collections::BTreeMap;
 use vivarium_storage::{CollectionId, IndexId};
 
-/// Records of a slot in the whole answer.
+/// The number of a slot's records in the whole response.
 #[derive(Clone, Copy, Debug)]
 struct Cardinality {
     all: u64,
@@ -19,7 +18,7 @@ struct Cardinality {
 
 const ONE: Cardinality = Cardinality { all: 1, times: 1 };
 
-/// How large the collections and relations of a plan are; `u64::MAX` for what is too large to be counted.
+/// The sizes of a plan's collections and relations; `u64::MAX` if too large to count.
 #[derive(Debug, Default)]
 pub(crate) struct Sizes {
     pub(crate) records: BTreeMap<CollectionId, u64>,
@@ -65,7 +64,7 @@ pub(super) fn of(plan: &Plan, slots: &[BoundSlot], sizes: Option<&Sizes>) -> u64
                 Cardinality { all, times: all }
             }
             (_, BoundSlot::AbstractType(abstract_type)) => one_by_one(abstract_type.window.count),
-            // A bulk write looks at one record more than it may change.
+            // A bulk write reads one record more than it may change.
             (_, BoundSlot::List(list)) => one_by_one(list.window.count + 1),
             // One id may be given several times.
             (_, BoundSlot::Ids(ids)) => Cardinality { all: ids.len() as u64, times: ids.len() as u64 },

@@ -8,7 +8,7 @@ use apollo_compiler::ast::DirectiveList;
 use apollo_compiler::executable::{Field, Selection, SelectionSet, Value};
 use apollo_compiler::schema::ExtendedType;
 
-/// Fields that a flattened operation may have: fragments within fragments can make many out of few.
+/// Maximum fields in a flattened operation: nested fragments can multiply them.
 const FIELDS_MAX: usize = 10_000;
 
 /// All selections of one response key.
@@ -18,7 +18,7 @@ pub(super) struct CollectedField<'d> {
 }
 
 impl<'d> CollectedField<'d> {
-    /// The selection whose name and arguments stand for all: validation made sure that they agree.
+    /// The representative selection: validation ensures that all have the same name and arguments.
     pub(super) fn field(&self) -> &'d Node<Field> {
         self.fields[0]
     }
@@ -29,14 +29,14 @@ impl<'d> CollectedField<'d> {
     pub(super) fn type_name(&self) -> &'d str {
         self.field().ty().inner_named_type().as_str()
     }
-    /// What is selected below, of all of them.
+    /// The sub-selections of all of them.
     pub(super) fn selections(&self) -> Vec<&'d SelectionSet> {
         self.fields.iter().filter_map(|field| field.selection_set.as_ref()).collect()
     }
 }
 
 impl<'d> Builder<'d> {
-    /// The fields that `sets` select of an object type, in the order of the answer.
+    /// The fields that `sets` select on an object type, in response order.
     pub(super) fn collect(
         &mut self,
         type_name: &str,
@@ -96,7 +96,7 @@ impl<'d> Builder<'d> {
         Ok(())
     }
 
-    /// Whether `@skip` and `@include` let a selection in.
+    /// Whether a selection is included, given `@skip` and `@include`.
     fn included(&self, directives: &DirectiveList) -> bool {
         let holds = |name: &str, otherwise: bool| {
             let Some(directive) = directives.get(name) else { return otherwise };

@@ -5,7 +5,7 @@ use apollo_compiler::Schema;
 use apollo_compiler::ast::FieldDefinition;
 use apollo_compiler::schema::{EnumType, ExtendedType, InputObjectType};
 
-/// Names that are worth listing where none of them resembles what was given.
+/// Maximum names to list when none resembles the given one.
 const LISTED_MAX: usize = 16;
 
 /// The hint for an output type without the field `given`.
@@ -24,7 +24,7 @@ pub(super) fn output_field(schema: &Schema, owner: &str, given: &str) -> String 
     if (owner == query || owner == mutation) && has(subscription) {
         return " It is a stream: send it as a subscription.".to_owned();
     }
-    // The records of a page, the record that was written.
+    // Fields that hold the records of a page, or the record that was written.
     let is_holder = |field: &&FieldDefinition| {
         !field.arguments.iter().any(|argument| argument.is_required()) && has(field.ty.inner_named_type())
     };

@@ -1,4 +1,4 @@
-//! A document that was parsed, validated and measured, and the plans made of one of its operations.
+//! A document that was parsed, validated and measured, and the plans for one of its operations.
 
 use super::build::{Builder, Conditions};
 use super::hints::{Hints, Rank, sentence, short, word};
@@ -16,9 +16,9 @@ use apollo_compiler::{ExecutableDocument, Node, Schema, introspection};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Nesting of anything in a document: objects in arguments, lists, selections. Guards the parser's stack.
+/// Maximum nesting of objects, lists and selections in a document. Guards the parser's stack.
 const RECURSION_MAX: usize = 128;
-/// Plans of one document, one for each combination of its `@skip` and `@include` variables that was met.
+/// Maximum plans per document: one for each combination of its `@skip` and `@include` variables seen so far.
 const VARIANTS_MAX: usize = 64;
 /// The most errors that are reported for one document.
 const ERRORS_MAX: usize = 20;
@@ -31,9 +31,9 @@ pub(crate) struct PreparedDocument {
     pub(crate) document: Valid<ExecutableDocument>,
     pub(crate) operation: Node<Operation>,
     lines: Lines,
-    /// Variables that `@skip` and `@include` read, by their place.
+    /// The indexes of the variables that `@skip` and `@include` read.
     conditions: Vec<usize>,
-    /// By whether each of them is true.
+    /// Plans, keyed by the values of those variables.
     variants: Mutex<BTreeMap<Vec<bool>, Arc<Plan>>>,
 }
 
@@ -91,7 +91,7 @@ impl PreparedDocument {
     /// The plan for these values of the condition variables.
     ///
     /// # Errors
-    /// What is wrong with the operation beyond the rules of GraphQL.
+    /// Errors in the operation that GraphQL validation does not cover.
     pub(crate) fn plan(
         &self,
         schema: &Valid<Schema>,
@@ -158,7 +158,7 @@ fn located(mut failure: ApiError, offset: Option<usize>, lines: &Lines) -> ApiEr
     failure
 }
 
-/// The operation that a request is about.
+/// The operation that a request selects.
 fn operation_named(document: &ExecutableDocument, name: Option<&str>) -> Result<Node<Operation>, ApiError> {
     let name = name.filter(|name| !name.is_empty());
     document.operations.get(name).cloned().map_err(|_| {
@@ -226,7 +226,7 @@ impl Size {
     }
 }
 
-/// Measures fields nested in fields; each fragment once. Introspection has a limit of its own.
+/// Measures field depth, visiting each fragment once. Introspection has a limit of its own.
 struct Depth<'d> {
     document: &'d ExecutableDocument,
     fragments: BTreeMap<&'d str, usize>,

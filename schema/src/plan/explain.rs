@@ -130,7 +130,7 @@ impl Explainer<'_> {
         node
     }
 
-    /// Records that are read as the detail says, with what is read below them.
+    /// A step that reads records as `detail` describes, with its nested reads.
     fn record(&self, op: &'static str, detail: String, record: &RecordPlan) -> PlanNode {
         let actual = self.bound.analysis.as_ref().and_then(|analysis| analysis.of(record));
         PlanNode { actual, children: self.below(record), ..PlanNode::new(op, detail) }

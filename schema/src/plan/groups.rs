@@ -13,11 +13,11 @@ use crate::{ApiError, Code, Input, PathItem};
 use std::borrow::Cow;
 use vivarium_storage::key::Direction;
 
-/// Keys of one `groups`: more make groups of one.
+/// Maximum keys of one `groups`: more would yield single-record groups.
 const KEYS_MAX: usize = 8;
-/// Keys that groups are ordered by.
+/// Maximum sort keys for groups.
 const ORDER_MAX: usize = 16;
-/// Groups that a page may skip.
+/// The maximum offset of a page of groups.
 const OFFSET_MAX: i64 = 1_000_000;
 
 /// Binds the arguments of one `groups` field.
@@ -64,7 +64,7 @@ impl GroupBinder<'_> {
         Ok((keys, Grouping { having, order, first, offset }))
     }
 
-    /// An argument whose variables all have values; `None` when nothing or null is given.
+    /// An argument whose variables all have values; `None` if it is absent or null.
     fn given<'t>(
         &'t self,
         argument: &'static str,
@@ -183,7 +183,7 @@ impl GroupBinder<'_> {
 }
 
 impl AggregateSlot {
-    /// What a warning calls it.
+    /// Its name in warnings.
     pub(super) fn noun(&self) -> &'static str {
         if self.groups.is_some() { "groups" } else { "aggregate" }
     }

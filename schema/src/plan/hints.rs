@@ -1,6 +1,6 @@
 //! Improves apollo-compiler's validation errors with suggested names, the right syntax and the exact location.
 //!
-//! Messages of the library name things in backticks.
+//! The library's messages quote names in backticks.
 
 use super::did_you_mean::{argument, enum_value, input_field, object_form, output_field};
 use crate::suggest::did_you_mean;
@@ -9,7 +9,7 @@ use apollo_compiler::executable::{Selection, SelectionSet, Value};
 use apollo_compiler::schema::ExtendedType;
 use apollo_compiler::{ExecutableDocument, Name, Schema};
 
-/// A document that does not fit the schema.
+/// A document that is invalid against the schema.
 pub(super) struct Hints<'d> {
     pub(super) schema: &'d Schema,
     pub(super) text: &'d str,
@@ -22,7 +22,7 @@ pub(super) struct Hints<'d> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     Cause,
-    /// Something is missing, mostly because it is there under a wrong name.
+    /// Something is missing, usually because it is misspelled.
     Missing,
     /// It only follows from another error.
     Follows,
@@ -85,7 +85,7 @@ impl<'d> Hints<'d> {
         format!("There is no type `{given}`.{}", did_you_mean(given, known))
     }
 
-    /// How a variable has to be declared for the place that it is used in.
+    /// The declaration that a variable needs for the position where it is used.
     fn declaration(&self, variable: &str, place: &str, wanted: &str) -> String {
         let name = variable.trim_start_matches('$');
         let sets = self.typed.operations.iter().map(|operation| &operation.selection_set);
@@ -95,7 +95,7 @@ impl<'d> Hints<'d> {
         format!("{} Declare it as {variable}: {wanted}.", reason.unwrap_or_default())
     }
 
-    /// The input type that takes exactly one of its fields, where a variable is given for it.
+    /// The `@oneOf` input type for which a variable is passed, if any.
     fn one_of(&self, set: &SelectionSet, place: &str, variable: &str) -> Option<&'d Name> {
         set.selections.iter().find_map(|selection| match selection {
             Selection::Field(field) => {
@@ -170,7 +170,7 @@ impl<'d> Hints<'d> {
     }
 }
 
-/// A library's message as a sentence of ours.
+/// Converts a library message to our sentence style.
 pub(super) fn sentence(message: &str) -> String {
     let mut letters = message.chars();
     let first = letters.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
@@ -207,7 +207,7 @@ pub(super) fn word(text: &str, offset: usize, message: &str) -> usize {
     offset + found.unwrap_or(0)
 }
 
-/// What a message names.
+/// The names quoted in a message.
 fn names(message: &str) -> Vec<&str> {
     message.split('`').skip(1).step_by(2).collect()
 }
@@ -216,7 +216,7 @@ fn is_composite(schema: &Schema, name: &str) -> bool {
     schema.types.get(name).is_some_and(|ty| ty.is_object() || ty.is_interface() || ty.is_union())
 }
 
-/// The name in a type as it is written.
+/// The named type in a type expression.
 fn named(ty: &str) -> &str {
     ty.trim_matches(['[', ']', '!'])
 }

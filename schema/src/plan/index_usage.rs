@@ -5,8 +5,8 @@ use super::tree::Plan;
 use crate::query::SelectPlan;
 use vivarium_storage::IndexId;
 
-/// The indexes that an operation reads, each once. Those of relations that only a filter or an order looks through are
-/// not among them.
+/// The indexes that an operation reads, each once. Excludes the indexes of relations that only a filter or an order
+/// traverses.
 pub(crate) fn indexes(plan: &Plan, bound: &Bound) -> Vec<IndexId> {
     let mut found = plan.followed.clone();
     for slot in &bound.slots {

@@ -3,7 +3,7 @@
 /// The limits of one request. Its shape is checked before execution, and its reads during execution.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Fields nested in fields.
+    /// Field nesting depth.
     pub depth_max: usize,
     /// Aliases in a document.
     pub aliases_max: usize,
@@ -21,13 +21,13 @@ pub struct Limits {
     pub cost_max: u64,
     /// Time for one operation, retries on conflict included, in milliseconds.
     pub timeout_ms: u64,
-    /// Prepared plans that are kept.
+    /// Cached prepared plans.
     pub plans_max: usize,
-    /// Bytes of an answer.
+    /// Bytes of a response.
     pub answer_bytes_max: usize,
     /// Records and index entries that an operation reads.
     pub rows_read_max: u64,
-    /// Bytes that an operation holds of what it read.
+    /// Bytes of read data that an operation holds in memory.
     pub memory_bytes_max: usize,
     /// Index entries that an unordered access collects before it falls back to an ordered one, if there is one.
     pub gather_max: usize,
@@ -39,7 +39,7 @@ pub struct Limits {
     pub live_queries_max: usize,
     /// Cost of a live query, or of one change of a stream.
     pub subscription_cost_max: u64,
-    /// Bytes of a live query's answer.
+    /// Bytes of a live query's response.
     pub live_answer_bytes_max: usize,
     /// Bytes that all subscriptions on one node hold.
     pub subscription_memory_bytes_max: usize,
@@ -62,16 +62,16 @@ impl Default for Limits {
             tokens_max: 15_000,
             page_max: 1_000,
             page_default: Limits::PAGE_DEFAULT,
-            // A full page of records that each bring a full page: no screen shows more.
+            // A full page with a full nested page per record: more than any screen shows.
             cost_max: 1_000_000,
             timeout_ms: 30_000,
             plans_max: 1_000,
             answer_bytes_max: 64 << 20,
-            // All of ten million records, and what leads to them.
+            // Ten million records, plus the index entries that lead to them.
             rows_read_max: 30_000_000,
             // A million records of half a kilobyte.
             memory_bytes_max: 512 << 20,
-            // About two milliseconds of work: little enough to be wasted on a wrong guess.
+            // About two milliseconds of work: cheap enough to waste on a wrong estimate.
             gather_max: 5_000,
             refuse_scans: false,
             subscriptions_max: 100_000,

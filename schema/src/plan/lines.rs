@@ -1,6 +1,6 @@
 //! Lines and columns of a document's text, as clients count them: columns in UTF-16 units, as JavaScript and editors do.
 
-/// Where the lines of a text begin, and what its wider characters take.
+/// The line starts of a text, and the extra bytes of its multi-byte characters.
 #[derive(Debug)]
 pub(crate) struct Lines {
     /// The first byte of each line.
@@ -10,7 +10,7 @@ pub(crate) struct Lines {
 }
 
 impl Lines {
-    /// Only line feeds and carriage returns end a line (2.1.3 of the specification), two of them together one.
+    /// Only line feeds and carriage returns end a line (2.1.3 of the specification); CRLF counts as one.
     pub(crate) fn of(text: &str) -> Lines {
         let (mut starts, mut surplus) = (vec![0], Vec::new());
         let bytes = text.as_bytes();

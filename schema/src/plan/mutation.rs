@@ -7,7 +7,7 @@ use super::tree::*;
 use crate::ApiError;
 use crate::catalog::{AccessOperation, Catalog, Collection};
 
-/// What a root field of `Mutation` does, and to which collection.
+/// The action and the collection of a `Mutation` root field.
 pub(super) fn action_named<'a>(catalog: &'a Catalog, name: &str) -> Option<(&'a Collection, Action)> {
     catalog.collections.iter().find_map(|collection| {
         let action = if name == collection.create_field() {

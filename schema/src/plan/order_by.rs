@@ -11,7 +11,7 @@ use vivarium_storage::key::Direction;
 /// The most keys of one order.
 const KEYS_MAX: usize = 16;
 
-/// Relations that one key may follow.
+/// Maximum relations that one key may follow.
 const STEPS_MAX: usize = 8;
 
 /// Compiles the elements of an `orderBy` argument.
@@ -44,7 +44,7 @@ struct Compiler<'a> {
     catalog: &'a Catalog,
     path: Vec<PathItem>,
     steps: Vec<OrderStep>,
-    /// Nothing on the way here can be null.
+    /// No field on the path so far is nullable.
     required: bool,
 }
 
@@ -112,7 +112,7 @@ impl<'a> Compiler<'a> {
             "DESC_NULLS_FIRST" => (Direction::Descending, false),
             _ => return Err(failure(&self.path, format!("There is no direction {name}."))),
         };
-        // Where nothing is null every placement is the natural one, which indexes have.
+        // Without nulls, every null placement equals the natural one, which indexes use.
         let natural_nulls = natural || (required && self.required);
         Ok(OrderKey { steps: std::mem::take(&mut self.steps), leaf, direction, natural_nulls })
     }

@@ -1,4 +1,4 @@
-//! first, last, after, before, offset: which part of a list a page is.
+//! Paging arguments: `first`, `last`, `after`, `before` and `offset`.
 
 use super::Limits;
 use super::template::Template;
@@ -8,7 +8,7 @@ use crate::error::bad_argument;
 use crate::query::{Cursor, Order, Window};
 use crate::{ApiError, Code, Input};
 
-/// Records that a page may skip: further ones cost as much to pass as to read. Use a cursor.
+/// The maximum offset: skipping records costs as much as reading them. Use a cursor instead.
 const OFFSET_MAX: i64 = 1_000_000;
 
 /// Reads the arguments of a connection.
@@ -32,14 +32,14 @@ pub(super) fn window(
     if offset > OFFSET_MAX {
         return Err(bad_argument("offset", &format!("An offset is at most {OFFSET_MAX}: page with a cursor instead.")));
     }
-    // A window that is only bounded at its end is read from there.
+    // A window with only an end bound is read backwards.
     let backward = last.is_some() || (first.is_none() && before.is_some() && after.is_none());
     let count = page_size(if backward { "last" } else { "first" }, first.or(last), limits)?;
     let offset = usize::try_from(offset).unwrap_or(usize::MAX);
     Ok(Window { backward, count, offset, after, before })
 }
 
-/// The size that the argument `name` asks for, or the default.
+/// The size that the argument `name` requests, or the default.
 pub(super) fn page_size(name: &str, asked: Option<i64>, limits: &Limits) -> Result<usize, ApiError> {
     let count = asked.and_then(|count| usize::try_from(count).ok()).unwrap_or(limits.page_default);
     if count > limits.page_max {

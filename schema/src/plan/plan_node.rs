@@ -4,12 +4,12 @@ use crate::query::read::analysis::ActualStats;
 use serde_json::{Map, Value, json};
 use std::fmt::{self, Formatter};
 
-/// One step of a plan, with those that it is made of.
+/// One step of a plan, with its children.
 #[derive(Debug, Default)]
 pub(crate) struct PlanNode {
-    /// What kind of step it is: a word of docs/reference/http.md.
+    /// The kind of step, as listed in docs/reference/http.md.
     pub(crate) op: &'static str,
-    /// What exactly it does.
+    /// A description of the step.
     pub(crate) detail: String,
     /// The index that it reads.
     pub(crate) index: Option<String>,
@@ -25,7 +25,7 @@ pub(crate) struct PlanNode {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Estimate {
     pub(crate) rows: f64,
-    /// In entries of an index.
+    /// In units of one index entry read.
     pub(crate) cost: f64,
 }
 
@@ -47,7 +47,7 @@ impl PlanNode {
         self.children.iter().try_for_each(|child| child.lines(out, depth + 1))
     }
 
-    /// The shape of `extensions.plan`. Without what is not known.
+    /// The JSON of `extensions.plan`. Unknown values are omitted.
     pub(crate) fn json(&self) -> Value {
         let mut node = Map::new();
         node.insert("op".to_owned(), json!(self.op));
@@ -59,7 +59,7 @@ impl PlanNode {
         };
         optional("index", self.index.as_ref().map(|index| json!(index)));
         optional("warning", self.warning.as_ref().map(|warning| json!(warning)));
-        // Whole numbers: a plan is compared and shown, never calculated with.
+        // Integers suffice: plans are only compared and displayed.
         let whole = |number: f64| json!(number.ceil().clamp(0.0, 9e15) as u64);
         optional("estimatedRows", self.estimate.map(|estimate| whole(estimate.rows)));
         optional("estimatedCost", self.estimate.map(|estimate| whole(estimate.cost)));

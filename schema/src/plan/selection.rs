@@ -154,7 +154,7 @@ impl<'d> Builder<'d> {
         })
     }
 
-    /// The fields of a type that holds nothing but plain values.
+    /// The fields of a type that has only leaf values.
     pub(super) fn simple<T>(
         &mut self,
         field: &CollectedField<'d>,
@@ -172,7 +172,7 @@ impl<'d> Builder<'d> {
         self.members(field.type_name(), &field.selections(), kind)
     }
 
-    /// Plans each field that `sets` select of an object type.
+    /// Plans each field that `sets` select on an object type.
     pub(super) fn members<T>(
         &mut self,
         type_name: &str,
@@ -324,7 +324,7 @@ impl<'d> Builder<'d> {
         Ok(fields)
     }
 
-    /// The fields of `pageInfo`, and what has to be known for them.
+    /// The fields of `pageInfo`, and the outputs that they require.
     pub(super) fn page_info(
         &mut self,
         field: &CollectedField<'d>,
@@ -360,7 +360,7 @@ struct SelectionScope<'p, 'd> {
     collection: Option<&'d Collection>,
 }
 
-/// A field of the answer, `at` its place among its siblings.
+/// A response field; `at` is its index among its siblings.
 pub(super) fn selected<T>(lines: &Lines, field: &CollectedField<'_>, at: usize, kind: T) -> Selected<T> {
     let mut prefix = Vec::with_capacity(field.key.len() + 4);
     if at > 0 {
@@ -379,7 +379,7 @@ pub(super) fn json_string(text: &str) -> Box<[u8]> {
     out.into_boxed_slice()
 }
 
-/// Where a field stands in the document's text.
+/// The location of a field in the document's text.
 pub(super) fn location(lines: &Lines, field: &CollectedField<'_>) -> (u32, u32) {
     field.field().location().map_or((0, 0), |place| lines.place(place.offset()))
 }

@@ -1,4 +1,4 @@
-//! Arguments as a document writes them: constants folded, defaults filled in, variables still open.
+//! Argument templates: constants folded, defaults filled in, variables still unbound.
 
 use super::variables::Variables;
 use crate::catalog::is_create_input;
@@ -9,13 +9,13 @@ use apollo_compiler::schema::ExtendedType;
 use apollo_compiler::{Name, Node, Schema};
 use std::borrow::Cow;
 
-/// An input value in which variables may stand.
+/// An input value that may contain variables.
 #[derive(Clone, Debug)]
 pub(crate) enum Template {
     Constant(Input),
-    /// A variable, by its place among the operation's.
+    /// A variable, by its index in the operation.
     Variable(usize),
-    /// A variable in a place that has a default, which counts where the variable has no value.
+    /// A variable in a position with a default, which applies if the variable has no value.
     Defaulted(usize, Input),
     List(Vec<Template>),
     Object(Vec<(String, Template)>),
@@ -28,8 +28,8 @@ pub(super) struct Templates<'a> {
 }
 
 impl Template {
-    /// The value with variables filled in; `None` when it is a variable that has none. An object leaves out
-    /// fields whose variable has no value; a list has null in that place. A constant or a whole variable is borrowed.
+    /// The value with variables filled in; `None` when it is a variable that has none. An object omits fields whose
+    /// variable has no value; a list has null in that place. A constant or a whole variable is borrowed.
     pub(crate) fn bind<'a>(&'a self, variables: &'a Variables) -> Option<Cow<'a, Input>> {
         match self {
             Template::Constant(input) => Some(Cow::Borrowed(input)),
@@ -69,13 +69,13 @@ impl Template {
         }
     }
 
-    /// Where the first variable without a value stands, below the top.
+    /// The path of the first nested variable without a value.
     pub(crate) fn missing(&self, variables: &Variables) -> Option<Vec<PathItem>> {
         let mut path = Vec::new();
         self.is_missing_below(variables, &mut path).then_some(path)
     }
 
-    /// Where the first variable without a value stands inside an object or a list that is the field `name` of an object.
+    /// As `missing`, within the object or list in the field `name` of an object.
     pub(crate) fn missing_within(&self, name: &str, variables: &Variables) -> Option<Vec<PathItem>> {
         let below = |item: PathItem, mut path: Vec<PathItem>| {
             path.insert(0, item);
@@ -94,7 +94,7 @@ impl Template {
         }
     }
 
-    /// The places, from `path` down, whose values come in variables.
+    /// The paths below `path` whose values come from variables.
     pub(crate) fn supplied(&self, variables: &Variables, path: &[PathItem]) -> Vec<Vec<PathItem>> {
         let below = |item: PathItem, template: &Template| {
             let path: Vec<PathItem> = path.iter().cloned().chain([item]).collect();
@@ -152,7 +152,7 @@ impl Template {
 }
 
 impl Templates<'_> {
-    /// The template of what is given in a place that may have a default.
+    /// The template of a value in a position that may have a default.
     pub(super) fn given(&self, ty: &Type, default: Option<&Node<Value>>, value: &Value) -> Template {
         let given = self.template(ty, value);
         match (&given, default.map(|default| self.template(ty, default))) {
@@ -161,7 +161,7 @@ impl Templates<'_> {
         }
     }
 
-    /// The template of a literal in a place of type `ty`. The document is valid, so the literal fits.
+    /// The template of a literal in a position of type `ty`. The document is valid, so the literal has that type.
     pub(super) fn template(&self, ty: &Type, value: &Value) -> Template {
         match (ty, value) {
             (_, Value::Variable(name)) => Template::Variable(self.variable(name)),
@@ -196,7 +196,7 @@ impl Templates<'_> {
         fold_object(fields)
     }
 
-    /// A literal by its own form: of scalars and enums.
+    /// The template of a scalar or enum literal, based on its syntax alone.
     fn untyped(&self, value: &Value) -> Template {
         match value {
             Value::Null => Template::Constant(Input::Null),

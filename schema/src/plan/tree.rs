@@ -1,4 +1,4 @@
-//! The plan's tree: what is read, level by level, and where it stands in the answer.
+//! The plan tree: what is read, level by level, and where it goes in the response.
 
 use super::aggregate::{AggregateField, AggregateNode, AggregateSlot, GroupField};
 use super::change::{ChangePlan, ChangesSlot, HistorySlot};
@@ -9,13 +9,13 @@ use crate::query::{Outputs, RelationPath};
 use std::ops::Range;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
-/// One operation, ready to be given variables.
+/// One planned operation, ready for its variables to be bound.
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) mutation: bool,
     pub(crate) subscription: bool,
     pub(crate) roots: Vec<Selected<Root>>,
-    /// What variables still have to fill in, by the numbers that nodes refer to.
+    /// The arguments that remain to be bound. Nodes refer to them by index.
     pub(crate) slots: Vec<Slot>,
     /// Unique indexes that lead from records to the ones that refer to them.
     pub(crate) followed: Vec<IndexId>,
@@ -25,11 +25,11 @@ pub(crate) struct Plan {
     pub(crate) idempotency: Option<Template>,
     /// `__schema` or `__type` is selected.
     pub(crate) introspects: bool,
-    /// The selections of `_service`, by response key. Their roots are answered like introspection.
+    /// The selections of `_service`, by response key. Their roots are resolved like introspection.
     pub(crate) services: Vec<(String, Vec<Selected<ServiceField>>)>,
     /// It has an `xHistory` or a `restoreXs` field.
     pub(crate) reads_past: bool,
-    /// The slots within `xHistory` fields, to which the rules of the past apply.
+    /// The slots within `xHistory` fields, to which the rules for historical reads apply.
     pub(crate) past_slots: Vec<Range<usize>>,
 }
 
@@ -49,12 +49,12 @@ pub(crate) struct Freshness {
     pub(crate) age_max: Option<Template>,
 }
 
-/// A field of the answer.
+/// A field of the response.
 #[derive(Debug)]
 pub(crate) struct Selected<T> {
     /// The response key.
     pub(crate) key: Box<str>,
-    /// The key as JSON with its colon, behind a comma unless it is the first.
+    /// The key as JSON with its colon, preceded by a comma unless it is the first.
     pub(crate) prefix: Box<[u8]>,
     pub(crate) location: (u32, u32),
     pub(crate) kind: T,
@@ -73,7 +73,7 @@ pub(crate) enum Slot {
     Changes(Box<ChangesSlot>),
     History(Box<HistorySlot>),
     Kv(Box<KvSlot>),
-    /// `by:` of one record, and the unique index that it names where the document says which.
+    /// `by:` of one record, and the unique index that it selects, if the document determines it.
     Key {
         collection: CollectionId,
         by: Template,
@@ -198,7 +198,7 @@ pub(crate) enum RecordField {
         required: bool,
         element_required: bool,
     },
-    /// A reference: a number in [`RecordPlan::children`] of the record that it is in.
+    /// A reference: an index into [`RecordPlan::children`] of the record that it is in.
     ToOne {
         field: FieldId,
         child: usize,
@@ -215,7 +215,7 @@ pub(crate) enum RecordField {
     Meta(Vec<Selected<MetaField>>),
 }
 
-/// How a value is written.
+/// How a value is serialized.
 #[derive(Debug)]
 pub(crate) enum Leaf {
     Scalar(Scalar),
@@ -292,7 +292,7 @@ pub(crate) enum EdgeField {
     Node {
         view: usize,
     },
-    /// The relevance of a search, of which there is none yet.
+    /// The search relevance. Search is not implemented yet.
     Score,
 }
 
@@ -326,7 +326,7 @@ pub(crate) struct WritePlan {
     pub(crate) payload: Vec<Selected<PayloadField>>,
 }
 
-/// What an update does beside setting fields.
+/// The edits of an update other than setting fields.
 #[derive(Debug)]
 pub(crate) struct EditTemplates {
     /// What an upsert sets on an existing record.
@@ -337,7 +337,7 @@ pub(crate) struct EditTemplates {
     pub(crate) merge: Option<Template>,
 }
 
-/// What a root field of a mutation does.
+/// The action of a mutation's root field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     Create,
@@ -359,7 +359,7 @@ pub(crate) enum PayloadField {
     Edge {
         fields: Vec<Selected<EdgeField>>,
         views: Vec<RecordPlan>,
-        /// The slot of the order that its cursor is a place in.
+        /// The slot of the order that its cursor refers to.
         order: usize,
     },
     AffectedCount,

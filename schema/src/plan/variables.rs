@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 use super::did_you_mean::{input_field, object_form};
 use super::template::Templates;
 
-/// Values of variables, by their place among the operation's.
+/// Variable values, by their index in the operation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variables {
     values: Vec<Option<Input>>,
@@ -30,10 +30,11 @@ impl Variables {
         self.values.get(at).and_then(Option::as_ref)
     }
 
-    /// Reads the variables of a request.
+    /// Coerces the variables of a request.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` for all that does not fit, with an `inputPath` that begins with the argument that the variable is given to.
+    /// `BAD_USER_INPUT` for every invalid value, with an `inputPath` that begins with the argument that the variable is
+    /// passed to.
     pub(crate) fn coerce(
         schema: &Schema,
         operation: &Operation,
@@ -80,7 +81,7 @@ impl Variables {
         if failures.is_empty() { Ok(Variables { values, warnings }) } else { Err(failures) }
     }
 
-    /// The values that introspection can ask for, by name: its arguments and conditions are strings and Booleans.
+    /// The variables that introspection can use, by name: its arguments and conditions are strings and Booleans.
     pub(crate) fn plain(&self, definitions: &[Node<VariableDefinition>]) -> JsonMap {
         let plain = |(at, definition): (usize, &Node<VariableDefinition>)| {
             let value: JsonValue = match self.get(at)? {
@@ -105,7 +106,7 @@ fn placed(mut failure: ApiError, argument: Option<&[PathItem]>) -> ApiError {
     failure
 }
 
-/// Where a variable is used first, from the argument down.
+/// The path of a variable's first use, starting at the argument.
 fn argument(selections: &SelectionSet, variable: &Name) -> Option<Vec<PathItem>> {
     selections.selections.iter().find_map(|selection| match selection {
         Selection::Field(field) => {
@@ -115,7 +116,7 @@ fn argument(selections: &SelectionSet, variable: &Name) -> Option<Vec<PathItem>>
             used.or_else(|| self::argument(field.selection_set.as_ref()?, variable))
         }
         Selection::InlineFragment(fragment) => argument(&fragment.selection_set, variable),
-        // What is used only in a fragment keeps the variable's own name.
+        // A variable that is used only in a fragment keeps its own name.
         Selection::FragmentSpread(_) => None,
     })
 }
@@ -227,14 +228,14 @@ impl Coercion<'_> {
 
     fn scalar(&self, name: &Name, value: &mut Value) -> Result<Input, ApiError> {
         let input = match (name.as_str(), &*value) {
-            // GraphQL takes a whole number however it is written: 1.0 is an Int.
+            // GraphQL accepts an integer in any notation: 1.0 is an Int.
             ("Int", Value::Number(number)) if number.as_i64().is_none() => {
                 whole(number).map_or_else(|| Input::from_json(value), Input::Int)
             }
             ("ID", Value::Number(number)) if is_whole(&number.to_string()) => Input::String(number.to_string()),
             _ => Input::from_json(value),
         };
-        // What the API does not know is checked where it is used.
+        // Other scalars are checked where they are used.
         let Some(kind) = Scalar::named(name.as_str()) else { return Ok(input) };
         scalar::coerce_variable(kind, input).map_err(|message| self.failure(format!("does not fit. {message}")))
     }
@@ -317,7 +318,7 @@ impl Coercion<'_> {
 
 fn whole(number: &serde_json::Number) -> Option<i64> {
     let float = number.as_f64()?;
-    // Beyond 2^53 not every whole number has a double, so what was meant is not known.
+    // Beyond 2^53 doubles cannot represent every integer, so the intended value is unknown.
     (float.fract() == 0.0 && float.abs() <= 9_007_199_254_740_992.0).then_some(float as i64)
 }
 

@@ -67,7 +67,7 @@ impl Binder<'_> {
         warnings: &mut Vec<String>,
     ) -> Result<(), ApiError> {
         if self.limits.refuse_scans && self.planner.policy.is_some_and(|policy| !policy.diagnostics) {
-            // The advice could name what the caller may not see.
+            // The advice could reveal names that the caller may not see.
             return Err(ApiError::new(Code::QueryTooComplex, format!("{what} is not served by an index.")));
         }
         let catalog = self.planner.catalog;

@@ -1,4 +1,4 @@
-//! The aggregates of a select: what is computed of which fields, over all matching records or by group.
+//! The aggregates of a select: statistics of fields, over all matching records or by group.
 
 use super::having::Having;
 use crate::catalog::{Aggregation, Field, FieldKind, Scalar};
@@ -15,7 +15,7 @@ pub struct Aggregate {
     pub(crate) groups: Option<Grouping>,
 }
 
-/// What is computed of a field's values in addition to their count.
+/// The statistics to compute for a field in addition to its count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RequiredStatistics {
     /// The number of distinct values.
@@ -52,7 +52,7 @@ pub(crate) struct FieldAggregate {
     pub(crate) aggregation: Aggregation,
     /// The declared scale of a decimal field.
     pub(crate) scale: Option<u32>,
-    /// No record has null.
+    /// The field is never null.
     pub(crate) required: bool,
     pub(crate) wants: RequiredStatistics,
 }
@@ -103,7 +103,7 @@ pub(crate) fn add_field_aggregate(aggregations: &mut Vec<FieldAggregate>, wanted
 pub(crate) struct GroupKey {
     pub(crate) field: FieldId,
     pub(crate) bucket: Option<Bucket>,
-    /// What the key's value is, where that is a scalar.
+    /// The key's type, if it is a scalar.
     pub(crate) scalar: Option<Scalar>,
     pub(crate) scale: Option<u32>,
 }
@@ -125,13 +125,13 @@ pub(crate) struct GroupOrder {
     pub(crate) nulls_first: bool,
 }
 
-/// What groups are ordered by.
+/// The sort key of groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GroupSortKey {
     Count,
-    /// A number in [`Aggregate::keys`].
+    /// An index into [`Aggregate::keys`].
     Key(usize),
-    /// A number in [`Aggregate::aggregations`].
+    /// An index into [`Aggregate::aggregations`].
     Sum(usize),
 }
 

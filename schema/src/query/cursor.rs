@@ -11,7 +11,7 @@ const FORMAT: u8 = 1;
 /// The first byte of a cursor whose header is followed by a signature.
 const SIGNED_FORMAT: u8 = 2;
 const HEADER_BYTES: usize = 17;
-/// Characters of a cursor: sort keys are values of fields, which may be long.
+/// Maximum characters in a cursor: sort keys are field values, which may be long.
 const CURSOR_CHARS_MAX: usize = 128 << 10;
 
 /// Proves that the server gave a cursor's version to this caller.
@@ -49,7 +49,7 @@ impl Cursor {
         out.truncate(start + written);
     }
 
-    /// Reads a cursor that belongs to `order`.
+    /// Parses a cursor that belongs to `order`.
     ///
     /// # Errors
     /// `INVALID_CURSOR` if it is malformed or belongs to another order.

@@ -32,7 +32,7 @@ pub(crate) enum Statistic {
 
 /// A group, as `having` sees it.
 pub(crate) trait GroupValues {
-    /// Its records.
+    /// Its record count.
     fn count(&self) -> i64;
     /// One statistic of an aggregation.
     fn part(&self, aggregation: usize, part: Statistic) -> ValueRef<'_>;

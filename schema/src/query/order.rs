@@ -21,11 +21,11 @@ pub struct Order {
 /// One key.
 #[derive(Clone, Debug)]
 pub(crate) struct OrderKey {
-    /// From the record to where the leaf is.
+    /// The path from the record to the leaf.
     pub(crate) steps: Vec<OrderStep>,
     pub(crate) leaf: OrderLeaf,
     pub(crate) direction: Direction,
-    /// Nulls sort as the key encoding has them: first when ascending, last when descending.
+    /// Nulls sort as in the key encoding: first when ascending, last when descending.
     pub(crate) natural_nulls: bool,
 }
 
@@ -37,7 +37,7 @@ pub(crate) enum OrderStep {
     OneToOne { index: IndexId, target: CollectionId },
 }
 
-/// What is sorted by.
+/// The value to sort by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OrderLeaf {
     Field(FieldId),
@@ -60,7 +60,7 @@ impl Order {
 
     pub(crate) fn new(collection: &Collection, mut keys: Vec<OrderKey>) -> Order {
         let mut ids = keys.first().map_or(Direction::Ascending, |key| key.direction);
-        // Ids are unique, so keys after the id decide nothing.
+        // Ids are unique, so keys after the id have no effect.
         if let Some(at) = keys.iter().position(|key| key.leaf == OrderLeaf::Id && key.steps.is_empty()) {
             ids = keys[at].direction;
             keys.truncate(at);
@@ -106,7 +106,7 @@ impl Order {
 }
 
 impl OrderKey {
-    /// The field that is sorted by, when it lies in the record's own document.
+    /// The field that is sorted by, if it is in the record's own document.
     pub(crate) fn own_path(&self) -> Option<Vec<FieldId>> {
         let OrderLeaf::Field(leaf) = self.leaf else { return None };
         let embedded = |step: &OrderStep| match step {
@@ -118,7 +118,7 @@ impl OrderKey {
         Some(path)
     }
 
-    /// Appends a value so that bytes sort as this key wants.
+    /// Appends a value, encoded so that byte order matches this key's order.
     pub(crate) fn encode(&self, value: ValueRef<'_>, out: &mut Vec<u8>) {
         if !self.natural_nulls {
             let last = self.direction == Direction::Ascending;

@@ -7,7 +7,7 @@ use crate::catalog::Collection;
 use crate::filter::Filter;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
-/// Which records of a collection are wanted, in which order, and what is computed over them.
+/// The records to read from a collection, their order, and their aggregates.
 #[derive(Debug)]
 pub struct Select {
     /// The collection that is read.
@@ -20,7 +20,7 @@ pub struct Select {
     pub order: Order,
     /// `LIMIT`, `OFFSET` and cursors.
     pub window: Window,
-    /// What is wanted of the window. The rest is not read.
+    /// The outputs required for the window. Nothing else is read.
     pub outputs: Outputs,
     /// Computed over all records that match the predicate, regardless of the window.
     pub aggregates: Vec<Aggregate>,

@@ -13,7 +13,8 @@ use vivarium_storage::{Cell, CollectionId, Document, DocumentId, Space, key};
 type RecordId = (CollectionId, DocumentId);
 
 impl<'a> View<'a> {
-    /// The same view, in which a record shows until its deletion commits. Rules still ignore expired records.
+    /// The same view, in which an expired record is visible until its deletion commits. Rules still ignore expired
+    /// records.
     pub(crate) fn including_expired(self) -> View<'a> {
         View { shows_expired: true, ..self }
     }

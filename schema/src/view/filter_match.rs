@@ -49,9 +49,9 @@ struct Resolved {
 }
 
 enum RelationTruth {
-    /// Of a reference: the records referred to that satisfy the condition, ascending.
+    /// For a reference: the referenced records that satisfy the condition, ascending.
     Targets { field: FieldId, matching: Vec<DocumentId>, wanted: bool },
-    /// Of the others: by the record's own id.
+    /// For other relations: the result by record id.
     Records(BTreeMap<DocumentId, Truth>),
 }
 

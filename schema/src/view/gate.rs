@@ -27,7 +27,7 @@ impl<'a> View<'a> {
         View { policy: None, shows_expired: false, ..self.reborrow() }
     }
 
-    /// All that is stored: for constraints, which hold of hidden and expired records too.
+    /// A view of all stored records: for constraints, which apply to hidden and expired records too.
     pub(crate) fn including_hidden(&mut self) -> View<'_> {
         self.without_rules().including_expired()
     }
@@ -56,7 +56,7 @@ impl<'a> View<'a> {
         self.policy.is_some_and(|policy| policy.hides(collection))
     }
 
-    /// As [`View::records`], of those on which the caller may also do `operation`.
+    /// As [`View::records`], limited to those on which the caller may also do `operation`.
     pub(crate) async fn records_for(
         &mut self,
         operation: AccessOperation,

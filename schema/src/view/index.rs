@@ -14,7 +14,7 @@ use vivarium_storage::{
 
 /// Entries that are held in memory at once.
 const BATCH_ENTRIES_MAX: usize = 100_000;
-/// Entries of each range that the first batch reads at least.
+/// The minimum entries per range in the first batch.
 const RANGE_ENTRIES_MIN: usize = 100;
 
 /// An index, or one direction of a relation's links, with the collection that its entries point to.

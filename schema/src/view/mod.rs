@@ -1,4 +1,5 @@
-//! The one gate to records: every document and index entry that an operation reads or writes passes a [`View`].
+//! The only access path to records: every document and index entry that an operation reads or writes goes through a
+//! [`View`].
 //!
 //! The transaction and the node are private to this module, and every read names the collection whose records it reveals.
 //! One call is one batch, however many keys it has. Records and relatives obey the caller's policy. Index entries and counts do not: the
@@ -40,7 +41,7 @@ pub(crate) use write::{EntryKey, LinkIndexes, TombstoneObstacle, link_key};
 
 /// The version of records that the view's own transaction wrote.
 pub(crate) const UNCOMMITTED: Version = Transaction::OWN;
-/// So few documents stay in the block cache whatever their order, so sorting their keys gains nothing.
+/// This few documents stay in the block cache in any order, so sorting their keys gains nothing.
 const UNSORTED_MAX: usize = 64;
 
 /// One database as one transaction sees it, in the terms of its catalog.
@@ -157,7 +158,7 @@ impl<'a> View<'a> {
         Ok(stored)
     }
 
-    /// The id that a key stands for. Its record may be hidden, or, if the key is an id, absent.
+    /// The id that a key resolves to. Its record may be hidden, or, if the key is an id, absent.
     pub(crate) async fn resolve(
         &mut self,
         collection: CollectionId,
@@ -173,10 +174,10 @@ impl<'a> View<'a> {
         })
     }
 
-    /// The id of the record that an input of the collection's Key type names, if it exists.
+    /// The id of the record that an input of the collection's Key type identifies, if it exists.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath` below `path` for a malformed key; those of the transaction.
+    /// `BAD_USER_INPUT` with `inputPath` below `path` for a malformed key; transaction errors.
     pub async fn find(
         &mut self,
         collection: &Collection,

@@ -1,4 +1,4 @@
-//! The view's side for buckets: rows of the key-value space. `kv/` applies their rules and their expiry.
+//! The view's bucket operations: rows of the key-value space. `kv/` applies their rules and their expiry.
 
 use super::View;
 use crate::{TransactionError, feature_level};

@@ -52,8 +52,8 @@ impl<'a> View<'a> {
         View { transaction, newest: None, ..*self }
     }
 
-    /// As [`View::through`], but a record shows only if `READ` and `HISTORY` allow both its old version and its newest. Plans for
-    /// this view must be made with [`Policy::past`].
+    /// As [`View::through`], but a record is visible only if `READ` and `HISTORY` allow both its old version and its
+    /// newest. Plans for this view must be made with [`Policy::past`].
     pub(crate) fn past<'b>(&'b mut self, Fork(old): &'b mut Fork) -> View<'b> {
         let view = self.reborrow();
         let newest = Some(view.newest.unwrap_or(view.transaction));

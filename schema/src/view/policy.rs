@@ -1,6 +1,6 @@
 //! A policy: the rules that apply to one caller, compiled to filters with its values. Admins have none.
 //!
-//! Invariant: a rule that cannot be compiled with these values is left out, and so allows nothing.
+//! Invariant: a rule that cannot be compiled with these values is skipped, and so allows nothing.
 
 use crate::Input;
 use crate::access::{Arguments, Coverage, Roles, substitute};
@@ -18,7 +18,7 @@ pub struct Policy {
     arguments: Arc<Arguments>,
     /// Refusals name the rule that failed.
     pub(crate) diagnostics: bool,
-    /// The caller is signing up, and may give its login whatever that field's rules say.
+    /// The caller is signing up, and may set its login regardless of that field's rules.
     pub(crate) signs_up: bool,
     /// In the order of the catalog's collections, each compiled on first use.
     collections: Vec<OnceLock<Box<CollectionPolicy>>>,
@@ -124,7 +124,7 @@ impl Policy {
         !self.allows(collection, AccessOperation::Read)
     }
 
-    /// Whether a rule allows the operation, on some records at least.
+    /// Whether a rule allows the operation, on at least some records.
     pub(crate) fn allows(&self, collection: CollectionId, operation: AccessOperation) -> bool {
         self.of(collection).rules.iter().any(|rule| rule.operations.contains(&operation))
     }
@@ -134,7 +134,7 @@ impl Policy {
         !self.hides_all(collection.id) && self.roles.reads(&self.catalog, field) == Coverage::All
     }
 
-    /// Whether a create or an update may give the field, subject to the conditions of its rules.
+    /// Whether a create or an update may set the field, subject to the conditions of its rules.
     pub(crate) fn writes(&self, field: &Field, operation: AccessOperation) -> bool {
         self.roles.writes(&self.catalog, field, operation)
     }
@@ -152,7 +152,7 @@ impl Policy {
         let (mut fields, mut masks) = (Vec::new(), Vec::new());
         for field in collection.fields.iter().filter(|field| !field.rules.is_empty()) {
             let rules = self.bind(collection, &field.rules);
-            // A field that is closed entirely is not in the API, and needs no mask.
+            // A field that is never readable is not in the API, and needs no mask.
             if self.roles.reads(&self.catalog, field) == Coverage::Some {
                 masks.extend(union(collection, &rules, AccessOperation::Read).map(|filter| (field.id, filter)));
             }
@@ -185,7 +185,7 @@ impl Policy {
 }
 
 impl CollectionPolicy {
-    /// Whether the past of deleted records is open: there is no newest version that a `where` could hold of.
+    /// Whether the history of deleted records is readable. They have no newest version to evaluate a `where` on.
     pub(super) fn shows_deleted(&self) -> bool {
         self.rules.iter().any(|rule| rule.operations.contains(&AccessOperation::History) && rule.filter.is_none())
     }

@@ -17,7 +17,7 @@ const RANGES_MAX: usize = 16;
 const ENTRIES_MAX: usize = 4_096;
 /// The minimum assumed size of a collection. Below it every plan is cheap.
 const RECORDS_MIN: f64 = 10_000.0;
-/// What opening a range costs, in entries.
+/// The cost of opening a range, in entries.
 const SEEK_COST: usize = 8;
 
 /// The result of a probe.

@@ -1,5 +1,6 @@
-//! Screening: drops the rows of records that are hidden for a reason that no plan can foresee, which is an expiry horizon or,
-//! in the past, their newest version. It reads the record of every row, so it runs only while such a reason exists.
+//! Screening: drops the rows of records that are hidden for a reason that no plan can foresee, which is an expiry
+//! horizon or, in historical reads, their newest version. It reads the record of every row, so it runs only while such
+//! a reason exists.
 
 use super::gate::{BATCH, Evaluation};
 use super::{ScanSource, View};

@@ -1,4 +1,4 @@
-//! The view's side for the writer: documents as they are stored, the entries that constraints depend on, and the writes.
+//! The view's operations for the writer: stored documents, the entries that constraints depend on, and the writes.
 
 use super::View;
 use super::index::{IndexRef, entry_id, relation_prefix};
@@ -28,7 +28,7 @@ pub(crate) struct LinkIndexes {
 pub(crate) enum TombstoneObstacle {
     /// A schema change derives the next schema's links from the individual entries that a commit writes.
     SchemaChange,
-    /// These nodes may run a release that ignores tombstones, and would go on serving the dead links.
+    /// These nodes may run a release that ignores tombstones, and would keep serving the dead links.
     OutdatedNodes(Vec<u64>),
 }
 
@@ -56,7 +56,8 @@ pub(crate) fn link_key(database: DatabaseId, links: IndexId, from: DocumentId, t
 }
 
 impl View<'_> {
-    /// Documents without their virtual fields, to be rewritten or to check a constraint. Answers are made of [`View::records`].
+    /// Documents without their virtual fields, to be rewritten or to check a constraint. Responses are built from
+    /// [`View::records`].
     pub(crate) async fn stored_documents(
         &mut self,
         ids: &[(CollectionId, DocumentId)],
@@ -100,7 +101,8 @@ impl View<'_> {
         self.transaction.delete(Space::Index, key);
     }
 
-    /// What forbids [`View::put_tombstone`], if anything. May ask other nodes, so call it only when a tombstone is due.
+    /// The reason that prevents [`View::put_tombstone`], if any. May query other nodes, so call it only when a
+    /// tombstone is due.
     pub(crate) async fn tombstone_obstacle(&mut self) -> Result<Option<TombstoneObstacle>, TransactionError> {
         if self.catalog.pending.is_some() {
             return Ok(Some(TombstoneObstacle::SchemaChange));

@@ -84,7 +84,7 @@ impl<'a> WorkingSet<'a> {
         Box::pin(self.check(permit, record.first(), path)).await
     }
 
-    /// As [`WorkingSet::confirm_revision`], of a record whose links have changed.
+    /// As [`WorkingSet::confirm_revision`], for a record whose links have changed.
     pub(super) async fn confirm(&mut self, permit: &Permit<'a>, path: &InputPath<'_>) -> Result<(), TransactionError> {
         let record = self.stored(permit).await?;
         Box::pin(self.check(permit, record.as_ref(), path)).await
@@ -214,7 +214,8 @@ impl<'a> WorkingSet<'a> {
         Ok(self.view.evaluate(filter, std::slice::from_ref(record)).await? == [true])
     }
 
-    /// The refusal. `failed` has the number of each rule that was tried, and the name and value of its condition.
+    /// The `FORBIDDEN` error. `failed` has the number of each rule that was tried, and the name and value of its
+    /// condition.
     async fn forbidden(
         &mut self,
         permit: &Permit<'_>,

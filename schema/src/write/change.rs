@@ -1,6 +1,6 @@
-//! Changing relations from the side that stores nothing: the records or the links on the other side are written.
+//! Changes relations from the side that stores nothing, by writing the records or links on the other side.
 //!
-//! To connect what is connected already, or disconnect what is not, changes nothing and is no error.
+//! Connecting a connected record, or disconnecting an unconnected one, is a no-op and not an error.
 
 use super::coerce::Target;
 use super::edit::Changes;
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
 
-/// The most relatives that `set` and `deleteMany` look at.
+/// Maximum related records that `set` and `deleteMany` read.
 pub const SET_MAX: usize = 10_000;
 
 /// What a change wrote.
@@ -110,11 +110,11 @@ pub(super) async fn ensure_not_deleted(
 struct InverseHolder<'c> {
     collection: CollectionId,
     reference: &'c Field,
-    /// Over the references.
+    /// The index over the references.
     index: IndexRef,
 }
 
-/// The side of a relation to many that stores it.
+/// The side that stores a to-many relation.
 enum Side<'c> {
     Holders(InverseHolder<'c>),
     Links(LinkIndexes),
@@ -129,14 +129,14 @@ pub(super) enum Link {
     Pair(LinkIndexes, DocumentId),
 }
 
-/// The records that a change of a list names, found before any of them is written.
+/// The records that a list change refers to, resolved before any of them is written.
 struct ResolvedTargets<'m> {
     many: &'m Many,
     update: Vec<(DocumentId, &'m Target, &'m Changes)>,
     delete: Vec<(DocumentId, &'m Target)>,
     set: Option<BTreeSet<DocumentId>>,
     disconnect: Vec<DocumentId>,
-    /// With those of `set`.
+    /// Includes those of `set`.
     connect: BTreeSet<DocumentId>,
     /// The records of `connect`, with the keys that named them.
     connect_targets: Vec<(DocumentId, &'m Target)>,
@@ -210,7 +210,7 @@ impl<'m> ResolvedTargets<'m> {
     }
 }
 
-/// Where a change stands: the collection and field, and the place in the input.
+/// The location of a change: the collection, the field and the input path.
 type At<'a, 'p> = (&'a Collection, &'a Field, &'a InputPath<'p>);
 
 async fn change_one(
@@ -352,7 +352,7 @@ async fn change_related(
 }
 
 impl Side<'_> {
-    /// The index that has what a record is related to.
+    /// The index that lists a record's related records.
     fn index(&self) -> IndexRef {
         match self {
             Side::Holders(inverse_side) => inverse_side.index,

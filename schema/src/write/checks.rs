@@ -20,7 +20,7 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    /// Gathers the checks that a document breaks, of its collection and of the values in it.
+    /// Collects the checks that a document violates: those of its collection and of its embedded values.
     pub(super) fn evaluate(
         &mut self,
         (catalog, policy): (&Catalog, Option<&Policy>),
@@ -58,7 +58,7 @@ impl Checks {
         Ok(())
     }
 
-    /// Gathers the checks that an embedded value breaks, or a list of them.
+    /// Collects the checks that an embedded value, or a list of them, violates.
     fn evaluate_embedded(
         &mut self,
         catalog: &Catalog,
@@ -109,8 +109,7 @@ fn all(
     checks.iter().map(|check| compile(check).map_err(broken)).collect()
 }
 
-/// Locates a check's failure at its field, or at the first non-null field that it mentions: null violates no
-/// comparison.
+/// Locates a check's error at its field, or at the first non-null field that it mentions: null violates no comparison.
 fn blamed(
     (owner, fields): (&str, &[Field]),
     check: &Check,

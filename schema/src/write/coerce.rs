@@ -1,6 +1,6 @@
-//! Create and Update inputs to field values: types, defaults, required fields, lists, embedded values.
+//! Coerces Create and Update inputs to field values: types, defaults, required fields, lists, embedded values.
 //!
-//! Nothing is read here: what depends on other records is handed on as a [`Draft`]'s references.
+//! Nothing is read here: values that depend on other records are passed on as a [`Draft`]'s references.
 
 use super::relation::{self, Action, One, Related};
 use super::{Origin, violation};
@@ -21,34 +21,34 @@ pub const NESTED_DEPTH_MAX: usize = 16;
 /// The coerced input of one record, before any lookup.
 #[derive(Clone, Debug, std::default::Default)]
 pub(super) struct Draft {
-    /// The id that the client chose, and where.
+    /// The id that the client chose, with its input path.
     pub(super) id: Option<(DocumentId, Vec<PathItem>)>,
-    /// The fields that a restricted caller gave, as opposed to defaults.
+    /// The fields that a restricted caller set, as opposed to defaults.
     pub(super) given: Vec<FieldId>,
     /// Values as they are stored. Null clears.
     pub(super) values: Vec<(FieldId, Value)>,
-    /// References of this record to records that a key names.
+    /// This record's references, with targets identified by key.
     pub(super) connects: Vec<(FieldId, Target)>,
-    /// References inside embedded values, which must lead somewhere.
+    /// References inside embedded values, whose targets must exist.
     pub(super) references: Vec<Reference>,
-    /// `@autoIncrement` fields that were left out.
+    /// `@autoIncrement` fields that were omitted.
     pub(super) numbered: Vec<FieldId>,
     /// References of this record to records that are created before it.
     pub(super) creates: Vec<(FieldId, Box<relation::Nested>)>,
-    /// Changes of relations that other records or links hold, and of records that own references lead to.
+    /// Changes to relations stored in other records or links, and to the records that this one refers to.
     pub(super) changes: Vec<relation::Change>,
     /// The errors of invalid fields. The others are still coerced, so that all errors are reported at once.
     pub(super) errors: Option<Box<ApiError>>,
 }
 
-/// A record that a key names.
+/// A record identified by a key.
 #[derive(Debug, Clone)]
 pub(super) struct Target {
     pub(super) collection: CollectionId,
     pub(super) record: RecordKey,
     /// It is the schema's default, so the caller need not be able to read it.
     pub(super) is_default: bool,
-    /// The key as it was given, for the failure.
+    /// The key as it was given, for the error.
     pub(super) key: serde_json::Value,
     pub(super) path: Vec<PathItem>,
 }
@@ -63,7 +63,7 @@ pub(super) struct Reference {
     pub(super) path: Vec<PathItem>,
 }
 
-/// Reads inputs of one request.
+/// Coerces the inputs of one request.
 #[derive(Clone, Copy)]
 pub(super) struct Coercer<'a> {
     pub(super) catalog: &'a Catalog,
@@ -72,14 +72,14 @@ pub(super) struct Coercer<'a> {
     pub(super) origin: Origin,
     /// The values of a restricted caller.
     pub(super) caller: Option<&'a Arguments>,
-    /// Places whose values came in variables.
+    /// The input paths whose values came from variables.
     pub(super) supplied: &'a [Vec<PathItem>],
     /// The current depth of nested writes.
     pub(super) depth: usize,
 }
 
 impl<'a> Coercer<'a> {
-    /// The same, one relation further.
+    /// A coercer for the next nesting level.
     pub(super) fn below(self, path: &InputPath<'_>) -> Result<Coercer<'a>, ApiError> {
         if self.depth == NESTED_DEPTH_MAX {
             let message =
@@ -89,7 +89,7 @@ impl<'a> Coercer<'a> {
         Ok(Coercer { depth: self.depth + 1, ..self })
     }
 
-    /// Reads an input of the collection's Create type, or of the one without a relation that is set from its other side.
+    /// Coerces an input of the collection's Create type, or of its variant without the relation that the parent sets.
     pub(super) fn create(
         &self,
         collection: &Collection,
@@ -128,7 +128,7 @@ impl<'a> Coercer<'a> {
         Ok(draft)
     }
 
-    /// Reads an input of the collection's Update type: what is absent is left alone.
+    /// Coerces an input of the collection's Update type. Absent fields are left unchanged.
     pub(super) fn update(
         &self,
         collection: &Collection,
@@ -152,7 +152,7 @@ impl<'a> Coercer<'a> {
         Ok(draft)
     }
 
-    /// A field of a collection that the input names.
+    /// Coerces a field that the input specifies.
     fn given(
         &self,
         (collection, field): (&Collection, &Field),
@@ -192,7 +192,7 @@ impl<'a> Coercer<'a> {
         Ok(())
     }
 
-    /// A field that a Create input leaves out.
+    /// Handles a field that a Create input omits.
     fn absent(&self, owner: &str, field: &Field, path: &InputPath<'_>, draft: &mut Draft) -> Result<(), ApiError> {
         if field.computed.is_some() {
             return Ok(());
@@ -355,7 +355,7 @@ impl<'a> Coercer<'a> {
         }
     }
 
-    /// The record that a Key input names.
+    /// The record that a Key input identifies.
     pub(super) fn target(&self, target: CollectionId, key: &Input, path: &InputPath<'_>) -> Result<Target, ApiError> {
         let collection = self.catalog.collection(target).expect("a relation leads to a collection");
         let record = RecordKey::read(self.catalog, self.database, collection, key, path)?;
@@ -402,7 +402,7 @@ pub(super) fn fields_of<'i>(
     }
 }
 
-/// Refuses names that an input does not take. `names` are those that it may have been meant for.
+/// Rejects unknown input fields. `names` are the candidates for suggestions.
 pub(super) fn refuse_unknown<'n, N: Iterator<Item = &'n str>>(
     type_name: &str,
     given: &[(String, Input)],

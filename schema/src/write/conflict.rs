@@ -31,7 +31,7 @@ pub struct Conflict {
 pub struct Overwrite {
     /// The fields; `None` for all that an input gives.
     pub fields: Option<BTreeSet<FieldId>>,
-    /// Records that it does not let through are left alone.
+    /// Records that do not match are left unchanged.
     pub filter: Option<Filter>,
 }
 
@@ -56,7 +56,7 @@ impl Conflict {
         working_set.load_entries(keys).await
     }
 
-    /// The visible record that has the key of one that is to be created.
+    /// The visible record with the same key as the one to be created.
     pub(super) async fn existing_record(
         &self,
         working_set: &mut WorkingSet<'_>,
@@ -126,7 +126,7 @@ impl Conflict {
 }
 
 impl Overwrite {
-    /// What is left of a draft when it overwrites: defaults are for new records only.
+    /// The part of a draft that overwrites an existing record: defaults apply only to new records.
     fn draft(&self, collection: &Collection, input: &Input, draft: Draft) -> Draft {
         let is_given = |id: FieldId| {
             collection.field(id).is_some_and(|field| input.field(&field.name).is_some())

@@ -7,7 +7,7 @@ use vivarium_storage::{Document, ValueRef};
 
 /// Type-checks a document against its collection.
 pub(crate) fn fits(catalog: &Catalog, collection: &Collection, document: Document<'_>) -> Result<(), String> {
-    // A document written under an earlier schema may lack what a later one requires.
+    // A document written under an earlier schema may lack fields that a later one requires.
     let complete = document.schema() == catalog.version;
     fields_fit(catalog, &collection.fields, |field| document.field(field.id), complete)?;
     match compute::stored(collection, document) {

@@ -1,4 +1,4 @@
-//! Creating records: inputs are read, what they name is fetched in a few batches, then each is written in turn.
+//! Creating records: coerces the inputs, fetches the referenced records in a few batches, then writes each in turn.
 //!
 //! Nested creates are flattened into the same list: referenced records before their parent, all others after it.
 
@@ -27,13 +27,13 @@ pub(super) struct PendingRecord<'c, 'p> {
     pub(super) draft: Draft,
     pub(super) id: DocumentId,
     pub(super) at: InputLocation<'p>,
-    /// To the record that it is created through.
+    /// The link to the parent that it is created through.
     link: Option<Link>,
     /// Prepared in advance if all its references could be resolved.
     revision: Option<Revision<'c>>,
 }
 
-/// Where an input stands.
+/// The location of an input.
 pub(super) enum InputLocation<'p> {
     Given(InputPath<'p>),
     Nested(Vec<PathItem>),
@@ -48,7 +48,7 @@ impl InputLocation<'_> {
     }
 }
 
-/// What became of the inputs of a create.
+/// The results of a create.
 #[derive(Debug, Default)]
 pub struct Created {
     /// The record of each input.
@@ -57,7 +57,7 @@ pub struct Created {
     pub affected: usize,
 }
 
-/// A record of an input in the list, with those that are created with it.
+/// One input's record in the list, with its nested creates.
 struct Group {
     all: Range<usize>,
     root: usize,
@@ -127,7 +127,7 @@ pub(super) fn create<'f>(
     })
 }
 
-/// Creates a record through a relation of another, which is there.
+/// Creates a record through a relation of an existing one.
 pub(super) fn create_nested<'f>(
     working_set: &'f mut WorkingSet<'_>,
     target: CollectionId,
@@ -151,7 +151,7 @@ pub(super) fn create_nested<'f>(
     })
 }
 
-/// Puts a record and those that are created through it into the list, and says where it is.
+/// Adds a record and its nested creates to the list, and returns its position.
 fn add<'c, 'p>(
     working_set: &mut WorkingSet<'c>,
     (collection, mut draft): (&'c Collection, Draft),
@@ -202,7 +202,7 @@ fn nest<'c>(
     add(working_set, (collection, nested.draft), InputLocation::Nested(nested.path), link, pending)
 }
 
-/// Writes a record, its links, and what it changes of others.
+/// Writes a record, its links, and its changes to other records.
 fn write<'f>(
     working_set: &'f mut WorkingSet<'_>,
     pending: PendingRecord<'f, 'f>,
@@ -259,8 +259,8 @@ fn write<'f>(
     })
 }
 
-/// Takes the many-to-many links out of a restricted caller's draft. They are permitted before the record exists, and written
-/// with it, so that its `check` can read them.
+/// Removes the many-to-many links from a restricted caller's draft. They are permitted before the record exists, and
+/// written with it, so that its `check` can read them.
 async fn take_first_links<'a>(
     working_set: &mut WorkingSet<'a>,
     collection: &Collection,
@@ -304,7 +304,7 @@ pub(super) fn put_own_links(
     }
 }
 
-/// Gives all records their numbers, and moves sequences past the numbers that clients chose.
+/// Assigns all `@autoIncrement` numbers, and advances sequences past the numbers that clients chose.
 async fn number_all(
     working_set: &WorkingSet<'_>,
     pending: &mut [PendingRecord<'_, '_>],

@@ -31,7 +31,7 @@ struct KeyOwner {
     failure: Option<usize>,
 }
 
-/// What becomes of a key's entries when a record gives it up.
+/// What happens to a key's entries when a record releases it.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum KeyRelease {
     /// No record has the key any more.
@@ -83,7 +83,7 @@ impl Deferred {
         self.failures.push(failure);
     }
 
-    /// Notes a restored record that a later write of the mutation has to prolong.
+    /// Records a restored record whose expiry a later write of the mutation must extend.
     pub(super) fn restore_overdue(&mut self, collection: CollectionId, id: DocumentId, failure: ApiError) {
         self.overdue.push((collection, id, self.failures.len()));
         self.failures.push(failure);
@@ -94,17 +94,17 @@ impl Deferred {
         self.broken.push(position);
     }
 
-    /// Marks the current end of the failures.
+    /// Marks the current end of the errors.
     pub(crate) fn mark(&self) -> usize {
         self.failures.len()
     }
 
-    /// Edits the failures after a mark, so that the caller can add their location.
+    /// Edits the errors after a mark, so that the caller can add their location.
     pub(crate) fn since(&mut self, mark: usize, change: impl FnMut(&mut ApiError)) {
         self.failures[mark..].iter_mut().for_each(change);
     }
 
-    /// Notes that a record got a key that another has.
+    /// Records that a record took a key that another one holds.
     pub(super) fn share(&mut self, key: &Key, there: DocumentId, id: DocumentId, failure: ApiError) {
         let owners = self.shared.entry(key.clone()).or_insert_with(|| vec![KeyOwner { id: there, failure: None }]);
         owners.push(KeyOwner { id, failure: Some(self.failures.len()) });
@@ -118,7 +118,7 @@ impl Deferred {
         }
     }
 
-    /// Notes that a record gives a key up.
+    /// Records that a record released a key.
     pub(super) fn leave(&mut self, key: &Key, id: DocumentId) -> KeyRelease {
         let Entry::Occupied(mut shared) = self.shared.entry(key.clone()) else { return KeyRelease::Free };
         let owners = shared.get_mut();

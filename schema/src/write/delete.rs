@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{CollectionId, Document, DocumentBuilder, DocumentId, FieldId, IndexId, Key, Value};
 
-/// Records that one delete may change: they are all in memory, and in one log entry.
+/// Maximum records that one delete may change: they are all in memory, and in one log entry.
 pub const CASCADE_MAX: usize = 10_000;
 
 /// Records by collection.
@@ -32,7 +32,7 @@ pub(super) async fn delete_checked(
     delete(working_set, collection, deletable, path).await
 }
 
-/// Deletes records and does to others what their `onDelete` says, whatever the caller may do to those.
+/// Deletes records and applies `onDelete` to others, regardless of the caller's rights on those.
 pub(super) fn delete<'f>(
     working_set: &'f mut WorkingSet<'_>,
     collection: &'f Collection,
@@ -89,7 +89,7 @@ pub(super) fn delete<'f>(
     })
 }
 
-/// What a delete may still change.
+/// The remaining number of records that a delete may change.
 struct Budget<'c> {
     left: usize,
     collection: &'c Collection,
@@ -239,7 +239,7 @@ async fn restrict_visible(
     Ok(())
 }
 
-/// Records that stay and whose references become null, with the paths of those.
+/// Surviving records whose references become null, with the paths of those references.
 type SetNull = BTreeMap<CollectionId, BTreeMap<DocumentId, BTreeSet<Vec<FieldId>>>>;
 
 async fn set_null(
@@ -396,7 +396,7 @@ pub(super) async fn clear_references(
             continue;
         };
         let Some(gone) = to_delete.get(target) else { continue };
-        // Two paths may begin alike: the second works on what the first left.
+        // Two paths may share a prefix: the second applies to the result of the first.
         let value = roots.entry(*first).or_insert_with(|| Document::trusted(&cell.value).field(*first).to_value());
         clear_below(value, rest, gone);
     }

@@ -1,4 +1,4 @@
-//! What an update does beside setting fields: adding to numbers, changing lists, merging into values.
+//! Update operators other than setting fields: increments, list changes and merges.
 //!
 //! Invariant: only one argument may change a field, except that `pull` may be followed by `push`.
 
@@ -19,15 +19,15 @@ pub struct Edit<'a> {
     /// An input of the collection's Update type: absent = unchanged, null = clear; relations take `connect`,
     /// `disconnect` and `set`.
     pub data: Option<Cow<'a, Input>>,
-    /// Of its Increment type: what is added to numbers.
+    /// An input of its Increment type: amounts to add.
     pub increment: Option<Cow<'a, Input>>,
-    /// Of its ListChange type: elements to append.
+    /// An input of its ListChange type: elements to append.
     pub push: Option<Cow<'a, Input>>,
-    /// Of its ListChange type: elements that are taken out wherever they are.
+    /// An input of its ListChange type: elements whose occurrences are all removed.
     pub pull: Option<Cow<'a, Input>>,
-    /// Of its Merge type: JSON merge patches (RFC 7396), and members of embedded values.
+    /// An input of its Merge type: JSON merge patches (RFC 7396), and members of embedded values.
     pub merge: Option<Cow<'a, Input>>,
-    /// Places, from the argument down, whose values came in variables.
+    /// The input paths, starting at the argument, whose values came from variables.
     pub supplied: Vec<Vec<PathItem>>,
 }
 
@@ -55,7 +55,7 @@ impl Edit<'_> {
 /// A coerced update, ready to be applied to any record.
 #[derive(Clone, Debug)]
 pub(super) struct Changes {
-    /// Where its parts stand.
+    /// The input path of its parts.
     base: Vec<PathItem>,
     /// What `data` sets, and the references of all parts.
     pub(super) draft: Draft,
@@ -63,13 +63,13 @@ pub(super) struct Changes {
     pushes: BTreeMap<FieldId, Vec<Value>>,
     pulls: BTreeMap<FieldId, Vec<Value>>,
     merges: Vec<(FieldId, Merge)>,
-    /// The part that changes each field. The name is empty where fields stand at `base` itself.
+    /// The part that changes each field. The name is empty if the fields are at `base` itself.
     parts: BTreeMap<FieldId, &'static str>,
     /// The first part that is given.
     first: &'static str,
 }
 
-/// What becomes of a value that something is merged into.
+/// A merge into a value.
 #[derive(Clone, Debug)]
 enum Merge {
     Set(Value),
@@ -116,7 +116,7 @@ impl Changes {
         Ok(Some(changes))
     }
 
-    /// Reads an input of the collection's Update type that stands at a place of its own.
+    /// Coerces an input of the collection's Update type that has its own input path.
     ///
     /// # Errors
     /// `BAD_USER_INPUT` with `inputPath`.
@@ -129,7 +129,7 @@ impl Changes {
         Ok(Changes::from_draft(coercer.update(collection, input, path)?, path.items()))
     }
 
-    /// What is read already, its fields being at `base`.
+    /// Wraps an already coerced draft whose fields are at `base`.
     pub(super) fn from_draft(draft: Draft, base: Vec<PathItem>) -> Changes {
         Changes {
             base,
@@ -143,7 +143,7 @@ impl Changes {
         }
     }
 
-    /// Where the parts stand.
+    /// The input path of the parts.
     pub(super) fn base(&self) -> &[PathItem] {
         &self.base
     }
@@ -181,7 +181,7 @@ impl Changes {
         errors.end()
     }
 
-    /// One field of a part that does not just set it.
+    /// Coerces one field of an operator argument, as opposed to `data`.
     fn part_of(
         &mut self,
         coercer: Coercer<'_>,
@@ -210,7 +210,7 @@ impl Changes {
         Ok(())
     }
 
-    /// Notes which part changes a field.
+    /// Records which part changes a field.
     fn claim(
         &mut self,
         collection: &Collection,
@@ -267,7 +267,7 @@ impl Changes {
         Ok(())
     }
 
-    /// True for a field that the input names.
+    /// True for a field that the input specifies.
     fn changes(&self, field: FieldId) -> bool {
         let Draft { values, connects, creates, changes, .. } = &self.draft;
         self.parts.contains_key(&field)
@@ -277,7 +277,7 @@ impl Changes {
             || changes.iter().any(|change| change.field == field)
     }
 
-    /// Points a record-level failure at the argument that caused it.
+    /// Points a record-level error at the argument that caused it.
     pub(super) fn locate(&self, collection: &Collection, failure: &mut ApiError) {
         failure.each(&mut |failure| self.locate_one(collection, failure));
     }
@@ -357,7 +357,7 @@ impl Merge {
         Ok(Merge::Members { members, fresh })
     }
 
-    /// What becomes of a value.
+    /// The result of merging into a value.
     fn applied(&self, there: Value) -> Result<Value, ApiError> {
         match (self, there) {
             (Merge::Set(value), _) => Ok(value.clone()),
@@ -399,7 +399,7 @@ fn patched(there: Value, patch: &Value) -> Value {
     Value::Map(members)
 }
 
-/// What is added to a number, of the field's own type.
+/// An increment's amount, in the field's own type.
 fn operand(collection: &Collection, field: &Field, input: &Input, path: &InputPath<'_>) -> Result<Value, ApiError> {
     let FieldKind::Scalar(scalar) = field.kind else { unreachable!("only numbers take increments") };
     if *input == Input::Null {
@@ -420,7 +420,7 @@ fn sum(field: &Field, there: Value, by: &Value) -> Result<Value, String> {
             sum.is_finite().then(|| Input::Number(format!("{sum:e}")))
         }
         (Value::Decimal(there), Value::Decimal(by)) => {
-            // A sum of more digits than there is room for would be rounded.
+            // A sum with more digits than a Decimal holds would be rounded.
             let exact = |sum: &vivarium_storage::value::Decimal| {
                 sum.checked_sub(there) == Some(*by) && sum.checked_sub(*by) == Some(there)
             };

@@ -1,6 +1,6 @@
-//! Index entries: what each index holds of a document, and the links of n-m relations.
+//! Index entries: those of a document in each index, and the links of many-to-many relations.
 //!
-//! Invariant: entries are a function of the catalog and the document, so that they can be made again and compared.
+//! Invariant: entries are a function of the catalog and the document, so that they can be recomputed and compared.
 
 use crate::catalog::{Catalog, Collection, Index, IndexElement};
 use crate::field_path::{collect, value_at};
@@ -13,7 +13,7 @@ use vivarium_storage::{DatabaseId, Document, DocumentId, IndexId, Key, ValueRef}
 /// The entries of one index for one document, ascending by key, each key once.
 ///
 /// # Errors
-/// `BAD_USER_INPUT` without a place, when an entry's key is longer than the store takes.
+/// `BAD_USER_INPUT` without an input path, if an entry's key exceeds the store's maximum length.
 pub fn of_document(
     catalog: &Catalog,
     database: DatabaseId,
@@ -51,7 +51,7 @@ pub fn of_document(
     Ok(entries)
 }
 
-/// Both entries that say that `from` is linked to `to`: by its own side, and by the other.
+/// The forward and inverse entries of a link from `from` to `to`.
 pub(crate) fn of_link(
     database: DatabaseId,
     (links, from): (IndexId, DocumentId),
@@ -60,7 +60,7 @@ pub(crate) fn of_link(
     [link_key(database, links, from, to), link_key(database, inverse_links, to, from)]
 }
 
-/// A tuple of an index, as far as it is encoded.
+/// A partly encoded index tuple.
 #[derive(Clone)]
 struct Tuple {
     bytes: Vec<u8>,

@@ -20,7 +20,7 @@ pub(crate) enum Dependents {
 }
 
 impl Writer<'_> {
-    /// Deals with the next records, at most `limit`, that refer to an expired one.
+    /// Processes the next records, at most `limit`, that refer to an expired one.
     pub(crate) async fn next_dependents(
         &mut self,
         collection: CollectionId,
@@ -74,8 +74,8 @@ impl WorkingSet<'_> {
         Ok(())
     }
 
-    /// Deletes the expired records whose unique keys were taken. This ends a call: earlier, their `SET_NULL` could rewrite a record
-    /// whose next revision is already prepared.
+    /// Deletes the expired records whose unique keys were taken. This must be the last step of a call: otherwise their
+    /// `SET_NULL` could rewrite a record whose next revision is already prepared.
     pub(super) async fn evict_superseded(&mut self) -> Result<(), TransactionError> {
         let mut by_collection: BTreeMap<CollectionId, Vec<DocumentId>> = BTreeMap::new();
         for (collection, id) in std::mem::take(&mut self.superseded) {

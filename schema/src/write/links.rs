@@ -82,7 +82,7 @@ pub(super) enum Removal {
 pub(super) struct RemovalPlanner {
     /// Links that the write already removes one by one.
     pub(super) removed: usize,
-    /// The view's answer, once it has been asked.
+    /// The view's result, cached after the first call.
     obstacle: Option<Option<TombstoneObstacle>>,
 }
 

@@ -57,7 +57,7 @@ pub enum Origin {
 
 /// Writes records of one database inside one transaction.
 pub struct Writer<'a> {
-    /// Where reads and writes go.
+    /// The view for reads and writes.
     pub view: View<'a>,
     /// The clock and the random numbers for ids.
     pub runtime: &'a Runtime,
@@ -72,7 +72,7 @@ pub struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Creates one record from an input of the collection's Create type, which stands at `path`.
+    /// Creates one record from an input of the collection's Create type, located at `path`.
     ///
     /// # Errors
     /// As [`Writer::create`].
@@ -86,8 +86,8 @@ impl Writer<'_> {
             create::create(&mut self.working_set(), collection, &[(data, InputPath::Root(path))], None).await?;
         Ok(created.ids[0])
     }
-    /// Creates records from inputs of the collection's Create type, with what they connect and create through relations. A few
-    /// batches of reads however many there are. Each sees those before it. The first stands at `path` + 0, and so on.
+    /// Creates records from inputs of the collection's Create type, with their nested connects and creates. Needs a few
+    /// read batches, regardless of their number. Each sees those before it. Input n is located at `path` + n.
     ///
     /// # Errors
     /// `BAD_USER_INPUT`, `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION`, `CHECK_VIOLATION`, `NOT_FOUND`, `AFFECTED_LIMIT_EXCEEDED` with
@@ -116,7 +116,7 @@ impl Writer<'_> {
             data.iter().enumerate().map(|(at, data)| (data, root.at(at))).collect();
         create::create(&mut self.working_set(), collection, &placed, conflict).await
     }
-    /// Changes records, each in the same way, one after the other.
+    /// Applies the same edit to each record in turn.
     ///
     /// # Errors
     /// As [`Writer::create`], with `inputPath` below the names of [`Edit`]'s parts; `NOT_FOUND` when there is no such
@@ -129,7 +129,7 @@ impl Writer<'_> {
     ) -> Result<(), TransactionError> {
         update::update(&mut self.working_set(), collection, ids, edit).await
     }
-    /// As [`Writer::update`], of records that this transaction has read.
+    /// As [`Writer::update`], for records that this transaction has read.
     pub(crate) async fn update_read(
         &mut self,
         collection: &Collection,
@@ -153,7 +153,7 @@ impl Writer<'_> {
     ) -> Result<(), TransactionError> {
         delete::delete_checked(&mut self.working_set(), collection, ids, &InputPath::Whole(path)).await
     }
-    /// As [`Writer::delete`], of records that this transaction has read.
+    /// As [`Writer::delete`], for records that this transaction has read.
     pub(crate) async fn delete_read(
         &mut self,
         collection: &Collection,
@@ -182,7 +182,7 @@ impl Writer<'_> {
     /// Checks the deferred constraints. This must succeed before the transaction commits.
     ///
     /// # Errors
-    /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION`, `PRECONDITION_FAILED` of the writes that are to blame.
+    /// `UNIQUE_VIOLATION`, `REFERENCE_VIOLATION`, `PRECONDITION_FAILED` for the offending writes.
     pub async fn check_deferred(&mut self) -> Result<(), TransactionError> {
         if !self.deferred.overdue.is_empty() {
             Box::pin(restore::refuse_overdue(&mut self.working_set())).await?;

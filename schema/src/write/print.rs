@@ -1,4 +1,5 @@
-//! Stored values as JSON trees, for messages and extensions. Answers are written by `execute`, straight into the buffer.
+//! Stored values as JSON trees, for messages and extensions. Responses are written by `execute`, straight into the
+//! buffer.
 
 use crate::catalog::{Catalog, Field, FieldKind};
 use crate::{GlobalId, scalar};

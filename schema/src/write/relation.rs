@@ -1,6 +1,6 @@
 //! Coerces the relation fields of inputs: connect, disconnect, and nested create, update and delete.
 //!
-//! Nothing is read here. What is created or changed below a relation is coerced as a whole, however deep it goes.
+//! Nothing is read here. Nested inputs are coerced completely, at any depth.
 
 use super::coerce::{Coercer, Draft, Target, fields_of, refuse_unknown};
 use super::edit::Changes;
@@ -15,22 +15,22 @@ use vivarium_storage::FieldId;
 #[derive(Clone, Debug)]
 pub(super) struct Nested {
     pub(super) draft: Draft,
-    /// Where it stands in the input.
+    /// Its input path.
     pub(super) path: Vec<PathItem>,
 }
 
-/// What becomes of a relation to one record.
+/// A change to a to-one relation.
 #[derive(Clone, Debug)]
 pub(super) enum One {
-    /// It leads to the record that a key names.
+    /// Points it to the record with this key.
     To(Box<Target>),
-    /// It is emptied.
+    /// Clears it.
     Nothing,
-    /// It leads to a new record.
+    /// Points it to a new record.
     Create(Box<Nested>),
-    /// The record that it leads to is changed.
+    /// Updates the related record.
     Update(Box<Changes>),
-    /// It is emptied, and the record that it led to is deleted.
+    /// Clears it, and deletes the related record.
     Delete,
 }
 
@@ -47,11 +47,11 @@ pub(super) struct Many {
     pub(super) create: Vec<Nested>,
 }
 
-/// What becomes of a relation that other records or links hold, or of the record that an own reference leads to.
+/// A change to a relation stored in other records or links, or to the record that this one refers to.
 #[derive(Clone, Debug)]
 pub(super) struct Change {
     pub(super) field: FieldId,
-    /// Where the field stands in the input.
+    /// The field's input path.
     pub(super) path: Vec<PathItem>,
     pub(super) action: Action,
 }
@@ -59,14 +59,14 @@ pub(super) struct Change {
 /// The ways in which a relation changes.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
-    /// Of a relation to one.
+    /// For a to-one relation.
     One(One),
-    /// Of a list.
+    /// For a to-many relation.
     Many(Box<Many>),
 }
 
 impl Action {
-    /// Every record that is named by a key.
+    /// Every record that is identified by a key.
     pub(super) fn targets(&self) -> impl Iterator<Item = &Target> {
         let (one, many) = match self {
             Action::One(One::To(target)) => (Some(target.as_ref()), None),
@@ -80,7 +80,7 @@ impl Action {
         one.into_iter().chain(many.into_iter().flatten())
     }
 
-    /// Takes out the records that are created.
+    /// Removes and returns the nested creates.
     pub(super) fn take_creates(&mut self) -> Vec<Nested> {
         match self {
             Action::Many(many) => std::mem::take(&mut many.create),
@@ -93,10 +93,10 @@ impl Action {
     }
 }
 
-/// A relation as an input may change it.
+/// A relation that an input may change.
 #[derive(Clone, Copy)]
 pub(super) struct Related<'c> {
-    /// The collection that it leads to.
+    /// The target collection.
     pub(super) target: &'c Collection,
     /// The field on the other side, which is set from here.
     inverse: Option<FieldId>,
@@ -118,7 +118,7 @@ impl<'c> Related<'c> {
     }
 }
 
-/// Reads an object of exactly one of `create`, `connect`, `disconnect`, `update`, `delete`; or null.
+/// Coerces null, or an object with exactly one of `create`, `connect`, `disconnect`, `update`, `delete`.
 pub(super) fn one(
     coercer: Coercer<'_>,
     related: Related<'_>,
@@ -174,7 +174,7 @@ pub(super) fn one(
     }
 }
 
-/// Reads what an input says of a relation that other records or links hold.
+/// Coerces the input for a relation stored in other records or links.
 pub(super) fn change(
     coercer: Coercer<'_>,
     field: &Field,
@@ -228,7 +228,7 @@ fn many(coercer: Coercer<'_>, related: Related<'_>, input: &Input, path: &InputP
     Ok(many)
 }
 
-/// Reads `{ by, data }`.
+/// Coerces `{ by, data }`.
 fn updated(
     coercer: Coercer<'_>,
     related: Related<'_>,
@@ -247,7 +247,7 @@ fn updated(
     Ok((target, changes))
 }
 
-/// Reads a list. GraphQL takes one element for a list of it.
+/// Coerces a list. As in GraphQL, a single element counts as a list.
 fn each<T>(
     input: &Input,
     path: &InputPath<'_>,

@@ -19,7 +19,7 @@ use vivarium_storage::{Cell, CollectionId, Document, DocumentBuilder, DocumentId
 type Values = BTreeMap<FieldId, Value>;
 type MissingLinks<'a> = Vec<(LinkIndexes, DocumentId, Permit<'a>)>;
 
-/// Restores each record in turn. Those that are already as they were do not count as affected.
+/// Restores each record in turn. Those that already match the old version do not count as affected.
 pub(super) async fn restore(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
@@ -95,7 +95,7 @@ impl<'a> Restorer<'_, 'a> {
         }
         sometimes("a record is restored");
         if let Some(cell) = &current {
-            // As in an update, another address is unverified.
+            // As in an update, a changed address becomes unverified.
             let account = self.working_set.catalog.account.filter(|account| account.collection == collection.id);
             let reset = account
                 .filter(|account| account.login.is_some_and(|login| given.contains(&login)))

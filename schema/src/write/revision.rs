@@ -20,9 +20,9 @@ pub(super) struct Revision<'c> {
     document: Vec<u8>,
     /// Entries that it did not have before.
     pub(super) added: Vec<(Key, Vec<u8>, &'c Index)>,
-    /// Entries that it has no longer.
+    /// Entries that it no longer has.
     removed: Vec<(Key, &'c Index)>,
-    /// The checks that it breaks.
+    /// The checks that it violates.
     broken: Option<ApiError>,
 }
 
@@ -103,7 +103,7 @@ impl<'a> WorkingSet<'a> {
         let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
         for index in collection.indexes.iter().filter(|index| index.ready || !mutant("idx-06")) {
             let of = |document| entries::of_document(self.catalog, self.database, collection, index, id, document);
-            // A planted bug: an index over several fields follows its first one only.
+            // Planted bug: a compound index is updated only when its first field changes.
             let looked_at = if mutant("idx-10") { 1 } else { index.elements.len() };
             if let Some(before) = before
                 && !compute::is_over_virtual(collection, index)
@@ -155,7 +155,7 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
-    /// Notes the expired records that hold unique keys of a revision. They share those until they are evicted.
+    /// Records the expired records that hold unique keys of a revision. They share those until they are evicted.
     async fn supersede_expired(&mut self, revision: &Revision<'_>) -> Result<(), TransactionError> {
         let holders: Vec<DocumentId> = revision.unique_keys().filter_map(|entry| self.entry(&entry.key)).collect();
         if !holders.is_empty() {
@@ -170,8 +170,8 @@ impl<'a> WorkingSet<'a> {
         self.entry(key).filter(|id| !self.superseded.contains(&(collection.id, *id)))
     }
 
-    /// Refuses a unique key at once if the caller could not make its holder give it up. Otherwise a mutation could share
-    /// the key, use the access that it gives, and release it before the commit.
+    /// Rejects a duplicate unique key immediately if the caller could not make its holder release it. Otherwise a
+    /// mutation could share the key, use the access that it gives, and release it before the commit.
     async fn refuse_taken_keys(
         &mut self,
         revision: &Revision<'_>,
@@ -209,7 +209,7 @@ impl<'a> WorkingSet<'a> {
         index == Some(over) && other.is_some_and(|other| matches!(other.kind, FieldKind::OneToOne { .. }))
     }
 
-    /// The failure of a record whose unique key another has.
+    /// The error for a duplicate unique key.
     fn unique_violation(
         &self,
         collection: &Collection,
@@ -234,7 +234,7 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Gives up a unique key of a record.
+    /// Releases a record's unique key.
     fn release(&mut self, key: Key, id: DocumentId) {
         match self.deferred.leave(&key, id) {
             KeyRelease::Free => self.delete_entry(key),
@@ -259,7 +259,7 @@ impl<'a> WorkingSet<'a> {
         Ok(())
     }
 
-    /// Sets a reference of a record to another, or empties it.
+    /// Sets or clears a record's reference.
     pub(super) fn set_reference<'f>(
         &'f mut self,
         collection: CollectionId,

@@ -13,7 +13,7 @@ use vivarium_storage::{Document, DocumentBuilder, DocumentId, Value, ValueRef};
 /// An update of one record, which may update others.
 pub(super) type Updating<'f> = BoxFuture<'f, Result<(), TransactionError>>;
 
-/// Changes records, each in the same way.
+/// Applies the same changes to each record.
 pub(super) async fn update(
     working_set: &mut WorkingSet<'_>,
     collection: &Collection,
@@ -78,7 +78,7 @@ pub(super) fn update_one<'f>(
             && let Some((login, verified)) = account.login.zip(account.verified)
             && draft.values.iter().any(|(field, value)| *field == login && *value != before.field(login).to_value())
         {
-            // A new address is unverified, unless this write says otherwise.
+            // A new address is unverified, unless this write also sets `verified`.
             fields.set(verified, Value::Null);
         }
         for (field, value) in &draft.values {
@@ -123,7 +123,7 @@ pub(super) fn update_one<'f>(
     })
 }
 
-/// The records that own references lead to and that are changed or deleted through them.
+/// The referenced records that are updated or deleted through this record's own references.
 async fn own_references<'c, 'd>(
     working_set: &mut WorkingSet<'d>,
     collection: &Collection,

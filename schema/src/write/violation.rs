@@ -6,7 +6,7 @@ use crate::{ApiError, Code, GlobalId, Input};
 use serde_json::Value as Json;
 use vivarium_storage::{Document, DocumentId, FieldId};
 
-/// Records that a failure names.
+/// Maximum records named in an error.
 pub(super) const NAMED_MAX: usize = 3;
 
 /// "an Album", "a Customer", "a User", "an SMS": by the sound that a name begins with.
@@ -49,7 +49,7 @@ pub(super) fn global(collection: &Collection, id: DocumentId) -> String {
     GlobalId { collection: collection.id, document: id }.to_string()
 }
 
-/// Another record has these values already.
+/// Another record already has these values.
 pub(super) fn unique(catalog: &Catalog, collection: &Collection, index: &Index, document: Document<'_>) -> ApiError {
     let mut fields = Vec::new();
     let mut values = serde_json::Map::new();
@@ -83,7 +83,7 @@ pub(super) fn unique_without_values(collection: &Collection, index: &Index, name
     ApiError::new(Code::UniqueViolation, message).with("constraint", constraint).with("fields", fields)
 }
 
-/// The fields of an input that the entries of an index come from: what is computed comes from others.
+/// The input fields that an index's entries come from. A computed field is replaced by its sources.
 pub(super) fn inputs<'c>(collection: &'c Collection, index: &Index) -> Vec<&'c Field> {
     let mut found: Vec<FieldId> = Vec::new();
     for first in index.elements.iter().filter_map(|element| element.path.first()) {
@@ -103,7 +103,7 @@ pub(super) fn id_taken(collection: &Collection, id: DocumentId) -> ApiError {
         .with("fields", vec!["id"])
 }
 
-/// A reference inside an embedded value leads nowhere.
+/// A reference inside an embedded value is dangling.
 pub(super) fn dangling(owner: &str, field: &Field, target: &Collection, id: DocumentId) -> ApiError {
     let message = format!("There is no {} with the id {}.", target.name, global(target, id));
     ApiError::new(Code::ReferenceViolation, message)
@@ -111,7 +111,7 @@ pub(super) fn dangling(owner: &str, field: &Field, target: &Collection, id: Docu
         .with("fields", vec![field.name.clone()])
 }
 
-/// A reference would be emptied that is required.
+/// A required reference would become null.
 pub(super) fn orphaned(owner: &Collection, field: &Field, id: DocumentId) -> ApiError {
     let message = format!(
         "{}.{} is required, so {} {} cannot be left without: connect it elsewhere, or delete it.",
@@ -170,7 +170,7 @@ pub(super) fn mentions(filter: &Input, name: &str) -> bool {
     }
 }
 
-/// A check does not hold. It is that of a field, or of a whole type with the fields that it speaks of.
+/// A check is violated: either a field's, or a type's with the fields that it mentions.
 pub(super) fn check(owner: &str, fields: &[&Field], check: &Check) -> ApiError {
     let coordinate = match (check.field, fields) {
         (Some(_), [field]) => format!("{owner}.{}", field.name),
@@ -189,7 +189,7 @@ pub(super) fn check_over_hidden(check: &Check) -> ApiError {
     ApiError::new(Code::CheckViolation, check.message.as_deref().unwrap_or("The write breaks a check of the schema."))
 }
 
-/// More records would change than one delete may.
+/// A delete would change more records than the limit.
 pub(super) fn too_many_affected(collection: &Collection, id: DocumentId, limit: usize) -> ApiError {
     let message = format!(
         "Deleting {} {} would change more than {limit} records: delete those that refer to it first, in steps.",
@@ -223,13 +223,13 @@ pub(super) fn links_need_upgrade(collection: &Collection, id: DocumentId, limit:
     ApiError::new(Code::AffectedLimitExceeded, message).with("limit", limit)
 }
 
-/// More records would be written through relations than one field may.
+/// One field's nested writes exceed the limit.
 pub(super) fn too_many_nested(limit: usize) -> ApiError {
     let message = format!("More than {limit} records are written through relations: write them in steps.");
     ApiError::new(Code::AffectedLimitExceeded, message).with("affected", limit + 1).with("limit", limit)
 }
 
-/// A record that is named is not among those that a relation leads to; without a key, it leads to none.
+/// The specified record is not related through this field; without a key, the relation is empty.
 pub(super) fn unrelated(owner: &Collection, field: &Field, target: &Collection, key: Option<Json>) -> ApiError {
     let relation = format!("{}.{}", owner.name, field.name);
     let message = match &key {
@@ -239,7 +239,7 @@ pub(super) fn unrelated(owner: &Collection, field: &Field, target: &Collection, 
     ApiError::new(Code::NotFound, message).with("type", target.name.clone()).with("key", key.unwrap_or(Json::Null))
 }
 
-/// What is written of one record contradicts itself.
+/// The writes to one record contradict each other.
 pub(super) fn contradiction(what: &str, target: &Collection, id: DocumentId) -> ApiError {
     let message = format!("{} {} {what}: choose one of them.", target.name, global(target, id));
     ApiError::new(Code::BadUserInput, message).with("records", vec![global(target, id)])

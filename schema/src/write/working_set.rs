@@ -51,7 +51,7 @@ pub(super) struct WorkingSet<'a> {
 enum CachedDocument {
     Absent,
     Loaded(Cell),
-    /// It exists, and its bytes were moved into the transaction. Few calls look at them again, so no copy is kept.
+    /// It exists, and its bytes were moved into the transaction. Few calls read them again, so no copy is kept.
     Written,
 }
 
@@ -182,7 +182,7 @@ impl<'a> WorkingSet<'a> {
         self.load(ids).await
     }
 
-    /// The visible record that a loaded target names.
+    /// The visible record that a loaded target identifies.
     pub(super) fn find(&self, target: &Target) -> Option<DocumentId> {
         let is_exempt = target.is_default || !self.view.rules_hide(target.collection) || mutant("acc-16");
         let alive = self.resolve(target).filter(|id| !self.expired.contains(&(target.collection, *id)));
@@ -249,7 +249,7 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Those of loaded records that a filter lets through.
+    /// The loaded records that match a filter.
     pub(super) async fn matching(
         &mut self,
         collection: CollectionId,
@@ -283,7 +283,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     pub(super) fn put_document(&mut self, collection: CollectionId, id: DocumentId, document: Vec<u8>) {
-        // What is not cached is read from the view when it is needed, this write included.
+        // Uncached documents are read from the view on demand, which includes this write.
         if let Some(cached) = self.documents.get_mut(&(collection, id)) {
             *cached = CachedDocument::Written;
         }
@@ -332,7 +332,7 @@ pub(super) async fn check_references(
     Ok(())
 }
 
-/// The `ToOne` field that a relation's far side is kept in.
+/// The `ToOne` field that a relation's far side is stored in.
 pub(super) fn holder<'c>(working_set: &WorkingSet<'c>, kind: &FieldKind) -> Option<(CollectionId, &'c Field)> {
     match *kind {
         FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => {

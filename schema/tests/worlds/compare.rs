@@ -27,7 +27,7 @@ pub async fn compare(
     let mut answer = server.ask(&text).await;
     if has_only_expected_overflows(&answer, expected) {
         substitute_placeholders(expected, &mut answer["data"], seen);
-        // As text: the order of the fields counts.
+        // Compare as text, because field order matters.
         let (found, wanted) = (answer["data"].to_string(), expected.to_string());
         if found == wanted {
             return None;

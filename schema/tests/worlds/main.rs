@@ -1,4 +1,4 @@
-//! Differential test: a real database and a reference model answer random operations on random data alike.
+//! Differential test: a real database and a reference model must agree on random operations over random data.
 //!
 //! `VIVARIUM_DIFFERENTIAL_SEED` and `VIVARIUM_DIFFERENTIAL_ROUNDS` repeat a run or make a long one. A round sends about
 //! 150 queries to two databases, one of which has no indexes. `access` adds random rules and callers.
@@ -27,7 +27,7 @@ use round::{ACCESS_PATHS, Round};
 use server::run;
 use std::collections::BTreeSet;
 
-/// Rounds of an ordinary run.
+/// Rounds of a default run.
 const ROUNDS: u64 = 4;
 
 /// Turns per round. Each has several queries, then a mutation or a pagination.
@@ -39,7 +39,7 @@ const NOTES: usize = 1_200;
 /// Queries per turn.
 const QUERIES: usize = 12;
 
-/// The seeds of a test: `rounds` of them, unless the environment asks for others.
+/// The seeds of a test: `rounds` of them, unless the environment overrides them.
 fn seeds(rounds: u64) -> std::ops::Range<u64> {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect(name));
     let first = number("VIVARIUM_DIFFERENTIAL_SEED").unwrap_or(1);

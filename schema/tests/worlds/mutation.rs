@@ -12,7 +12,7 @@ pub struct Write {
     pub action: Action,
     /// The `if` precondition of an update or a delete.
     pub condition: Option<Where>,
-    /// Of the record in the payload, which is not selected if there are none.
+    /// Selections of the payload's record. If empty, the record is not selected.
     pub selections: Vec<Selection>,
     /// Selections of the payload's `query`.
     pub query: Vec<Selection>,
@@ -110,7 +110,7 @@ impl Write {
         matches!(self.action, Action::Create(..) | Action::CreateOne(..) | Action::Upsert { .. })
     }
 
-    /// Takes the ids that the server gave from its answer.
+    /// Takes the server-generated ids from its response.
     pub fn adopt_ids(&mut self, payload: &Json) {
         if self.selections.is_empty() {
             return;

@@ -158,7 +158,7 @@ impl Round {
 
 /// Adds the directive that pins all pages to one version.
 fn with_snapshot_consistency(text: RequestText) -> RequestText {
-    // Defaults of variables stand on the line before it.
+    // Variable defaults are on the previous line.
     let (head, selection) = text.query.split_at(text.query.find(" {\n").unwrap());
     RequestText { query: format!("{head} @consistency(level: SNAPSHOT){selection}"), ..text }
 }

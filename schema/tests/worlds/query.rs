@@ -77,7 +77,7 @@ pub enum KeyPart {
 /// The arguments of a connection.
 #[derive(Clone, Debug, Default)]
 pub struct List {
-    /// Copies of one selection have one number: their texts have to be the same.
+    /// Copies of one selection share a number, because they must print identically.
     pub number: usize,
     pub collection: String,
     pub filter: Option<Where>,
@@ -85,7 +85,7 @@ pub struct List {
     pub first: Option<usize>,
     pub last: Option<usize>,
     pub offset: Option<usize>,
-    /// The record that the cursor stands at.
+    /// The cursor's record.
     pub after: Option<Id>,
     pub before: Option<Id>,
 }

@@ -97,7 +97,7 @@ fn a_cursor_keeps_its_place_when_the_filter_changes() {
     });
 }
 
-/// A unique entry has its record's id in its key when something is null: also when the filter says that it is.
+/// A unique entry has its record's id in its key if an element is null, even when the filter selects that null.
 #[test]
 fn pagination_over_the_nulls_of_a_unique_index_ends() {
     run(async {
@@ -125,7 +125,7 @@ fn pagination_over_the_nulls_of_a_unique_index_ends() {
 fn an_empty_page_after_an_offset_has_a_previous_page() {
     run(async {
         let server = serve("type Thing @collection { id: ID! size: Int! }").await;
-        // The one that matches is not among the first that are read, from either end.
+        // The matching record is not in the first batch from either end.
         let sizes = (0..41).map(|at| format!("{{ size: {} }}", i32::from(at == 20)));
         let data = sizes.collect::<Vec<_>>().join(", ");
         ask(&server, &format!("mutation {{ createThings(data: [{data}]) {{ affectedCount }} }}")).await;

@@ -47,7 +47,7 @@ pub const ACCESS_PATHS: [&str; 22] = [
 /// The model and the two databases.
 pub struct Round {
     pub seed: u64,
-    /// Operations that were compared, those of walks and writes among them.
+    /// Operations compared so far, including paginations and writes.
     pub operations: usize,
     /// Mutations that committed, and mutations that failed as expected.
     pub written: [usize; 2],
@@ -262,7 +262,7 @@ impl Round {
         )
     }
 
-    /// What is wrong with the answer to an operation, if anything is.
+    /// The mismatch in an operation's response, if any.
     async fn difference(&mut self, world: &World, operation: &Operation) -> Option<Mismatch> {
         let expected = Evaluator::new(world).query(&operation.selections);
         for server in &mut self.servers {
@@ -278,7 +278,7 @@ impl Round {
         None
     }
 
-    /// Gives indexes to the one and takes them from the other.
+    /// Moves the indexes from one server to the other.
     pub async fn swap_indexes(&mut self) {
         self.swapped = !self.swapped;
         self.apply_schemas().await;

@@ -9,7 +9,7 @@ pub const SDL: &str = include_str!("schema.graphql");
 /// [`SDL`], parsed.
 pub static SCHEMA: LazyLock<Schema> = LazyLock::new(Schema::read);
 
-/// The schema without any `@index`, so that every filter and order is served by reading all.
+/// The schema without any `@index`, so that every filter and order needs a full scan.
 pub fn without_indexes() -> String {
     let mut parts = SDL.split(" @index");
     let first = parts.next().unwrap_or_default().to_owned();
@@ -244,7 +244,7 @@ impl Schema {
         Schema { objects, abstract_types, enums }
     }
 
-    /// The interfaces and unions that records of a collection are of.
+    /// The interfaces and unions that a collection belongs to.
     pub fn abstract_types_of(&self, name: &str) -> Vec<&str> {
         let of = self
             .abstract_types
@@ -266,7 +266,7 @@ impl Schema {
         &self.enums.iter().find(|(each, _)| each == name).unwrap().1
     }
 
-    /// True where a relation may lead to no record of the collection: its Where has `isNull` then.
+    /// Whether an optional relation targets the collection, whose Where then has `isNull`.
     pub fn is_optional_target(&self, name: &str) -> bool {
         let fields = self.objects.iter().flat_map(|object| &object.fields);
         fields.into_iter().any(|field| field.of == name && field.is_to_one() && !field.required)

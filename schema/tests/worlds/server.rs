@@ -20,7 +20,7 @@ const DATABASE: DatabaseId = DatabaseId(1);
 /// The frozen clock, 2026-11-20: ids contain the time, and a seed must always give the same world.
 const NOW_MICROS: u64 = 1_795_132_800_000_000;
 
-/// Records of a collection that these tests have at most.
+/// The maximum records per collection in these tests.
 const RECORDS_MAX: usize = 10_000;
 
 /// One database.
@@ -58,7 +58,7 @@ impl Server {
         Server { name, database, session: Session::admin(), cursors: BTreeMap::new(), _dir: dir }
     }
 
-    /// Applies another schema to the records that are there.
+    /// Applies another schema to the existing records.
     pub async fn apply(&mut self, name: &'static str, schema: &str) {
         let options = ApplyOptions { force: true, ..ApplyOptions::default() };
         self.database.apply_schema(schema, options).await.unwrap_or_else(|error| panic!("{schema}\n{error:?}"));
@@ -79,14 +79,14 @@ impl Server {
         self.database.execute(Self::request(text).into(), &self.session).await
     }
 
-    /// The whole answer.
+    /// The whole response.
     pub async fn ask(&self, text: &RequestText) -> Json {
         let response = self.send(text).await;
         serde_json::from_slice(&response.body)
             .unwrap_or_else(|error| panic!("{error}: {}", String::from_utf8_lossy(&response.body)))
     }
 
-    /// How a query is going to be answered.
+    /// The plan of a query.
     pub async fn explain(&self, text: &RequestText) -> String {
         let mut session = self.session.clone();
         session.diagnostics = true;
@@ -96,7 +96,7 @@ impl Server {
         }
     }
 
-    /// What verification finds wrong.
+    /// The problems that verification finds.
     pub async fn problems(&self) -> Vec<String> {
         verify(self.database.node(), DATABASE).await.unwrap().problems
     }

@@ -5,7 +5,7 @@ use vivarium_oracle::filter::{Predicate, Quantifier, Where};
 use vivarium_oracle::operator::{ListOperator, Operator};
 use vivarium_oracle::order::{Direction, OrderKey};
 
-/// The operation with the `at`-th thing left out; `None` when there are fewer.
+/// The operation with its `at`-th element removed; `None` if there are fewer.
 pub fn shrink(operation: &Operation, at: usize) -> Option<Operation> {
     let mut smaller = operation.clone();
     let mut shrinker = Shrinker { left: at };
@@ -24,7 +24,7 @@ impl Shrinker {
         here
     }
 
-    /// Leaves an element out, when others remain.
+    /// Removes an element, if enough others remain.
     fn element<T>(&mut self, list: &mut Vec<T>, least: usize) -> bool {
         for at in 0..list.len() {
             if list.len() > least && self.here() {

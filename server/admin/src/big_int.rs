@@ -1,4 +1,4 @@
-//! Numbers that outgrow GraphQL's 32-bit Int, as strings.
+//! Integers beyond GraphQL's 32-bit Int, encoded as strings.
 
 use async_graphql::{InputValueError, InputValueResult, Scalar, ScalarType, Value};
 

@@ -178,7 +178,7 @@ pub(super) fn remove_member<'a>(
         let node = context.data::<AppState>()?.node();
         let is_member =
             node.members().map_err(|error| unexpected_of_node(&error))?.iter().any(|member| member.node == number);
-        // The row comes first: a node that has removed itself cannot commit any more.
+        // Write the audit row first: a node that has removed itself can no longer commit.
         if is_member {
             audit(context, REMOVE_ACTION, &format!("requested for node {number}")).await?;
         }
@@ -215,7 +215,7 @@ async fn await_removal(node: &Node, number: u64) -> consensus::Result<()> {
             let has_left = status.node == number && reason.contains(REMOVED);
             return if has_left { Ok(()) } else { Err(NodeError::Stopped(reason)) };
         }
-        // A node that reopens knows no members for a moment.
+        // The member list is briefly unavailable while a node reopens.
         if node.members().is_ok_and(|members| members.iter().all(|member| member.node != number)) {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! Collections and their indexes, and how large they are. Sizes are of this node.
+//! Collections and their indexes, with their sizes on this node.
 
 use super::big_int::BigInt;
 use super::context::database_of;

@@ -27,10 +27,10 @@ pub struct ImportParams {
     /// How an upload treats existing records with different values.
     #[serde(default)]
     pub on_conflict: OnConflict,
-    /// Rows to pass over.
+    /// Rows to skip.
     #[serde(default)]
     pub after: usize,
-    /// Rows to answer with.
+    /// Rows to return.
     pub first: Option<usize>,
 }
 
@@ -61,7 +61,7 @@ impl ImportParams {
 pub(crate) struct Preview {
     /// The columns of a table, in the order of the file.
     pub columns: Vec<ColumnPreview>,
-    /// The rows that were asked for.
+    /// The requested rows.
     pub rows: Vec<RowPreview>,
     /// Whether more follow.
     pub more: bool,
@@ -75,7 +75,7 @@ pub(crate) struct Preview {
 pub(crate) struct ColumnPreview {
     /// Its name in the file.
     pub title: String,
-    /// The field that it fills, dotted; null for one that is left out.
+    /// The dotted path of its field; null for a skipped column.
     pub field: Option<String>,
 }
 
@@ -88,7 +88,7 @@ pub(crate) struct RowPreview {
     /// Its fields, as `/admin/import` takes them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub record: Option<Map<String, Value>>,
-    /// The field that does not fit, dotted.
+    /// The dotted path of the invalid field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
     /// What is wrong.
@@ -100,13 +100,13 @@ pub(crate) struct RowPreview {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Question {
-    /// The option that answers it, named as in `options`; null when the file has to be changed.
+    /// The option that resolves it, named as in `options`; null when the file must be changed.
     pub option: Option<String>,
     /// The error or ambiguity.
     pub message: String,
-    /// The line, where it is about one.
+    /// The line concerned, if any.
     pub line: Option<u64>,
-    /// The title of the column, where it is about one.
+    /// The title of the column concerned, if any.
     pub column: Option<String>,
 }
 

@@ -26,7 +26,7 @@ pub fn has_secret(text: &str) -> bool {
     PREFIXES.iter().any(|prefix| find(text, prefix).next().is_some()) || passwords(text).next().is_some()
 }
 
-/// The passwords of PostgreSQL's URLs: behind the user's name, or in a parameter.
+/// The passwords in PostgreSQL URLs: after the user name, or in a parameter.
 fn passwords(text: &str) -> impl Iterator<Item = Range<usize>> {
     let urls = ["postgres://", "postgresql://"].into_iter().flat_map(|scheme| text.match_indices(scheme));
     urls.flat_map(|(at, scheme)| {

@@ -64,7 +64,7 @@ impl BackupWriter {
     pub fn failure_note(&self) -> &'static str {
         match self.file {
             Some(_) => "Nothing was saved, and any previous backup is unchanged.",
-            // A shell has emptied the file before the command began.
+            // The shell has already truncated a redirected file.
             None => {
                 "The output is not a complete backup. With --out FILE, the previous backup is kept until the new one is complete."
             }

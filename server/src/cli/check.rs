@@ -30,7 +30,7 @@ pub struct Check {
     json: bool,
 }
 
-/// What was read, and what is wrong.
+/// The counts and problems that a check found.
 #[derive(Default, Serialize)]
 struct Report {
     /// Rows of all tables, earlier versions included.
@@ -39,22 +39,22 @@ struct Report {
     documents: u64,
     /// Index entries and links compared with their documents.
     entries: u64,
-    /// How many shards the folder holds, if not all. Documents and indexes are then not compared: an index entry may
-    /// lie on another node than its document.
+    /// How many shards the folder holds, if not all. Documents and indexes are then not compared: an index entry may be
+    /// on a different node than its document.
     #[serde(skip_serializing_if = "Option::is_none")]
     shards: Option<usize>,
     /// One sentence each.
     problems: Vec<String>,
-    /// What to do about them.
+    /// How to fix the problems.
     #[serde(skip)]
     advice: String,
 }
 
 impl Check {
-    /// Prints what was read and what is wrong.
+    /// Checks the folder and prints the report.
     ///
     /// # Errors
-    /// `Exit::Found` when something is wrong, `Exit::Folder` when the folder is locked or no data folder.
+    /// `Exit::Found` if there are problems, `Exit::Folder` if the folder is locked or is not a data folder.
     pub fn run(self) -> Result<(), CliError> {
         if !self.data.is_dir() {
             let message = format!("The data folder {} does not exist.", self.data.display());
@@ -106,7 +106,7 @@ impl Check {
 
     async fn read(&self, settings: &Settings) -> Result<Report, CliError> {
         let failed = |error: Storage| folder_failure(&self.data, &error.into());
-        // Held until the end, so that no server changes what is read.
+        // Held until the end, so that no server modifies the folder meanwhile.
         let folder = DataFolder::open(&self.data).map_err(failed)?;
         if folder.leftovers().is_none() && matches!(folder.identity(), Ok(None)) {
             return Err(self.empty());

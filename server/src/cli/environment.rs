@@ -4,7 +4,7 @@ use clap::Command;
 use clap::builder::Resettable;
 use std::ffi::OsStr;
 
-/// The command as if they were absent.
+/// Returns the command with empty variables treated as unset.
 pub fn without_empty(command: Command) -> Command {
     let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
     let command = command.mut_args(|argument| match argument.get_env() {

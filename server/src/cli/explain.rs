@@ -56,7 +56,7 @@ impl Explain {
     /// Prints the plan.
     ///
     /// # Errors
-    /// A file, the server, or an operation that would be refused.
+    /// When a file is unreadable, the server is unreachable, or the operation would be refused.
     pub fn run(self) -> Result<(), CliError> {
         let query = if self.file == Path::new("-") {
             let mut text = String::new();

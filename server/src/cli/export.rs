@@ -55,7 +55,7 @@ impl Export {
     /// Exports one collection or all.
     ///
     /// # Errors
-    /// The server, or a file.
+    /// When the request fails or a file cannot be written.
     pub fn run(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         let catalog = fetch_catalog(&client)?;
@@ -81,7 +81,7 @@ impl Export {
         }
     }
 
-    /// Copies lines as they come, or as a table.
+    /// Copies lines unchanged, or converts them to CSV.
     fn copy(&self, lines: impl Read, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, CopyError> {
         if !self.csv {
             return copy(lines, target);
@@ -94,7 +94,7 @@ impl Export {
 
     fn path(&self, collection: &Collection, version: Option<u64>) -> String {
         let version = version.map_or_else(String::new, |version| format!("&version={version}"));
-        // With --all the collection at the other end has a file as well.
+        // With --all, the related collection is exported too.
         format!(
             "/admin/export?collection={}&withIds={}&linksOnce={}{version}",
             collection.name, self.with_ids, self.all

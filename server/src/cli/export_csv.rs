@@ -66,9 +66,9 @@ fn title(catalog: &Catalog, collection: &Collection, name: &str) -> String {
 enum ColumnKind {
     /// The key of one record.
     Key,
-    /// Values that have a default, which an empty cell would take.
+    /// Values of a field with a default, which an empty cell would select.
     Defaulted,
-    /// JSON, in which a text has quotes of its own.
+    /// JSON, in which strings keep their own quotes.
     Json,
     /// Anything else.
     Value,
@@ -86,7 +86,7 @@ impl ColumnKind {
     }
 }
 
-/// Null is an empty cell, an empty text one with quotes.
+/// Null is an empty cell; the empty string is a quoted empty cell.
 fn cell(kind: ColumnKind, value: &Value, row: &mut String) {
     let text = match value {
         Value::Null if kind == ColumnKind::Defaulted => return row.push_str(NULL),

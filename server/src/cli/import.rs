@@ -71,7 +71,7 @@ impl Import {
     /// Imports files, or a database.
     ///
     /// # Errors
-    /// A file, a server, or a line that does not fit.
+    /// When a file is unreadable, the server fails, or a line is invalid.
     pub fn run(self) -> Result<(), CliError> {
         let is_url = |file: &PathBuf| file.starts_with("postgres:") || file.starts_with("postgresql:");
         if self.files.iter().any(is_url) {
@@ -214,7 +214,7 @@ struct DeclaredSchema {
 /// The schema that the server has applied, resolved.
 ///
 /// # Errors
-/// No server, no schema, or one that this release does not understand.
+/// When the server is unreachable, has no schema, or has one that this release cannot parse.
 pub fn fetch_catalog(client: &Client) -> Result<Catalog, CliError> {
     let declared: SchemaResponse = client.admin("{ schema { sdl } }", &json!({}))?;
     if declared.schema.sdl.is_empty() {

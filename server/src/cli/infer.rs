@@ -23,7 +23,7 @@ impl Infer {
     /// Prints the SDL. It needs no server.
     ///
     /// # Errors
-    /// A file that cannot be read, or that no schema takes without loss.
+    /// When a file is unreadable, or no schema can hold it without loss.
     pub fn run(self) -> Result<(), CliError> {
         output::data(&infer(&self.files, self.collection.as_deref(), &self.read)?)
     }

@@ -24,7 +24,7 @@ impl Completion {
     /// Prints the script.
     ///
     /// # Errors
-    /// Standard output.
+    /// When standard output cannot be written.
     pub fn run(self, mut command: Command) -> Result<(), CliError> {
         let mut script = Vec::new();
         clap_complete::generate(self.shell, &mut command, "vivarium", &mut script);
@@ -36,7 +36,7 @@ impl Manual {
     /// Prints or writes the pages.
     ///
     /// # Errors
-    /// Standard output, or the folder.
+    /// When standard output or the folder cannot be written.
     pub fn run(self, command: Command) -> Result<(), CliError> {
         let Some(folder) = self.out else {
             let mut page = Vec::new();

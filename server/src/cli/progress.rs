@@ -1,4 +1,4 @@
-//! Waits for long work of a server and shows its progress: a live line on a terminal, periodic lines otherwise.
+//! Waits for a long server operation and shows its progress: a live line on a terminal, periodic lines otherwise.
 
 use crate::client::Client;
 use crate::terminal::{CliError, output};
@@ -14,7 +14,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// A server that answers no progress query for this long counts as gone, even if the connection is open.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs `ask`, which requests the work, and shows what `describe` finds until it returns.
+/// Runs `ask`, which sends the request, and shows the progress from `describe` until it returns.
 ///
 /// # Errors
 /// Those of `ask`, and that of `gone` when `describe` has failed for a minute.

@@ -56,7 +56,8 @@ impl Query {
     /// Runs the operation.
     ///
     /// # Errors
-    /// A file, the server, or an operation that is refused. Data that came beside errors is printed.
+    /// When a file is unreadable, the server is unreachable, or the operation is refused. Partial data is still
+    /// printed.
     pub fn run(self) -> Result<(), CliError> {
         let query = text(&self.operation)?;
         let variables = parse_variables(self.variables.as_deref())?;

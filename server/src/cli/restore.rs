@@ -29,10 +29,10 @@ pub struct Restore {
 }
 
 impl Restore {
-    /// Makes the folder, and says what to do with it.
+    /// Creates the data folder and prints the next steps.
     ///
     /// # Errors
-    /// A backup that is not whole; a folder that holds anything; a full disk. Then there is no data folder.
+    /// When the backup is incomplete, the folder is not empty, or the disk is full. No data folder is created then.
     pub fn run(self) -> Result<(), CliError> {
         let (path, identities) = (&self.input.file, Identities::load(&self.input.identity)?);
         if self.at.is_some() && !path.is_dir() {

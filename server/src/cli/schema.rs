@@ -103,7 +103,7 @@ impl Schema {
     /// Runs the command.
     ///
     /// # Errors
-    /// A file, the server, or what the server refuses.
+    /// When a file is unreadable, or the server is unreachable or refuses.
     pub fn run(self) -> Result<(), CliError> {
         match self {
             Schema::Print(print) => print.run(),

@@ -20,7 +20,7 @@ impl Serve {
     /// Serves until a signal.
     ///
     /// # Errors
-    /// Wrong settings, and those of [`serve::run`].
+    /// Invalid settings, and the errors of [`serve::run`].
     pub fn run(self) -> Result<(), CliError> {
         let settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
         let schema = settings.schema.as_deref().map(|path| SchemaFile::read(path, &settings.accept)).transpose()?;

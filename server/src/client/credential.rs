@@ -53,7 +53,7 @@ impl Credential {
     }
 }
 
-/// What to do about the error `code`, if the credential may be its cause.
+/// Advice for the error `code`, if the credential may be its cause.
 pub(super) fn advice(code: &str, credential: Option<&Credential>) -> Option<String> {
     const LOST: &str =
         "To replace a lost admin key, stop the server and run `vivarium key create admin --role admin --data DIR`.";

@@ -37,7 +37,7 @@ const PROBE_MAX: Duration = Duration::from_secs(4);
 /// The idle timeout within a response body.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// An export's page with 1,000 large records.
+/// Enough for an export page of 1,000 large records.
 const ANSWER_BYTES_MAX: u64 = 1 << 30;
 
 /// A server, by its URL. Cheap to clone; clones share connections.
@@ -231,7 +231,7 @@ impl Client {
         self.post("/admin/import", body, None)
     }
 
-    /// Sends changes of another database.
+    /// Sends changes replicated from another database.
     ///
     /// # Errors
     /// As [`Client::import`].

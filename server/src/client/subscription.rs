@@ -19,7 +19,7 @@ pub struct ResultStream<'a> {
 }
 
 impl Client {
-    /// Starts an operation. A change stream resumes behind the version `after`.
+    /// Starts an operation. A change stream resumes after the version `after`.
     ///
     /// # Errors
     /// When the server is unreachable.

@@ -12,9 +12,9 @@ use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::has_identity;
 
-/// Rows of a batch: enough that one fsync is shared, few enough that several batches of a small file run at once.
+/// Rows per batch: enough to amortize an fsync, few enough that a small file still has concurrent batches.
 pub const BATCH_ROWS: usize = 500;
-/// Bytes of a batch, unless a single row has more.
+/// Bytes per batch, unless a single row is larger.
 pub const BATCH_BYTES: usize = 1 << 20;
 /// Links that are written together; a row with more is written in parts.
 const LINKS_MAX: usize = 5_000;
@@ -30,7 +30,7 @@ pub struct BatchRow {
     pub source: Option<SourceKeys>,
     /// The record exists; some of its relations remain to be written.
     pub begun: bool,
-    /// Which of several parts of its row it is, from 1; 0 for a whole row.
+    /// The part number within a split row, from 1; 0 for an unsplit row.
     pub part: u32,
     /// The record as JSON.
     pub record: String,
@@ -52,7 +52,7 @@ pub struct SourceKeys {
 
 /// Derives source keys from a row's file, its raw content and its occurrence number among equal rows.
 ///
-/// Memory grows by some twenty bytes a line, and only where records have no key of their own.
+/// Memory grows by about twenty bytes per line, and only for records without a key of their own.
 pub struct SourceKeyBuilder<'c> {
     collection: &'c Collection,
     file: usize,

@@ -5,13 +5,13 @@ use crate::terminal::{CliError, Exit};
 use std::io::{BufRead, BufReader, Seek, Write};
 use tempfile::SpooledTempFile;
 
-/// What is kept in memory before a file is made.
+/// The size at which rows spill to a file.
 const MEMORY_BYTES: usize = 4 << 20;
 
-/// Rows, in the order in which they came.
+/// Rows in arrival order.
 pub struct DeferredRows {
     rows: SpooledTempFile,
-    /// How many there are.
+    /// The number of rows.
     pub count: u64,
     /// How many of them have had their record created.
     pub begun: u64,
@@ -26,7 +26,7 @@ impl DeferredRows {
     /// Adds a row.
     ///
     /// # Errors
-    /// A temporary file that cannot be written.
+    /// When the temporary file cannot be written.
     pub fn add(&mut self, sent: &BatchRow) -> Result<(), CliError> {
         self.count += 1;
         self.begun += u64::from(sent.begun);
@@ -38,7 +38,7 @@ impl DeferredRows {
     /// All rows, from the first.
     ///
     /// # Errors
-    /// A temporary file that cannot be read.
+    /// When the temporary file cannot be read.
     pub fn read(mut self) -> Result<impl Iterator<Item = Result<BatchRow, CliError>>, CliError> {
         self.rows.rewind().map_err(|error| failed(&error))?;
         let row = |line: std::io::Result<String>| {

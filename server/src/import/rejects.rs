@@ -1,6 +1,6 @@
-//! The rejects file: rows that did not fit, one JSON object a line, written as they are found.
+//! The rejects file: invalid rows, one JSON object per line, written as they are found.
 //!
-//! Each run writes it anew, and removes it when everything fits.
+//! Each run rewrites it, or removes it if no row is rejected.
 
 use crate::terminal::CliError;
 use serde::Serialize;
@@ -12,7 +12,7 @@ use vivarium_import::read::RowProblem;
 /// The most rejects kept in memory: users fix the file before they need more.
 const KEPT_MAX: usize = 1_000;
 
-/// Rows that did not fit.
+/// Rejected rows.
 pub enum Rejects {
     /// Written to a file, which is created for the first reject.
     File(PathBuf, Option<File>),

@@ -25,14 +25,14 @@ const SENDERS: usize = 4;
 /// How files are imported.
 #[derive(Clone, Debug, Default)]
 pub struct ImportOptions {
-    /// How they are to be read.
+    /// The read options.
     pub read: ReadOptions,
     /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
     /// Where to report progress.
     pub show: ProgressOutput,
-    /// The jobs are in the order of their required references. A record that waits for an optional one is then created at
-    /// once, so that the rows that refer to it need not wait too.
+    /// The jobs are sorted by their required references. A record with an unresolved optional reference is then created
+    /// immediately, so that rows referring to it need not be deferred too.
     pub is_ordered: bool,
 }
 
@@ -42,13 +42,13 @@ pub struct Job {
     pub collection: CollectionId,
     /// The input.
     pub source: ImportSource,
-    /// Collect rows that do not fit here and go on; `None` stops at the first.
+    /// Collects invalid rows and continues; `None` stops at the first.
     pub rejects: Option<Rejects>,
-    /// Makes the rows of a source that is neither CSV nor JSON.
+    /// Parses a source that is neither CSV nor JSON.
     pub parser: Option<Parser>,
 }
 
-/// Makes rows of a source's bytes.
+/// Parses a source's bytes into rows.
 pub type Parser = Box<dyn FnOnce(Box<dyn Read + Send>) -> io::Result<Box<dyn Iterator<Item = NextRow>>> + Send>;
 
 /// The result of importing a file.
@@ -62,25 +62,25 @@ pub struct Summary {
     pub records: u64,
     /// Records that were created.
     pub created: u64,
-    /// Records that were there already.
+    /// Records that already existed.
     pub there: u64,
     /// Existing records that were matched by source key and have different values.
     pub differ: u64,
-    /// Records that got other values.
+    /// Records that were updated.
     pub updated: u64,
     /// Some rows have no unique key and are matched by source key.
     #[serde(skip)]
     pub is_known_by_lines: bool,
     /// Rows in the rejects file.
     pub rejected: u64,
-    /// For a table of links, how many it has. It has no records.
+    /// The number of links, for a link table, which has no records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub links: Option<u64>,
     /// How long it took.
     pub seconds: f64,
 }
 
-/// Takes the summary of each file or table.
+/// Receives the summary of each file or table.
 pub type OnSummary<'a> = &'a mut dyn FnMut(&Summary) -> Result<(), CliError>;
 
 /// Receives the summary and the rejected rows of each file.
@@ -446,7 +446,7 @@ impl Run<'_> {
         lock(&self.failed).push(failed);
     }
 
-    /// Of several failures the one that is first in the file.
+    /// Of several failures, returns the earliest in the file.
     fn first_failure(&self) -> Result<(), ImportError> {
         let line = |ended: &ImportError| match ended {
             ImportError::Row(problem, ..) => problem.line,

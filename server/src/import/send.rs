@@ -48,24 +48,24 @@ pub struct Sender<'a> {
 pub struct BatchResult {
     /// Records that were created.
     pub created: u64,
-    /// Records that were there already.
+    /// Records that already existed.
     pub there: u64,
-    /// Those of them that have other values.
+    /// Existing records with different values.
     #[serde(default)]
     pub differ: u64,
-    /// Records that got other values.
+    /// Records that were updated.
     pub updated: u64,
-    /// Rows that do not fit.
+    /// Rejected rows.
     pub refused: Vec<RowRefusal>,
     /// Rows that refer to missing records.
     pub waiting: Vec<RowRefusal>,
 }
 
-/// Why a row is not written, or not whole.
+/// Why a row was not written, or only partly.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RowRefusal {
-    /// Its place in the batch.
+    /// Its index in the batch.
     pub row: usize,
     /// The field, dotted.
     pub field: String,
@@ -74,7 +74,7 @@ pub struct RowRefusal {
     /// The collection of the missing record; empty if unknown.
     #[serde(default)]
     pub missing: Option<String>,
-    /// The record is there, without some of its relations.
+    /// The record exists, but lacks some of its relations.
     pub begun: bool,
 }
 

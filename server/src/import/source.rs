@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A file that is to be imported.
 pub struct ImportSource {
-    /// For messages, and to tell the format.
+    /// For messages and format detection.
     pub name: String,
     /// Distinguishes its lines from equal lines of other files, across runs.
     pub identity: SourceIdentity,

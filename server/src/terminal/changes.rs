@@ -11,7 +11,7 @@ pub struct Change {
     safety: Safety,
 }
 
-/// What a change costs.
+/// The risk of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 enum Safety {
@@ -41,7 +41,7 @@ impl From<&database::Change> for Change {
     }
 }
 
-/// What a schema changes, as a table.
+/// The changes as a table.
 pub fn table(changes: &[Change]) -> String {
     let width = width(changes);
     let line = |change: &Change| {

@@ -7,7 +7,7 @@ use vivarium_schema::sdl::SchemaError;
 /// An error at a location in a source text.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Diagnostic {
-    /// What is wrong and how to put it right.
+    /// The problem and how to fix it.
     pub message: String,
     /// The line, from 1.
     pub line: u32,

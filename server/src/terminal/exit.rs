@@ -9,21 +9,21 @@ use vivarium_import::InferError;
 /// Exit codes. A retired number is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
-    /// What was looked for was found: damage by `check`, differences by `schema diff --exit-code`.
+    /// A check found something: damage (`check`) or differences (`schema diff --exit-code`).
     Found = 1,
     /// The command line or the configuration is wrong. Also clap's code.
     Usage = 2,
     /// No server answers at the URL.
     Unreachable = 3,
-    /// The server answered that it will not do it: wrong SDL, a breaking change, a record that does not fit.
+    /// The server refused the request: invalid SDL, a breaking change, an invalid record.
     Refused = 4,
     /// The data folder is in use, belongs to something else, or is damaged.
     Folder = 5,
     /// The address cannot be listened on.
     Address = 6,
-    /// The node stopped by itself, after the disk failed it.
+    /// The node stopped by itself after a disk failure.
     Stopped = 7,
-    /// A file on this side cannot be read or written.
+    /// A local file cannot be read or written.
     File = 8,
 }
 

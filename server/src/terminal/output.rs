@@ -8,12 +8,12 @@ use std::ops::ControlFlow;
 /// Writes to standard output, adding a final newline if it is missing.
 ///
 /// # Errors
-/// A failure when standard output cannot be written (a full disk); a reader that went away is no failure.
+/// When standard output cannot be written (a full disk). A closed pipe is not an error.
 pub fn data(text: &str) -> Result<(), CliError> {
     stream(text).map(drop)
 }
 
-/// As [`data`], for output without an end: `Break` means that the reader went away.
+/// As [`data`], for unbounded output: `Break` means that the pipe was closed.
 pub fn stream(text: &str) -> Result<ControlFlow<()>, CliError> {
     let mut out = io::stdout().lock();
     let end = if text.is_empty() || text.ends_with('\n') { "" } else { "\n" };

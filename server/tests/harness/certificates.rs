@@ -1,4 +1,4 @@
-//! Certificates for the nodes of a cluster, all signed by one authority of our own.
+//! Certificates for the nodes of a cluster, all signed by one test authority.
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use std::path::Path;
@@ -17,7 +17,7 @@ impl Authority {
         Authority { certificate: params.self_signed(&key).unwrap().pem(), issuer: Issuer::new(params, key) }
     }
 
-    /// Writes what a node at this host needs into a folder. The arguments that name it.
+    /// Writes a certificate for this host into a folder. Returns the arguments that pass it to a node.
     pub fn sign(&self, host: &str, folder: &Path) -> Vec<String> {
         let key = KeyPair::generate().unwrap();
         let certificate = CertificateParams::new([host.to_owned()]).unwrap().signed_by(&key, &self.issuer).unwrap();

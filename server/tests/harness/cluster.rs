@@ -1,4 +1,4 @@
-//! A cluster of real processes on this machine, and a client of it that goes on with another node when one fails it.
+//! A cluster of real processes on this machine, and a client that fails over between its nodes.
 
 use super::certificates::Authority;
 use super::disk::SmallDisk;
@@ -16,13 +16,13 @@ use std::time::{Duration, Instant};
 
 /// Nothing here takes this long unless it hangs.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// A client that hears nothing for so long tries another node. Longer than an election: a node that lost its leader finds
-/// the next one by itself.
+/// The client's timeout before it tries another node. Longer than an election: a node that lost its leader finds the
+/// next one by itself.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(8);
-/// Between two looks at a condition.
+/// The polling interval of conditions.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// An unused address with a port below those that the kernel hands out, so that no connection takes it while its node is down.
+/// An unused address with a port below the ephemeral range, so that no connection takes it while its node is down.
 pub fn free_address() -> String {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     // Test processes begin at different ports, and the stride leaves the neighbours of each port free.
@@ -31,7 +31,7 @@ pub fn free_address() -> String {
     addresses.find(|address| TcpListener::bind(address).is_ok()).unwrap()
 }
 
-/// Waits until `condition` gives something.
+/// Waits until `condition` returns a value.
 #[expect(clippy::disallowed_methods, reason = "a pause between two looks at a condition of other processes")]
 pub fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT;
@@ -46,20 +46,20 @@ pub fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
 
 /// Where the nodes of a cluster run, and their settings.
 pub struct Deployment {
-    /// Small disks that data folders lie on, unmounted before their folders go.
+    /// Small disks for the data folders, unmounted before the folders are deleted.
     pub disks: Vec<SmallDisk>,
     pub test_dir: TestDir,
     pub nodes: usize,
     /// Nodes that join later, which clients then call too.
     pub spares: usize,
-    /// The zones that the nodes take in turn; without any they have none.
+    /// Zones, assigned to the nodes round-robin; empty for no zones.
     pub zones: &'static [&'static str],
     pub schema: &'static str,
     /// More arguments of `serve`.
     pub arguments: Vec<String>,
-    /// A machine for each node; without it they are all on this one.
+    /// A network namespace for each node; `None` runs all on the host.
     pub network: Option<Network>,
-    /// Lets the disks of nodes be slow; without it they are as they are.
+    /// Injects fsync delays; `None` leaves the disks unchanged.
     pub slow_disks: Option<SlowDisks>,
     /// Signs a certificate for each node; without it nodes have none.
     pub authority: Option<Authority>,
@@ -88,7 +88,7 @@ impl Deployment {
     }
 }
 
-/// A request and its answer, within `patience`.
+/// Sends a request and reads its response, within `patience`.
 pub fn post(
     endpoint: &Endpoint,
     path: &str,
@@ -112,7 +112,7 @@ pub fn member(view: &Value, number: usize) -> Option<&Value> {
 /// Nodes by the numbers of their machines, from 1. That is also a node's id, until it loses its log and gets a new one.
 pub struct Cluster {
     pub token: String,
-    // Before the network that they are in.
+    // Dropped before their network.
     nodes: RwLock<Vec<Node>>,
     pub deployment: Deployment,
 }
@@ -127,12 +127,12 @@ struct Node {
 }
 
 impl Cluster {
-    /// So many nodes on this machine, all of which vote, with the notes' schema.
+    /// Starts this many voters on this machine, with the notes schema.
     pub fn start(nodes: usize) -> Cluster {
         Cluster::bootstrap(Deployment::new(nodes, NOTES))
     }
 
-    /// Nodes that all vote and are ready.
+    /// Starts the nodes and waits until all are ready voters.
     pub fn bootstrap(deployment: Deployment) -> Cluster {
         let (nodes, schema) = (deployment.nodes, deployment.schema);
         let mut cluster = Cluster { token: String::new(), nodes: RwLock::default(), deployment };
@@ -158,7 +158,7 @@ impl Cluster {
         cluster
     }
 
-    /// A place for one more node.
+    /// Adds a slot for one more node.
     fn add(&self, number: usize) {
         let listen = self.deployment.network.as_ref().map_or_else(free_address, |network| network.listen(number));
         let folder = self.deployment.test_dir.path(&format!("node-{number}"));
@@ -208,7 +208,7 @@ impl Cluster {
         Some(nodes.get(number - 1)?.server.as_ref()?.endpoint.clone())
     }
 
-    /// Joins one more node through `member`, with a new folder. Its number.
+    /// Joins one more node through `member`, with a new folder. Returns its number.
     pub fn join(&self, member: usize) -> usize {
         let number = self.nodes.read().unwrap().len() + 1;
         self.add(number);
@@ -222,7 +222,7 @@ impl Cluster {
         String::from_utf8(output.stdout).unwrap().trim().parse().unwrap()
     }
 
-    /// What `cluster join` says.
+    /// Runs `cluster join` and returns its output.
     pub fn try_join(&self, folder: &str, listen: &str, member: usize, token: &str) -> Output {
         let folder = self.deployment.test_dir.text(folder);
         let arguments =
@@ -235,7 +235,7 @@ impl Cluster {
         self.try_serve(number).unwrap_or_else(|(status, words)| panic!("node {number}: {status}: {words}"));
     }
 
-    /// Starts a node's process; what it said when it ended before it answered.
+    /// Starts a node's process. Returns its error output if it exits before it listens.
     pub fn try_serve(&self, number: usize) -> Result<(), (ExitStatus, String)> {
         let mut command = self.command(number);
         let (data, listen) = (self.data(number), self.listen(number));
@@ -281,7 +281,7 @@ impl Cluster {
         self.settle(replicas);
     }
 
-    /// Waits until every shard has exactly so many reachable replicas, and nothing moves. The state then.
+    /// Waits until every shard has exactly this many reachable replicas and nothing moves. Returns that state.
     pub fn settle(&self, replicas: usize) -> Value {
         let members = self.members();
         until("the shards settle", || {
@@ -293,14 +293,14 @@ impl Cluster {
         })
     }
 
-    /// The shards as a node finds them; null if it cannot say.
+    /// The shards as a node reports them; null if it cannot.
     pub fn shards(&self, number: usize) -> Value {
         let query = "{ shards { settled underReplicated nodes { node zone leaving holds copying copiedBytes } } }";
         let reply = post(&self.endpoint(number).unwrap(), "/admin/graphql", &[], &json!({ "query": query }), TIMEOUT);
         reply.unwrap().json()["data"]["shards"].take()
     }
 
-    /// True when a node's process has ended by itself.
+    /// Whether a node's process has exited by itself.
     pub fn has_ended(&self, number: usize) -> bool {
         self.nodes.write().unwrap()[number - 1].server.as_mut().is_none_or(Server::has_ended)
     }
@@ -320,24 +320,24 @@ impl Cluster {
         self.nodes.read().unwrap()[number - 1].listen.clone()
     }
 
-    /// Does something with the process of a node that runs.
+    /// Calls `act` with a running node's process.
     pub fn with<T>(&self, number: usize, act: impl FnOnce(&Server) -> T) -> T {
         act(self.nodes.read().unwrap()[number - 1].server.as_ref().expect("the node runs"))
     }
 
-    /// Stops a node's process where it stands. Clients that come from now on go to others.
+    /// Pauses a node's process. New clients go to other nodes.
     pub fn pause(&self, number: usize) {
         self.nodes.write().unwrap()[number - 1].paused = true;
         self.with(number, |server| server.signal("STOP"));
     }
 
-    /// Lets a node's process go on.
+    /// Resumes a node's process.
     pub fn resume(&self, number: usize) {
         self.with(number, |server| server.signal("CONT"));
         self.nodes.write().unwrap()[number - 1].paused = false;
     }
 
-    /// Takes the process of a node, to end it.
+    /// Takes a node's process, to stop it.
     pub fn take(&self, number: usize) -> Server {
         self.nodes.write().unwrap()[number - 1].server.take().expect("the node runs")
     }
@@ -347,7 +347,7 @@ impl Cluster {
         until("the node is ready", || self.is_ready(number).then_some(()));
     }
 
-    /// Whether a node says that it is ready; one that has ended is not.
+    /// Whether a node reports that it is ready; false if it has exited.
     pub fn is_ready(&self, number: usize) -> bool {
         let asked = request("GET", "/health/ready", &[], b"");
         self.with(number, |server| server.send(&asked)).is_ok_and(|reply| reply.status == 200)
@@ -379,7 +379,7 @@ impl Cluster {
         })
     }
 
-    /// Waits until a node has all that the leader had when it was asked.
+    /// Waits until a node has caught up with the leader's state at the time of the call.
     pub fn caught_up(&self, number: usize, leader: usize) {
         until("it has caught up", || {
             let view = self.view(leader);
@@ -394,7 +394,7 @@ impl Cluster {
         awake.filter_map(|node| Some(node.server.as_ref()?.endpoint.clone())).collect()
     }
 
-    /// Every number that is there, read through a node.
+    /// All stored numbers, read through a node.
     pub fn numbers(&self, number: usize) -> BTreeSet<i64> {
         self.with(number, |server| {
             let mut found = BTreeSet::new();
@@ -413,7 +413,7 @@ impl Cluster {
         })
     }
 
-    /// Ends all nodes in order and looks through their folders.
+    /// Stops all nodes cleanly and checks their folders.
     pub fn stop_and_check(self, numbers: &[usize]) {
         for number in numbers {
             self.with(*number, |server| server.signal("TERM"));
@@ -437,7 +437,7 @@ pub struct Acknowledged {
     pub ended: Instant,
 }
 
-/// Writers that note what was acknowledged.
+/// Writers that record which writes were acknowledged.
 pub struct Load<'a> {
     cluster: &'a Cluster,
     next: AtomicI64,
@@ -450,7 +450,7 @@ impl<'a> Load<'a> {
         Load { cluster, next: AtomicI64::new(0), acknowledged: Mutex::default(), enough: AtomicBool::new(false) }
     }
 
-    /// Writes with so many writers while `act` runs.
+    /// Runs this many writers while `act` runs.
     pub fn during(&self, writers: i64, act: impl FnOnce()) {
         self.enough.store(false, Ordering::Relaxed);
         std::thread::scope(|scope| {
@@ -462,7 +462,7 @@ impl<'a> Load<'a> {
                     }
                 });
             }
-            // Also when it panics, or the writers would go on for ever.
+            // Stop the writers on a panic too, or they would run forever.
             let _end = StopGuard(&self.enough);
             act();
         });
@@ -494,7 +494,7 @@ impl<'a> Load<'a> {
         self.acknowledged.lock().unwrap().push(Acknowledged { number, began, ended: Instant::now() });
     }
 
-    /// Waits until so many more are acknowledged that were begun from now on, and says how long the first took.
+    /// Waits until `count` writes started after this call are acknowledged. Returns how long the first took.
     pub fn resumes(&self, count: usize) -> Duration {
         let since = Instant::now();
         let ended = until("writes are acknowledged", || {
@@ -506,7 +506,7 @@ impl<'a> Load<'a> {
         ended - since
     }
 
-    /// The longest time without an acknowledgement from a moment until now.
+    /// The longest gap between acknowledgements since `since`.
     pub fn longest_pause(&self, since: Instant) -> Duration {
         let acknowledged = self.acknowledged.lock().unwrap();
         let mut moments: Vec<Instant> = acknowledged.iter().map(|each| each.ended).filter(|at| *at >= since).collect();
@@ -520,14 +520,14 @@ impl<'a> Load<'a> {
         self.acknowledged.lock().unwrap().iter().map(|each| each.number).collect()
     }
 
-    /// Every acknowledged number is there, through every one of these nodes, and all have the same.
+    /// Asserts that each of these nodes returns every acknowledged number, and that all agree.
     pub fn assert_kept(&self, nodes: &[usize]) {
         let acknowledged = self.acknowledged();
         for node in nodes {
             let found = self.cluster.numbers(*node);
             let lost: Vec<_> = acknowledged.difference(&found).collect();
             assert!(lost.is_empty(), "acknowledged and not on node {node}: {lost:?}");
-            // Each writer goes on with a number until it is acknowledged.
+            // Each writer retries a number until it is acknowledged.
             let more: Vec<_> = found.difference(&acknowledged).collect();
             assert!(more.is_empty(), "on node {node} and never acknowledged: {more:?}");
         }

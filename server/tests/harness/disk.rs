@@ -1,10 +1,10 @@
-//! A small file system of its own below a folder, so that a test may fill it. Unmounted when it is dropped.
+//! A small file system mounted on a folder, so that a test can fill it. Unmounted on drop.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What a full disk is filled with, in pieces of these sizes: to the last page.
+/// The write sizes that fill a disk to its last page.
 const PIECES_BYTES: [usize; 2] = [1 << 20, 4096];
 
 /// A tmpfs.
@@ -13,7 +13,7 @@ pub struct SmallDisk {
 }
 
 impl SmallDisk {
-    /// Makes the folder and mounts on it. Needs root.
+    /// Creates the folder and mounts on it. Needs root.
     pub fn mount(folder: &Path, size: &str) -> SmallDisk {
         std::fs::create_dir_all(folder).unwrap();
         let size = format!("size={size}");
@@ -22,7 +22,7 @@ impl SmallDisk {
         SmallDisk { folder: folder.to_owned() }
     }
 
-    /// Gives it another size.
+    /// Resizes it.
     pub fn grow(&self, size: &str) {
         let size = format!("remount,size={size}");
         assert!(Command::new("mount").args(["-o", &size]).arg(&self.folder).status().unwrap().success());
@@ -36,7 +36,7 @@ impl SmallDisk {
         }
     }
 
-    /// Takes that file away.
+    /// Removes the ballast file.
     pub fn empty(&self) {
         std::fs::remove_file(self.ballast()).unwrap();
     }

@@ -1,6 +1,6 @@
-//! Starts the real binary, speaks to it over real sockets, and ends it in every way that a process can end.
+//! Starts the real binary, talks to it over real sockets, and stops or kills it.
 //!
-//! Waits are for conditions: a line on standard output, the end of a process, the end of an answer.
+//! Tests wait for conditions: a line on standard output, a process exit, the end of a response.
 
 #![allow(dead_code, clippy::unwrap_used, reason = "every test file uses a part of it, and a test may panic")]
 
@@ -56,7 +56,7 @@ pub fn with_file_limit(command: &Command, files: impl std::fmt::Display) -> Comm
     shell
 }
 
-/// A command that sees nothing of the settings that a developer may have.
+/// A command that ignores the developer's own settings.
 fn without_settings(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"VIVARIUM_")) {
         command.env_remove(name);
@@ -86,7 +86,7 @@ pub fn fail(code: i32, arguments: &[&str]) -> String {
     words
 }
 
-/// A folder of a test, and what lies in it.
+/// A test's temporary folder.
 pub struct TestDir {
     dir: TempDir,
 }
@@ -105,14 +105,14 @@ impl TestDir {
         std::fs::write(self.path(name), text).unwrap();
         self.text(name)
     }
-    /// A server with the notes' schema, on this place's data folder.
+    /// A server with the notes schema, on this test's data folder.
     pub fn serve(&self) -> Server {
         let schema = self.write("schema.graphql", NOTES);
         Server::start(&["--data", &self.text("data"), "--schema", &schema])
     }
 }
 
-/// A server that runs.
+/// A running server.
 pub struct Server {
     child: Child,
     pub url: String,
@@ -126,14 +126,14 @@ impl Server {
         Server::try_start("serve", arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"))
     }
 
-    /// Starts a command that serves; what it said when it ended instead.
+    /// Starts a server command. Returns its error output if it exits instead.
     pub fn try_start(command: &str, arguments: &[&str]) -> Result<Server, (ExitStatus, String)> {
         let mut program = vivarium();
         program.arg(command).args(arguments);
         Server::launch(program, None)
     }
 
-    /// Starts what serves, in a network namespace if one is named.
+    /// Starts a server process, optionally in a network namespace.
     pub fn launch(mut program: Command, namespace: Option<&str>) -> Result<Server, (ExitStatus, String)> {
         if !program.get_args().any(|argument| argument == "--listen") {
             program.args(["--listen", "127.0.0.1:0"]);
@@ -159,14 +159,14 @@ impl Server {
         Ok(Server { child, url: url.to_owned(), endpoint, stderr: Mutex::new(stderr) })
     }
 
-    /// SIGKILL: what a power cut is to a process. What it had said until then.
+    /// Sends SIGKILL, which simulates a crash. Returns the output so far.
     pub fn kill(mut self) -> String {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
         self.stderr.lock().unwrap().iter().collect()
     }
 
-    /// True when the process has ended by itself.
+    /// Whether the process has exited by itself.
     pub fn has_ended(&mut self) -> bool {
         self.child.try_wait().unwrap().is_some()
     }
@@ -177,7 +177,7 @@ impl Server {
         assert!(sent.success());
     }
 
-    /// SIGTERM, and the end that must follow.
+    /// Sends SIGTERM and waits for the exit.
     pub fn stop(self) -> (ExitStatus, String) {
         self.signal("TERM");
         self.end()
@@ -189,9 +189,9 @@ impl Server {
         (status, self.stderr.lock().unwrap().iter().collect())
     }
 
-    /// Waits for a server that stops by itself, and asks one that does not to stop.
+    /// Waits for a server that stops by itself; otherwise asks it to stop.
     pub fn stop_or_await_exit(self) -> (ExitStatus, String) {
-        // A node that has stopped is not ready; a server that has ended answers nothing.
+        // A stopped node is not ready; a server that has exited does not respond.
         let stopped = self.send(&request("GET", "/health/ready", &[], b"")).is_ok_and(|reply| reply.status == 200);
         if stopped {
             self.signal("TERM");
@@ -199,7 +199,7 @@ impl Server {
         self.end()
     }
 
-    /// Waits until the server says a line with this text on standard error.
+    /// Waits for a line with this text on standard error.
     pub fn await_log(&self, text: &str) -> String {
         loop {
             let line = self
@@ -220,7 +220,7 @@ impl Server {
         stream
     }
 
-    /// Sends a request as it stands, and reads the answer to its end.
+    /// Sends raw request bytes, and reads the whole response.
     pub fn send(&self, request: &[u8]) -> std::io::Result<Reply> {
         let mut stream = self.endpoint.connect()?;
         stream.set_read_timeout(Some(TIMEOUT))?;
@@ -229,7 +229,7 @@ impl Server {
         Reply::read(stream)
     }
 
-    /// A request with a `Host` of ours.
+    /// A request with a valid `Host`.
     pub fn request(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Reply {
         self.send(&request(method, path, headers, body)).unwrap()
     }
@@ -254,7 +254,7 @@ impl Server {
         self.request("POST", path, &headers, body.to_string().as_bytes())
     }
 
-    /// A query or mutation, and the whole answer.
+    /// Runs a query or mutation and returns the whole response.
     pub fn ask(&self, query: &str, variables: Value) -> Value {
         self.try_ask(query, variables).unwrap()
     }
@@ -266,7 +266,7 @@ impl Server {
         serde_json::from_slice(&reply.body).map_err(std::io::Error::other)
     }
 
-    /// A query or mutation that must have no errors: its data.
+    /// Runs a query or mutation that must succeed, and returns its data.
     pub fn data(&self, query: &str, variables: Value) -> Value {
         let mut answer = self.ask(query, variables);
         assert!(answer.get("errors").is_none(), "{query}: {answer}");

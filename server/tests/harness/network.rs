@@ -1,5 +1,5 @@
-//! Machines of a network of our own: each a network namespace, each pair with a link of its own that can be cut in one
-//! direction or both. All of it is gone when it is dropped.
+//! A virtual network: each machine is a network namespace, and each pair has a link that can be cut in one or both
+//! directions. Removed on drop.
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;
@@ -9,7 +9,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Namespaces of ours are named so, with the process and a number.
+/// The prefix of namespace names, followed by the process id and a number.
 const PREFIX: &str = "vivarium-test";
 /// A machine listens for others on this port; it is alone in its namespace.
 const PORT: u16 = 4100;
@@ -32,7 +32,7 @@ impl Endpoint {
         self.connect_within(super::TIMEOUT)
     }
 
-    /// A connection. A socket stays in the namespace in which it was made; this thread does not.
+    /// Connects from inside the namespace. The socket stays in that namespace; this thread does not.
     pub fn connect_within(&self, timeout: Duration) -> std::io::Result<TcpStream> {
         let address = self.address.parse().map_err(std::io::Error::other)?;
         let Some(namespace) = &self.namespace else { return TcpStream::connect_timeout(&address, timeout) };
@@ -51,7 +51,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// So many machines, each with a link to each other one. Needs root.
+    /// Creates this many fully connected machines. Needs root.
     pub fn create(machines: usize) -> Network {
         static SERIAL: AtomicUsize = AtomicUsize::new(0);
         sweep();
@@ -93,13 +93,13 @@ impl Network {
         format!("{}:{PORT}", address(machine))
     }
 
-    /// What one machine sends to another one is lost from now on.
+    /// Drops all packets from one machine to another from now on.
     pub fn cut(&self, from: usize, to: usize) {
         let words = ["neigh", "replace", &address(to), "lladdr", BLACK_HOLE, "nud", "permanent", "dev", &link(to)];
         ip(&[&["-n", self.namespace(from)], &words[..]].concat()).unwrap();
     }
 
-    /// All links are whole.
+    /// Restores all links.
     pub fn heal(&self) {
         for from in 1..=self.namespaces.len() {
             for to in (1..=self.namespaces.len()).filter(|to| *to != from) {
@@ -134,7 +134,7 @@ fn ip(arguments: &[&str]) -> Result<String, String> {
     Err(format!("ip {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr).trim()))
 }
 
-/// Takes away what a test left behind that was itself killed.
+/// Removes the leftovers of a test that was killed.
 fn sweep() {
     for line in ip(&["netns", "list"]).unwrap_or_default().lines() {
         let name = line.split_whitespace().next().unwrap_or_default();

@@ -1,11 +1,11 @@
-//! Disks that are slow on purpose: a small library lies between a node and its C library, and lets each fsync take longer.
+//! Simulates slow disks: a small preloaded library delays each fsync of a node.
 
 use std::path::PathBuf;
 use std::process::Command;
 use tempfile::TempDir;
 
-/// `SLOW_DISK` names a file with the milliseconds that each fdatasync (of the log) and each fsync (of the store) takes longer. It is
-/// read again while a call lingers, so that a stall ends when the file says so.
+/// `SLOW_DISK` names a file with the delay, in milliseconds, of each fdatasync (log) and each fsync (store). It is
+/// reread during a delay, so that changing the file ends a stall.
 const LIBRARY: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -40,7 +40,7 @@ int fsync(int file) {
 }
 "#;
 
-/// How much longer a disk takes than it would.
+/// The extra latency of a disk.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FsyncDelay {
     pub log_ms: u32,
@@ -65,15 +65,15 @@ impl SlowDisks {
         disks
     }
 
-    /// Sets the disk of a node. One that was never set is as fast as it is.
+    /// Sets a node's fsync delay. The default is no delay.
     pub fn set(&self, number: usize, speed: FsyncDelay) {
-        // As a whole: the node may be reading it.
+        // Replace the file atomically: the node may be reading it.
         let next = self.dir.path().join(format!("{number}.next"));
         std::fs::write(&next, format!("{} {}\n", speed.log_ms, speed.store_ms)).unwrap();
         std::fs::rename(next, self.speed(number)).unwrap();
     }
 
-    /// Puts the library before a node's process.
+    /// Preloads the library into a node's process.
     pub fn preload(&self, command: &mut Command, number: usize) {
         command.env("LD_PRELOAD", self.library()).env("SLOW_DISK", self.speed(number));
     }

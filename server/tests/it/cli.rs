@@ -1,4 +1,4 @@
-//! Every command of the binary against a real server: what it prints where, and with which code it ends.
+//! Every command against a real server: its output streams and its exit code.
 
 use crate::harness::{NOTES, Server, TestDir, fail, run, succeed, vivarium};
 use serde_json::{Value, json};
@@ -187,7 +187,7 @@ fn failures_have_their_documented_exit_codes() {
 fn the_environment_stands_between_the_command_line_and_the_file() {
     let test_dir = TestDir::new();
     let config = test_dir.write("vivarium.toml", "data = \"/proc/nonsense\"\nlisten = \"127.0.0.1:1\"\n");
-    // The file's folder cannot be created: that the server starts shows that the environment won.
+    // The folder in the file cannot be created, so a successful start shows that the environment took precedence.
     let mut child = vivarium()
         .args(["serve", "--config", &config, "--listen", "127.0.0.1:0"])
         .env("VIVARIUM_DATA", test_dir.path("data"))

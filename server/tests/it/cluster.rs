@@ -1,4 +1,5 @@
-//! Three real processes on this machine: killed, paused, stopped, replaced. Nothing acknowledged is lost, and work goes on.
+//! Three real processes on this machine: killed, paused, stopped, replaced. No acknowledged write is lost, and writes
+//! resume.
 
 use crate::harness::cluster::{Cluster, Load, free_address, member, post, until};
 use crate::harness::network::Endpoint;
@@ -8,7 +9,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// An election takes 0.5 to 1 s; a machine with other work on it is given more.
+/// An election takes 0.5 to 1 s; the rest is slack for a busy machine.
 const RESUME_TIME_MAX: Duration = Duration::from_secs(5);
 
 const WRITERS: i64 = 4;
@@ -41,7 +42,7 @@ fn killing_the_leader_loses_nothing_and_writes_resume() {
     });
     load.assert_kept(&[1, 2, 3]);
 
-    // A rolling restart: each node in turn, also the one that leads.
+    // A rolling restart: each node in turn, including the leader.
     load.during(WRITERS, || {
         for number in [1, 2, 3] {
             let led = cluster.leader(&[1, 2, 3]) == number;
@@ -138,7 +139,7 @@ fn leadership_moves_and_a_dead_node_is_replaced() {
         assert!(metrics.contains(line), "{line}: {metrics}");
     }
 
-    // Down to one, the leader each time, which is asked itself: of two, both must agree to that.
+    // Shrink to one node by asking each leader to remove itself. With two nodes, both must agree.
     let mut left = vec![alive[0], alive[1], new];
     for number in 21.. {
         let leader = cluster.leader(&left);
@@ -169,7 +170,7 @@ fn a_node_whose_log_is_damaged_comes_back_by_itself() {
     let hurt = if leader == 3 { 2 } else { 3 };
     let others: Vec<usize> = [1, 2, 3].into_iter().filter(|number| *number != hurt).collect();
     assert!(cluster.take(hurt).stop().0.success());
-    // One bit of the first batch, which many follow.
+    // Flip one bit of the first batch, which many others follow.
     let segment = std::path::Path::new(&cluster.data(hurt)).join("log/00000001.log");
     let mut bytes = std::fs::read(&segment).unwrap();
     bytes[4096 + 40] ^= 1;
@@ -216,7 +217,7 @@ fn what_an_older_copy_of_a_folder_forgot_can_be_read_from_the_node_that_has_it()
     std::fs::remove_dir_all(&folder).unwrap();
     copy(&kept, &folder);
 
-    // Nothing can tell these two that there was more.
+    // These two nodes cannot detect that there were more entries.
     cluster.serve(absent);
     cluster.serve(forgetful);
     cluster.ready(absent);
@@ -366,7 +367,7 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     let stranger = succeed(&["cluster", "init", "--data", &foreign.text("data")]);
     let words = |output: &std::process::Output| String::from_utf8_lossy(&output.stderr).into_owned();
 
-    // How a node is added: the token, and commands that can be run as they are.
+    // Adding a node prints the token and ready-to-run commands.
     let url = cluster.with(2, |server| server.url.clone());
     let shown = succeed(&["cluster", "add", "10.0.0.9:4100", "--data", &cluster.data(1), "--url", &url]);
     assert_eq!(shown.trim(), cluster.token);
@@ -380,7 +381,7 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     let refused = fail(5, &["cluster", "add", "--data", &foreign.text("data"), "--url", &url]);
     assert!(refused.contains("the server belongs to cluster"), "{refused}");
 
-    // The token of another cluster, a token with a slip, a member that is not there.
+    // Another cluster's token, a mistyped token, an unreachable member.
     let refused = cluster.try_join("new", &free_address(), 1, stranger.trim());
     assert_eq!(refused.status.code(), Some(3), "{}", words(&refused));
     assert!(words(&refused).contains("belongs to cluster"), "{}", words(&refused));
@@ -402,7 +403,7 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     assert_eq!(refused.status.code(), Some(2), "{}", words(&refused));
     assert!(words(&refused).contains("not a join token"), "{}", words(&refused));
 
-    // A folder that is a node of something else, one that is in use, an address that is taken.
+    // A folder of another cluster, a folder in use, an address in use.
     let foreign_folder = foreign.text("data");
     let token = &cluster.token;
     let member = cluster.listen(1);
@@ -435,7 +436,7 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     let said = fail(2, &["serve", "--listen", "127.0.0.1:0", "--data", &cluster.data(2)]);
     assert!(said.contains("--cluster-listen"), "{said}");
 
-    // One of two: it answers, says why it is not ready, and refuses in time.
+    // With one of two nodes left, it responds, reports why it is not ready, and refuses requests promptly.
     until("the other is missed", || {
         let reply = cluster.with(1, |server| server.request("GET", "/health/ready", &[], b""));
         (reply.status == 503 && reply.text().contains("no leader is known")).then_some(())
@@ -451,7 +452,7 @@ fn wrong_tokens_folders_and_addresses_are_refused_with_advice() {
     cluster.stop_and_check(&[1, 2]);
 }
 
-/// A port after which as many are free as the demo takes.
+/// The first of enough consecutive free ports for the demo.
 fn free_ports() -> u16 {
     until("ports are free", || {
         let base: u16 = free_address().rsplit(':').next()?.parse().ok()?;

@@ -1,4 +1,4 @@
-//! What was acknowledged is there after SIGKILL and after a full disk; what was not is there whole or not at all.
+//! Acknowledged writes survive SIGKILL and a full disk; unacknowledged ones are atomic.
 
 use crate::harness::disk::SmallDisk;
 use crate::harness::{NOTES, Server, TestDir, succeed};
@@ -14,7 +14,7 @@ const PAIR: &str = "mutation ($a: Int!, $b: Int!, $t: String!) {
   first: createNote(data: { number: $a, pair: $a, text: $t }) { note { id } }
   second: createNote(data: { number: $b, pair: $a, text: $t }) { note { id } } }";
 
-/// Writes pairs until the server says no more, and returns those that it acknowledged. `enough` sees each.
+/// Writes pairs until the server stops responding, and returns the acknowledged ones. `enough` is called for each.
 fn write_pairs(server: &Server, next: &AtomicI64, text: &str, enough: &(dyn Fn(usize) + Sync)) -> Vec<i64> {
     let acknowledged = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
@@ -73,7 +73,7 @@ fn sigkill_in_the_middle_of_writes_loses_nothing_acknowledged() {
     for round in 0..5 {
         let server = test_dir.serve();
         assert_whole(&server, &acknowledged);
-        // Each round dies at another number of answers, with four requests under way.
+        // Each round kills the server after a different number of responses, with four requests in flight.
         let deadly = 15 + 17 * round;
         let kill = |count: usize| {
             if count == deadly {
@@ -102,7 +102,8 @@ fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
     let server = Server::start(&arguments);
     let acknowledged = write_pairs(&server, &next, &"0123456789abcdef".repeat(4096), &|_| {});
     assert!(!acknowledged.is_empty());
-    // It stops by itself, or answers errors until it is stopped: either way it says so and keeps what it acknowledged.
+    // It stops by itself, or returns errors until it is stopped. Either way it reports the cause and keeps acknowledged
+    // writes.
     let (status, words) = server.stop_or_await_exit();
     assert!(status.code() == Some(7) || status.code() == Some(0), "{status}: {words}");
     assert!(!words.contains("panicked"), "{words}");

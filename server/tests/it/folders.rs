@@ -1,4 +1,4 @@
-//! Folders and ports that a server must not take, and damage that it must not serve.
+//! Folders and ports that a server must refuse, and damage that it must not serve.
 
 use crate::harness::cluster::{free_address, until};
 use crate::harness::{NOTES, Server, TestDir, fail, files, request, run, succeed};
@@ -76,13 +76,13 @@ fn damage(path: &Path, at: u64) {
     file.sync_all().unwrap();
 }
 
-/// Where in the log the text of a note stands.
+/// The offset of a note's text in the log.
 fn find(path: &Path, text: &str) -> Option<u64> {
     let bytes = std::fs::read(path).unwrap();
     bytes.windows(text.len()).position(|window| window == text.as_bytes()).map(|at| at as u64)
 }
 
-/// Everything in a folder, to the byte.
+/// The paths and bytes of all files in a folder.
 fn contents(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     files(dir).into_iter().map(|path| (path.clone(), std::fs::read(path).unwrap())).collect()
 }
@@ -115,7 +115,7 @@ fn a_standalone_node_survives_a_corrupt_log() {
     assert!(test_dir.path("data/log.damaged-1").is_dir(), "it is set aside, not deleted");
     succeed(&["check", "--data", &test_dir.text("data")]);
 
-    // Without the log, the store is all that there is: that is taken by force only.
+    // Without the log only the store remains, and using it requires --force.
     std::fs::remove_dir_all(test_dir.path("data/log")).unwrap();
     assert_found(&test_dir, "cluster recover");
     let (code, words) = refused(&["--data", &test_dir.text("data")]);
@@ -134,7 +134,7 @@ fn a_standalone_node_survives_a_corrupt_log() {
 #[test]
 fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
     let test_dir = TestDir::new();
-    // Tables are written soon.
+    // Make memtables flush early.
     let settings = test_dir.write("settings.toml", "[storage]\nmemtable_bytes = 65536\n");
     let schema = test_dir.write("schema.graphql", NOTES);
     let serve = || Server::start(&["--data", &test_dir.text("data"), "--schema", &schema, "--config", &settings]);
@@ -192,7 +192,7 @@ fn an_empty_folder_is_no_database_where_one_is_expected() {
     let (code, words) = refused(&["--data", &data, "--cluster-listen", &free_address()]);
     assert!(code == Some(5) && words.contains("not mounted") && words.contains("cluster init"), "{words}");
     assert_eq!(std::fs::read_dir(&data).unwrap().count(), 0, "nothing is made");
-    // What it advises works.
+    // The suggested command works.
     succeed(&["cluster", "init", "--data", &data]);
     assert!(Server::start(&["--data", &data, "--cluster-listen", &free_address()]).stop().0.success());
 }
@@ -280,7 +280,7 @@ fn a_stop_finishes_what_is_under_way_and_a_second_signal_does_not_wait() {
     let test_dir = TestDir::new();
     let server = test_dir.serve();
     create(&server, 1);
-    // A request that has begun to arrive is waited for.
+    // Shutdown waits for a partly received request.
     let mut stream = server.connect();
     let whole = request(
         "POST",
@@ -290,7 +290,7 @@ fn a_stop_finishes_what_is_under_way_and_a_second_signal_does_not_wait() {
     );
     let (first, rest) = whole.split_at(whole.len() - 10);
     stream.write_all(first).unwrap();
-    // The answer on a second connection shows that the server runs; the log line that it saw the signal.
+    // A response on a second connection shows that the server runs; the log line shows that it saw the signal.
     create(&server, 2);
     server.signal("TERM");
     server.await_log("stopping");

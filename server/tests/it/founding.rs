@@ -9,7 +9,7 @@ use std::process::ExitStatus;
 const CREATE: &str = r#"mutation { createTag(data: { slug: "kept" }) { tag { id } } }"#;
 const COUNT: &str = "{ tags { totalCount } }";
 
-/// Places for nodes, from 0, that share a token and a schema.
+/// Slots for nodes, from 0, that share a token and a schema.
 struct Site {
     dir: TestDir,
     addresses: Vec<String>,

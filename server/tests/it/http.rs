@@ -1,4 +1,4 @@
-//! Every endpoint over real sockets: what is answered, with which status and headers, to good input and bad.
+//! Every endpoint over real sockets: bodies, statuses and headers for valid and invalid input.
 
 use crate::harness::{Server, TestDir, request};
 use serde_json::json;
@@ -145,7 +145,7 @@ fn a_cors_preflight_is_refused_with_an_explanation() {
         assert!(refused.status == 405 && message.contains("server.proxy"), "{message}");
         assert_eq!(refused.header("access-control-allow-origin"), None);
     }
-    // What a development server passes on keeps its own host and the origin of its page.
+    // A request proxied by a development server keeps that server's host and the page's origin.
     let passed_on = [JSON, ("host", "localhost:5173"), origin];
     let reply = server.request("POST", "/graphql", &passed_on, br#"{"query":"{ notes { totalCount } }"}"#);
     assert_eq!(reply.json()["data"]["notes"]["totalCount"], 0);
@@ -179,7 +179,7 @@ fn large_and_deep_bodies_are_refused_and_the_server_lives() {
     assert_eq!((announced.status, announced.code().as_str()), (413, "BAD_USER_INPUT"));
     assert!(announced.text().contains("http.body_bytes_max"));
 
-    // Without a length it is found on the way.
+    // Without a length, the excess is detected while reading.
     let mut chunked =
         request("POST", "/graphql", &[JSON, ("transfer-encoding", "chunked"), ("content-length", "")], b"");
     let text = String::from_utf8(chunked.clone()).unwrap().replace("content-length: \r\n", "");
@@ -242,7 +242,7 @@ fn headers_and_methods_follow_the_http_specification() {
 
     let head = server.request("HEAD", "/graphql?query=%7B__typename%7D", &[], b"");
     assert_eq!((head.status, head.body.len(), head.header("content-length").is_some()), (200, 0, true));
-    // Neither begins with the word, and both would write.
+    // Neither document begins with `mutation`, and both would write.
     let write = "mutation%20B%7BcreateTag(data:%7Bslug:%22a%22%7D)%7Btag%7Bid%7D%7D%7D";
     for query in [format!("%23%0A{write}"), format!("query%20A%7B__typename%7D{write}&operationName=B")] {
         let reply = server.request("GET", &format!("/graphql?query={query}"), &[], b"");

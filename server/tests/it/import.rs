@@ -1,4 +1,4 @@
-//! Import and export over a real server: everything arrives once, and what does not fit is named.
+//! Import and export against a real server: every record arrives once, and invalid rows are reported.
 
 use crate::harness::{Server, TestDir, fail, succeed, vivarium};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use std::process::Stdio;
 
 const ROWS: usize = 2_600;
 
-/// Records of the collections that people do not see whole: no key, hidden and read-only fields, no list, no create.
+/// Collections that the API exposes only partly: no key, hidden and read-only fields, no list, no create.
 const KEPT: &str = r#"
 type Change @collection(operations: [GET, CREATE]) { id: ID! sku: String! by: Int! }
 type Account @collection(operations: [GET, LIST, UPSERT, UPDATE, DELETE]) {
@@ -81,7 +81,7 @@ fn an_import_that_was_killed_is_finished_by_the_next_run() {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    // Killed as soon as something of it is in.
+    // Kill it as soon as some records are imported.
     while count(&server) == 0 && child.try_wait().unwrap().is_none() {}
     let _ = child.kill();
     child.wait().unwrap();
@@ -279,7 +279,7 @@ fn each_line_of_each_file_is_one_record_however_often_it_comes() {
     let lines = succeed(&["export", "--url", &server.url, "--collection", "Change"]);
     assert_eq!(lines.lines().count(), 8);
 
-    // Declared anew, the collection takes its own export again, ids and all.
+    // After being declared again, the collection accepts its own export, including ids.
     let file = test_dir.write("Change.jsonl", &lines);
     let less = test_dir.write("less.graphql", &KEPT.replace("type Change @collection", "type Change2 @collection"));
     succeed(&["schema", "apply", "--url", &server.url, "--force", &less]);
@@ -408,7 +408,7 @@ fn a_file_is_read_and_imported_over_http() {
     assert_eq!(String::from_utf8(export.body).unwrap().lines().filter(|line| line.starts_with('{')).count(), 2);
 }
 
-/// Collections whose records refer to each other, to themselves, and are known in every way.
+/// Collections with mutual references, self-references, and every kind of key.
 const LINKED: &str = r#"
 type Cat @collection {
   id: ID! slug: String! @unique text: String home: Home at: DateTime free: JSON live: Boolean @default(value: true)
@@ -502,7 +502,7 @@ fn lines_are_deduplicated_across_read_options() {
 fn what_an_import_has_begun_the_next_one_finishes() {
     let test_dir = TestDir::new();
     let server = linked(&test_dir);
-    // As an import that ends between a record and its relations.
+    // Simulates an import that is interrupted between a record and its relations.
     let begin = |collection: &str, source: Value, record: Value| {
         let rows = json!([{ "source": source, "record": record }]);
         let body = json!({ "collection": collection, "stage": "PARTIAL", "rows": rows }).to_string();
@@ -521,7 +521,7 @@ fn what_an_import_has_begun_the_next_one_finishes() {
         server.request("POST", "/admin/import", &[("content-type", "application/json")], body.as_bytes());
         assert_eq!(lines(&server, "Visit"), [json!({ "at": null, "note": "n", "cat": { "slug": "c" } })]);
     }
-    // Equal rows of one batch are one record, also while it is not whole.
+    // Equal rows of one batch are one record, even while its relations are incomplete.
     let row = |slug: &str, parent: &str| json!({ "record": { "slug": slug, "parent": parent } });
     let rows = json!([row("x", "y"), row("x", "y"), row("y", "x")]);
     let body = json!({ "collection": "Cat", "stage": "PARTIAL", "rows": rows }).to_string();

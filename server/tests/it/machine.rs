@@ -1,9 +1,9 @@
-//! A server on a machine that gives it little.
+//! A server on a machine with tight resource limits.
 
 use crate::harness::{Server, TestDir, vivarium, with_file_limit};
 use serde_json::json;
 
-/// Files that the server may open: what some systems give a service.
+/// The server's open file limit, as low as some systems set for a service.
 const FILES: usize = 300;
 
 #[test]

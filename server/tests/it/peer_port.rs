@@ -1,4 +1,4 @@
-//! What comes to the port where real nodes meet and does not belong there: refused in words on both sides, and work goes on.
+//! Invalid traffic on the peer port: it is refused with a reason on both sides, and the cluster keeps working.
 
 use crate::harness::certificates::Authority;
 use crate::harness::cluster::{Cluster, Deployment, Load, until};
@@ -7,7 +7,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// As docs/internals/wire.md has it.
+/// As specified in docs/internals/wire.md.
 const MAGIC: &[u8; 8] = b"VIVPEER\n";
 const HELLO: u8 = 1;
 const REFUSAL: u8 = 5;
@@ -36,13 +36,13 @@ fn hello(protocol_min: u16, protocol_max: u16) -> Vec<u8> {
     frame(HELLO, &body)
 }
 
-/// Everything that is said in answer to this, until the connection ends.
+/// Sends these bytes and returns everything received until the connection closes.
 fn answer(address: &str, said: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     stream.write_all(said).unwrap();
     let mut heard = Vec::new();
-    // A connection that is closed while bytes of ours are under way ends with an error.
+    // Closing with our bytes still in flight results in an error.
     let _ = stream.read_to_end(&mut heard);
     heard
 }
@@ -62,7 +62,7 @@ fn foreign_traffic_at_the_peer_port_is_refused_and_writes_continue() {
     let heard = |text: &str| cluster.with(1, |server| server.await_log(text));
     load.during(2, || {
         load.resumes(5);
-        // Before there were protocols, and after this one is forgotten.
+        // Protocol versions that are too old, and too new.
         assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(0, 0)].concat())), PROTOCOL_TOO_OLD);
         heard("node 9 speaks the peer protocols 0 to 0, this node 1 to 1: upgrade node 9");
         assert_eq!(reason(&answer(&address, &[&MAGIC[..], &hello(7, 8)].concat())), PROTOCOL_TOO_NEW);

@@ -1,4 +1,5 @@
-//! Real processes on disks that stall, or are slower than the network: no node stops, no leader falls, and the process says that it lives.
+//! Real processes on disks that stall, or are slower than the network: no node stops, the leader stays, and liveness
+//! probes succeed.
 
 use crate::harness::cluster::{Cluster, Deployment, Load, post, until};
 use crate::harness::slow::{FsyncDelay, SlowDisks};
@@ -6,7 +7,7 @@ use crate::harness::{NOTES, pause};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
-/// More than a log lets wait for its disk.
+/// More than the log queues for its disk.
 const BYTES_WRITTEN: usize = 80 << 20;
 /// As much as one request may carry.
 const TEXT_BYTES: usize = 900 << 10;

@@ -1,4 +1,4 @@
-//! A client of real nodes: does its steps, keeps its idempotency keys, tries again as a simulated one does.
+//! A client of real nodes: runs its steps, keeps its idempotency keys, and retries like a simulated client.
 
 use super::harness::cluster::Cluster;
 use super::harness::network::Endpoint;
@@ -10,7 +10,7 @@ use vivarium_simtests::client_policy::{ATTEMPTS_MAX, ClientPolicy};
 use vivarium_simtests::history::End;
 use vivarium_simtests::workload::{Sent, Step};
 
-/// How often a client looks whether a node is back.
+/// How often a client checks whether a node is back.
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(10);
 /// Pages of one walk: more than the workload ever fills.
 const PAGES_MAX: usize = 30;
@@ -20,14 +20,14 @@ pub struct Client<'r> {
     pub cluster: &'r Cluster,
     pub recorder: &'r Recorder,
     pub number: u64,
-    /// Before each key, where clients of other workloads count their steps too.
+    /// The prefix of each key, when clients of other workloads number their steps too.
     pub prefix: String,
     pub client_policy: ClientPolicy,
     pub disk: Disk,
 }
 
 impl Client<'_> {
-    /// Does steps, so spread out that their pauses take `span` in all, until there is enough.
+    /// Runs steps, with pauses that add up to `span`, until the run stops.
     pub fn run(mut self, steps: &[Step], span: Duration) {
         let pauses: u64 = steps.iter().map(|step| step.pause_micros).sum();
         for step in steps {
@@ -42,7 +42,7 @@ impl Client<'_> {
     fn take(&mut self, step: &Step) {
         match step.sent {
             Sent::Once => self.walk(step.clone()),
-            // A repetition must be answered as the first one was, whether that answer arrived or not.
+            // A repeated call must get the same response as the first, whether or not that one arrived.
             Sent::Again => {
                 if self.call_any(step).is_some() {
                     self.call_any(step);
@@ -74,7 +74,7 @@ impl Client<'_> {
         }
     }
 
-    /// Makes one call, again and again while it does not know how it ended. `None` when it was surely not done.
+    /// Makes one call, retrying while its outcome is unknown. `None` if it certainly had no effect.
     fn call_any(&mut self, step: &Step) -> Option<End> {
         let key = step.key.as_ref().map(|key| format!("{}{key}", self.prefix));
         let step = Step { key, ..step.clone() };

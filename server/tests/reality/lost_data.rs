@@ -1,5 +1,5 @@
-//! Faults that take data from one node's folder. Each returns when the cluster has all its voters again, so that a majority is
-//! always whole.
+//! Faults that destroy data in one node's folder. Each returns once the cluster has all its voters again, so that a
+//! majority is always intact.
 
 use super::harness::cluster::{Cluster, post, until};
 use super::recorder::Recorder;

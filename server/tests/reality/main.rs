@@ -1,5 +1,5 @@
-//! Real processes on real disks and, where the machine allows it, real networks, broken while clients work. Every call is
-//! kept, and the history is checked by the checkers of the simulation. See CONTRIBUTING.md for the long run.
+//! Real processes on real disks and, where the machine allows it, real networks, with faults injected while clients
+//! work. Every call is recorded, and the simulation's checkers check the history. See CONTRIBUTING.md for the long run.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a test may panic, and says what it does")]
 
@@ -43,7 +43,7 @@ const ALTERED_HISTORY_CALLS: u64 = 500;
 /// Room for much more than a run writes.
 const DISK_SIZE: &str = "128m";
 
-/// Open files of a constrained node: what some systems give a service.
+/// The open file limit of a constrained node, as low as some systems set for a service.
 const FILES_MAX: usize = 256;
 
 fn deployment(load: Load) -> Deployment {
@@ -169,7 +169,7 @@ fn privileged_a_disk_that_fills_before_catch_up_stops_the_node_with_the_same_mes
     for node in 1..=NODES {
         assert!(cluster.take(node).stop().0.success());
     }
-    // It waits for others; as soon as there is one, it has a vote to write.
+    // It waits for its peers; as soon as one is up, it must write a vote.
     cluster.serve(1);
     cluster.deployment.disks[0].fill();
     cluster.serve(2);
@@ -186,7 +186,8 @@ fn privileged_a_disk_that_fills_before_catch_up_stops_the_node_with_the_same_mes
     cluster.stop_and_check(&[1, 2, 3]);
 }
 
-/// The disk of a node is filled: it ends and says why, does not start on it, and the others go on. Then there is room.
+/// Fills a node's disk: the node exits with a reason and cannot restart, while the others continue. Then frees the
+/// space.
 fn fill_and_empty(cluster: &Cluster, recorder: &Recorder, node: usize) {
     let others: Vec<usize> = (1..=NODES).filter(|other| *other != node).collect();
     recorder.note(&format!("the disk of node {node} is filled; node {} leads", cluster.leader(&[1, 2, 3])));
@@ -242,7 +243,7 @@ fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_
     network.heal();
     cluster.leader(&[1, 2, 3]);
     recorder.note("all know the new leader");
-    // Its key tells whether it was done; here it is done at the latest.
+    // The idempotency key shows whether it took effect; after this it certainly has.
     for step in [&first, &read] {
         let end = recorder.call(&endpoint, caller, step);
         assert!(matches!(end, End::Done { .. }), "{end:?}");
@@ -252,8 +253,8 @@ fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_
     cluster.stop_and_check(&[1, 2, 3]);
 }
 
-/// Rounds until the time is up, each with its own seed: everything that can go wrong, two things at a time.
-/// `VIVARIUM_BINARY` names another build for the nodes, such as a release.
+/// Runs rounds until the time is up, each with its own seed: all faults, two at a time. `VIVARIUM_BINARY` names another
+/// build for the nodes, such as a release.
 #[test]
 #[ignore = "needs root, and runs as long as VIVARIUM_REALITY_SECONDS says, from seed VIVARIUM_REALITY_SEED: make reality"]
 fn rounds_for_as_long_as_is_asked() {
@@ -281,7 +282,7 @@ fn rounds_for_as_long_as_is_asked() {
     }
 }
 
-/// The checkers reject what real nodes never say: one answer of a real history at a time is altered.
+/// The checkers reject impossible responses: one response of a real history is altered at a time.
 #[test]
 fn one_altered_answer_is_found() {
     let cluster = Cluster::bootstrap(Deployment::new(1, TASKS.schema()));
@@ -293,7 +294,7 @@ fn one_altered_answer_is_found() {
     run.check();
     let found = |what: &str, alter: &dyn Fn(&mut Reply, &mut Option<u64>) -> bool| {
         let mut history = recorder.with_history(|history| History::parse(&history.print())).unwrap();
-        // The last of its kind: nothing else is under way that could explain it.
+        // The last of its kind, so no concurrent call could explain it.
         let changed = history.calls.iter_mut().rev().any(|call| match &mut call.end {
             End::Done { reply, version } if call.key.is_none() => alter(reply, version),
             _ => false,

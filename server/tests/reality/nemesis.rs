@@ -1,4 +1,4 @@
-//! What goes wrong with real nodes, one thing after the other, each in an order and for a time that the seed decides.
+//! Injects faults into real nodes, one at a time. The seed decides their order and duration.
 
 use super::harness::cluster::{Cluster, post, until};
 use super::harness::pause;
@@ -9,13 +9,13 @@ use serde_json::json;
 use std::time::Duration;
 use vivarium_simtests::rng::Rng;
 
-/// A node names its leader in this time or is passed over: it may be paused.
+/// A node that does not report its leader in this time is skipped: it may be paused.
 const VIEW_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// An fsync of the log that lasts until the fault ends.
 const STALL: FsyncDelay = FsyncDelay { log_ms: 600_000, store_ms: 0 };
 
-/// What goes wrong.
+/// A fault to inject.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
     /// `kill -9`.
@@ -27,9 +27,9 @@ pub enum Fault {
     /// SIGSTOP, and SIGCONT.
     PauseLeader,
     PauseTwo,
-    /// Each is stopped in good order and started again, one after the other.
+    /// A clean rolling restart.
     RestartEach,
-    /// The disk below it is full, and then it is not.
+    /// The leader's disk is filled, then freed.
     FillLeader,
     FillOne,
     /// All packets to and from the leader are dropped.
@@ -55,7 +55,7 @@ pub enum Fault {
     IdleConnections,
     /// A node restarts without its store.
     WipeStore,
-    /// A node restarts without its log, its store, and the file that says that it had them.
+    /// A node restarts without its log, its store, and the marker file that records them.
     WipeLog,
     /// A follower restarts from an older copy of its folder.
     RestoreOlderCopy,
@@ -63,7 +63,7 @@ pub enum Fault {
     Unmount,
 }
 
-/// What happens to processes.
+/// Process faults.
 pub const PROCESSES: [Fault; 7] = [
     Fault::KillLeader,
     Fault::KillOne,
@@ -73,12 +73,12 @@ pub const PROCESSES: [Fault; 7] = [
     Fault::PauseTwo,
     Fault::RestartEach,
 ];
-/// What happens to disks and processes: a node of a full disk has to be started again.
+/// Disk and process faults: a node with a full disk must be restarted.
 pub const DISKS_AND_PROCESSES: [Fault; 9] = {
     let [one, two, three, four, five, six, seven] = PROCESSES;
     [one, two, three, four, five, six, seven, Fault::FillLeader, Fault::FillOne]
 };
-/// What happens between machines.
+/// Network faults.
 pub const NETWORKS: [Fault; 6] = [
     Fault::IsolateLeader,
     Fault::IsolateFollower,
@@ -94,7 +94,7 @@ pub const RESOURCES: [Fault; 5] =
 /// Faults of one data folder at a time.
 pub const FOLDERS: [Fault; 4] = [Fault::WipeStore, Fault::WipeLog, Fault::RestoreOlderCopy, Fault::Unmount];
 
-/// All of these once, in the order of the seed.
+/// Injects each fault once, in an order that the seed decides.
 pub fn inject(cluster: &Cluster, recorder: &Recorder, faults: &[Fault], rng: &mut Rng) {
     let mut left = faults.to_vec();
     while !left.is_empty() {
@@ -107,7 +107,7 @@ pub fn inject(cluster: &Cluster, recorder: &Recorder, faults: &[Fault], rng: &mu
     }
 }
 
-/// The first machine whose node takes itself for the leader.
+/// The first machine whose node believes that it is the leader.
 fn leader(cluster: &Cluster) -> Option<usize> {
     cluster.members().into_iter().find_map(|node| {
         let body = json!({ "query": "{ cluster { node leader } }" });
@@ -223,7 +223,7 @@ impl Injector<'_> {
         disk.fill();
         pause(duration);
         disk.empty();
-        // One that had nothing to write meanwhile goes on.
+        // A node that had nothing to write meanwhile keeps running.
         let ended = until("it ends or goes on", || {
             let ended = self.cluster.has_ended(node);
             (ended || self.cluster.is_ready(node)).then_some(ended)

@@ -1,4 +1,4 @@
-//! What clients of real nodes asked and were answered: the same history as the simulator keeps, in real time.
+//! Records the requests and responses of real clients: the same history as the simulator's, in real time.
 //!
 //! A call begins before its first byte is sent and ends after its last one has come.
 
@@ -15,14 +15,14 @@ use vivarium_simtests::check::Violation;
 use vivarium_simtests::history::{End, Expectations, History, Moment};
 use vivarium_simtests::workload::{Action, ReadOptions, Reply, Step};
 
-/// All calls of a run, and what went wrong with its nodes meanwhile.
+/// All calls of a run, and the faults of its nodes meanwhile.
 pub struct Recorder {
     name: String,
     since: Instant,
     inner: Mutex<Inner>,
     /// Clients begin no more steps.
     stopping: AtomicBool,
-    /// Clients give up what they do: the run has failed.
+    /// Clients abandon their calls: the run has failed.
     lost: AtomicBool,
 }
 
@@ -43,7 +43,7 @@ pub struct Caller {
 }
 
 impl Recorder {
-    /// `name` says which run this is, where its history is kept.
+    /// `name` identifies the run when its history is saved.
     pub fn new(name: &str) -> Recorder {
         let (stopping, lost) = (AtomicBool::new(false), AtomicBool::new(false));
         Recorder { name: name.to_owned(), since: Instant::now(), inner: Mutex::default(), stopping, lost }
@@ -81,24 +81,24 @@ impl Recorder {
         self.check_log(node, &message);
     }
 
-    /// How many calls were done until now.
+    /// The number of successful calls so far.
     pub fn done(&self) -> u64 {
         self.with_history(|history| history.answered())
     }
 
-    /// What all answers until now make certain.
+    /// The expectations that follow from all responses so far.
     pub fn known(&self) -> Expectations {
         self.with_history(|history| history.known(u64::MAX))
     }
 
-    /// Notes what happens to the nodes.
+    /// Records an event of the nodes.
     pub fn note(&self, message: &str) {
         let line = format!("{:>6} ms  {message}", self.since.elapsed().as_millis());
         println!("{line}");
         self.inner().events.push(line);
     }
 
-    /// What an answer proved by itself to be wrong.
+    /// A violation that a single response proves.
     pub fn violation(&self) -> Option<Violation> {
         self.inner().violation.clone()
     }
@@ -119,7 +119,7 @@ impl Recorder {
         self.lost.load(Ordering::Relaxed)
     }
 
-    /// Makes one call and notes it. How it ended.
+    /// Makes and records one call, and returns its outcome.
     pub fn call(&self, endpoint: &Endpoint, caller: Caller, step: &Step) -> End {
         let begun = self.moment();
         let Step { action, key, .. } = step;
@@ -145,7 +145,7 @@ impl Recorder {
         meaning.end
     }
 
-    /// Keeps the history for `vivarium-sim check`, and the events beside it.
+    /// Saves the history for `vivarium-sim check`, with the events beside it.
     pub fn keep(&self) -> PathBuf {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
         let path = folder.join(format!("reality-{}.jsonl", self.name));
@@ -156,7 +156,7 @@ impl Recorder {
     }
 }
 
-/// Keeps the history of a run that fails in whatever way, and lets its clients go.
+/// Saves the history of a run that fails in any way, and stops its clients.
 pub struct HistoryGuard<'a>(pub &'a Recorder);
 
 impl Drop for HistoryGuard<'_> {
@@ -169,11 +169,11 @@ impl Drop for HistoryGuard<'_> {
     }
 }
 
-/// Why there is no answer.
+/// Why a call has no valid response.
 enum CallError {
-    /// None came, or not all of it.
+    /// The response is missing or incomplete.
     NoResponse(String),
-    /// It came, and is none.
+    /// The response is malformed.
     Malformed(String),
 }
 

@@ -1,4 +1,4 @@
-//! One run: real nodes, clients that work, something that goes wrong; then quiet, an audit of every node, the checkers.
+//! One run: real nodes, working clients and faults; then recovery, an audit of every node, and the checkers.
 
 use super::client::Client;
 use super::harness::cluster::{Cluster, post, until};
@@ -18,7 +18,7 @@ use vivarium_simtests::workload::{Action, Step, Workload};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Writes, and reads after them, that each node of a healed cluster must answer.
 const PROBES: usize = 3;
-/// Fewer calls that were done prove nothing.
+/// A run with fewer successful calls proves nothing.
 pub const DONE_MIN: u64 = 20;
 
 /// About as long as one round of faults takes.
@@ -30,7 +30,7 @@ pub struct Load {
     pub name: &'static str,
     pub workloads: &'static [Workload],
     pub clients: u64,
-    /// Of each client. The audit reads everything in one page of each collection, which they never fill.
+    /// Steps per client. The audit reads each collection in one page, which the clients never fill.
     pub steps: u64,
     /// The time over which a client spreads its steps.
     pub span: Duration,
@@ -72,12 +72,12 @@ impl Load {
         self.workloads[0].schema()
     }
 
-    /// Each client's number, the word before its keys, and its steps.
+    /// Each client's number, key prefix and steps.
     fn draw(self, seed: u64) -> Vec<(u64, String, Vec<Step>)> {
         let clients = self.workloads.iter().flat_map(|workload| (1..=self.clients).map(move |nth| (*workload, nth)));
         let client = |(number, (workload, nth)): (u64, (Workload, u64))| {
             let word = workload.word();
-            // Alone it keeps its keys, by which its checker may know what followed what.
+            // A single workload keeps its keys unprefixed, because its checker may derive the order from them.
             let prefix = if self.workloads.len() > 1 { format!("{word}-") } else { String::new() };
             let mut rng = Rng::stream(seed, &format!("workload/{word}/c{nth}"));
             (number, prefix, workload.draw(nth, self.steps, &mut rng))
@@ -92,12 +92,12 @@ pub struct Run<'a> {
     pub recorder: &'a Recorder,
     pub load: Load,
     pub seed: u64,
-    /// Whether nodes may say that they are in trouble of their own.
+    /// Whether nodes may report disk failures.
     pub disk: Disk,
 }
 
 impl Run<'_> {
-    /// Clients work while `act` does what it does; then all their calls end.
+    /// Runs the clients while `act` runs, then waits for their calls to end.
     pub fn during(&self, act: impl FnOnce()) {
         let clients = self.load.draw(self.seed);
         let places = (self.cluster.deployment.nodes + self.cluster.deployment.spares) as u64;
@@ -108,7 +108,7 @@ impl Run<'_> {
                 let client = Client { cluster, recorder, number, prefix, client_policy, disk };
                 scope.spawn(move || client.run(&steps, self.load.span));
             }
-            // Also when it panics, or the clients would go on.
+            // Stop the clients on a panic too.
             let _end = HistoryGuard(self.recorder);
             act();
         });
@@ -154,7 +154,7 @@ impl Run<'_> {
         });
     }
 
-    /// Every acknowledged write is there, through every node, and each index says what the documents say.
+    /// Asserts that every node returns every acknowledged write, and that each index matches the documents.
     pub fn audit(&self) {
         for node in self.cluster.members() {
             let audited = self.audit_node(node);
@@ -196,7 +196,7 @@ impl Run<'_> {
         Ok((version, state))
     }
 
-    /// Sends a mutation that had no answer again, under its key, until it has one.
+    /// Retries an unanswered mutation under its key until it gets a response.
     fn repeat(&self, node: usize, key: &str, action: &Action) -> End {
         let step = Step::at_once(Some(key.to_owned()), action.clone());
         let caller = Caller { client: 0, patience: TIMEOUT, disk: Disk::Sound };
@@ -206,7 +206,7 @@ impl Run<'_> {
         })
     }
 
-    /// Every response is what the model says, in some order that keeps real time.
+    /// Checks that the responses match the model in some order consistent with real time.
     pub fn check(&self) {
         let found = self.recorder.violation().map_or_else(|| self.recorder.with_history(|history| check(history)), Err);
         found.unwrap_or_else(|violation| panic!("{violation}"));
@@ -216,7 +216,7 @@ impl Run<'_> {
     }
 }
 
-/// Checks a history with all that the simulator's are checked with.
+/// Runs all of the simulator's checkers on a history.
 pub fn check(history: &History) -> Result<(), Violation> {
     oracles::check(history).map_err(|found| oracles::with_black_box_findings(found, history))
 }

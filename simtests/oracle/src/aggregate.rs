@@ -6,7 +6,7 @@ use crate::scalar::{self, Comparable, Scalar};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 
-/// Stands in an expected response for a result that overflows its type: the database returns null and an error there.
+/// Placeholder in an expected response for a result that overflows its type: the database returns null and an error.
 pub const OVERFLOW: &str = "\u{2}overflow";
 
 /// The non-null values of one field in a set of records.

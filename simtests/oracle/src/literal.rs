@@ -39,7 +39,7 @@ impl Literal {
         Literal::Object(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
     }
 
-    /// True where a text, a list or an object in it is empty.
+    /// True if it contains an empty text, list or object.
     pub fn has_empty(&self) -> bool {
         match self {
             Literal::Text(text) => text.is_empty(),
@@ -50,7 +50,7 @@ impl Literal {
         }
     }
 
-    /// As it stands in the variables of a request.
+    /// The value as JSON, for the variables of a request.
     pub fn json(&self) -> Json {
         match self {
             Literal::Null => Json::Null,
@@ -65,7 +65,7 @@ impl Literal {
         }
     }
 
-    /// As it stands in the text of an operation, without variables.
+    /// The value as a GraphQL literal, without variables.
     pub fn graphql(&self) -> String {
         match self {
             Literal::Null => "null".to_owned(),

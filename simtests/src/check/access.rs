@@ -18,7 +18,7 @@ pub const REVOCATION_LAG_MAX: Duration = Duration::from_secs(10);
 /// # Errors
 /// The first violation.
 pub fn check(history: &History) -> Result<(), Violation> {
-    // Forced recovery takes acknowledgements back, and nothing is known of such a grant.
+    // Forced recovery revokes acknowledgements, so nothing is known about such a grant.
     let issued: BTreeSet<String> = history.grants().map(|grant| grant.name).collect();
     let mut revocations: BTreeMap<&str, Vec<&Call>> = issued.iter().map(|name| (name.as_str(), Vec::new())).collect();
     for call in &history.calls {

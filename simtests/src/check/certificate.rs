@@ -1,7 +1,7 @@
 //! The certificate replay: every answer names its version, so the whole run is replayed in that order on the model.
 //!
-//! Sound and complete for this workload: a run passes if and only if it is serializable in version order, and each answer is
-//! as fresh as it asked to be; strictly serializable when all reads are strong.
+//! Sound and complete for this workload: a run passes if and only if it is serializable in version order, and each
+//! response is as fresh as requested; strictly serializable when all reads are strong.
 
 use super::model::State;
 use super::{Violation, real_time, schema_model};
@@ -25,7 +25,7 @@ impl Replay {
     /// Runs committed mutations in the order of their versions.
     ///
     /// # Errors
-    /// When the model refuses one: then it should not have been committed.
+    /// If the model rejects one, which means that it should not have committed.
     pub fn run<'a>(committed: impl Iterator<Item = (u64, &'a Action)>) -> Result<Replay, Violation> {
         let mut state = State::default();
         let mut states = vec![(0, state.clone())];
@@ -148,7 +148,8 @@ fn check_commit(call: &Call, data: &Value, version: u64) -> Result<(), Violation
     Ok(())
 }
 
-/// When each key was first sent: a mutation takes effect then at the earliest, also when only a repetition was answered.
+/// When each key was first sent: the earliest time that its mutation can take effect, even if only a retry was
+/// answered.
 fn first_sent(history: &History) -> BTreeMap<&str, u64> {
     let mut first: BTreeMap<&str, u64> = BTreeMap::new();
     for call in &history.calls {
@@ -160,7 +161,7 @@ fn first_sent(history: &History) -> BTreeMap<&str, u64> {
     first
 }
 
-/// A refusal must be right at some version that was current while the call was open.
+/// A rejection must be correct at some version that was current while the call was open.
 fn check_refusal(
     replay: &Replay,
     (history, first_sent): (&History, &BTreeMap<&str, u64>),

@@ -1,4 +1,4 @@
-//! The certificate replay accepts a right history and names what is wrong with others.
+//! The certificate replay accepts a correct history and classifies the violation in others.
 
 use super::*;
 use crate::history::Moment;
@@ -125,7 +125,7 @@ mod schemas {
             ]
         };
         assert_eq!(class(calls(21)), "wrongly-accepted");
-        // At its version it was right; only it is stale.
+        // The read is correct for its version, but stale.
         assert_eq!(class(calls(15)), "stale");
         let mut calls = calls(0);
         calls[2].2 = refused("BAD_USER_INPUT");

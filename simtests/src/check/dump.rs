@@ -11,7 +11,7 @@ use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Reads all collections of the mixed workload in one operation. `first` is above what the workload ever makes.
+/// Reads all collections of the mixed workload in one operation. `first` exceeds what the workload ever creates.
 const DOCUMENT: &str = "query {
   items(first: 100) { totalCount nodes {
     tag kind rank note price marks size { width height } box { tag }
@@ -42,12 +42,12 @@ fn names<C: FromIterator<String>>(connection: &Value, name: &str) -> Result<C, S
     nodes(connection)?.iter().map(|node| text(&node[name])).collect()
 }
 
-/// The document that reads everything that a workload works on, under the schema that it begins with.
+/// The document that reads all of a workload's data, under its initial schema.
 pub fn document(workload: Workload) -> Cow<'static, str> {
     document_under(workload, workload.schema())
 }
 
-/// As [`document`], under the schema that is declared by now.
+/// As [`document`], under the current schema.
 pub fn document_under(workload: Workload, sdl: &str) -> Cow<'static, str> {
     match workload {
         Workload::Mixed => Cow::Borrowed(DOCUMENT),
@@ -61,7 +61,7 @@ pub fn document_under(workload: Workload, sdl: &str) -> Cow<'static, str> {
 /// The `data` of [`document`] as a state.
 ///
 /// # Errors
-/// When the two sides of a relation disagree, or something is there twice.
+/// If the two sides of a relation disagree, or a record is duplicated.
 pub fn state(data: &Value) -> Result<State, String> {
     let mut state = State::default();
     if data.get("allNotes").is_some() {

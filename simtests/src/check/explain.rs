@@ -9,9 +9,9 @@ use serde::Serialize;
 pub struct Explanation {
     /// The checker that found it.
     pub checker: String,
-    /// What kind it is.
+    /// The class of the violation.
     pub class: String,
-    /// In sentences.
+    /// The explanation, in sentences.
     pub words: Vec<String>,
     /// The calls involved, numbered in invocation order.
     pub calls: Vec<u64>,
@@ -39,7 +39,7 @@ impl From<Violation> for Explanation {
     }
 }
 
-/// All that the checkers of histories find.
+/// The findings of all history checkers.
 pub fn explain(history: &History) -> Vec<Explanation> {
     let certificate = if history.is_black_box() { None } else { certificate::check(history).err() };
     let mut found: Vec<Explanation> = certificate.into_iter().map(Explanation::from).collect();

@@ -20,7 +20,7 @@ pub struct IsolatedNode {
     pub generation: u64,
     /// Its term.
     pub term: u64,
-    /// It says that it leads.
+    /// It reports itself as leader.
     pub leads: bool,
 }
 

@@ -66,9 +66,9 @@ pub const CHECKERS: [&str; 26] = [
 pub struct Violation {
     /// One of [`CHECKERS`], or `harness` or `workload` for a defect of the simulator.
     pub checker: String,
-    /// What kind it is.
+    /// The class of the violation.
     pub class: String,
-    /// In words.
+    /// A description for humans.
     pub detail: String,
     /// The calls involved, numbered in invocation order; empty if no particular call is at fault.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -81,7 +81,7 @@ impl Violation {
         Violation { checker: checker.into(), class: class.into(), detail: detail.into(), about: Vec::new() }
     }
 
-    /// The same, and which calls it is about.
+    /// Attaches the calls involved.
     #[must_use]
     pub fn about<'a>(self, calls: impl IntoIterator<Item = &'a Call>) -> Violation {
         Violation { about: calls.into_iter().map(|call| call.begun.order).collect(), ..self }

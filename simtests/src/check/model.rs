@@ -56,11 +56,11 @@ pub struct State {
     pub schema: SchemaState,
     /// Of the workloads over notes.
     pub notes: NoteState,
-    /// In their place, in a state that was read from a node: the response.
+    /// Replaces `notes` in a state that was read from a node: the raw response.
     pub note_dump: Option<Value>,
 }
 
-/// What an operation should be answered.
+/// The expected response to an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
     /// Its `data` without server-generated values: `commit` and ticket numbers.
@@ -84,7 +84,7 @@ impl Answer {
     /// Compares a response's `data` with this expectation.
     ///
     /// # Errors
-    /// It, in words.
+    /// A description of the difference.
     pub fn check(&self, action: &Action, data: &Value) -> Result<(), String> {
         let expected = match (self, action) {
             (Answer::Parts(parts), Action::Rows(operation)) => return Expected::check_all(operation, parts, data),
@@ -125,10 +125,10 @@ fn comparable(action: &Action, data: &Value) -> Value {
 }
 
 impl State {
-    /// Does one operation, committed at a version if it writes.
+    /// Executes one operation, committed at `version` if it writes.
     ///
     /// # Errors
-    /// [`Refusal`]; the state is then as it was.
+    /// [`Refusal`]; the state is then unchanged.
     pub fn run(&mut self, action: &Action, version: u64) -> Result<Answer, Refusal> {
         match action {
             Action::Task(task) => {

@@ -14,7 +14,7 @@ const NEVER: [&str; 2] = ["harness", "workload"];
 #[derive(Default)]
 struct Muted {
     checkers: BTreeSet<String>,
-    /// What each of them found first.
+    /// The first finding of each muted checker.
     noted: BTreeMap<String, Violation>,
 }
 
@@ -44,10 +44,10 @@ impl Muted {
     }
 }
 
-/// Lets the run go on over what a muted checker found. True when there was nothing.
+/// Lets the run continue past a muted checker's finding. Returns true if there was no finding.
 ///
 /// # Errors
-/// What a checker found that is not muted.
+/// The finding of a checker that is not muted.
 pub fn unless_muted(checked: Result<(), Violation>) -> Result<bool, Violation> {
     match checked {
         Ok(()) => Ok(true),
@@ -56,7 +56,7 @@ pub fn unless_muted(checked: Result<(), Violation>) -> Result<bool, Violation> {
     }
 }
 
-/// What muted checkers found, each its first.
+/// The first finding of each muted checker.
 pub fn noted() -> Vec<Violation> {
     let guard = MUTED.lock().unwrap_or_else(PoisonError::into_inner);
     guard.as_ref().map(|muted| muted.noted.values().cloned().collect()).unwrap_or_default()

@@ -13,11 +13,10 @@ use std::collections::BTreeMap;
 /// The step limit of the linearizability search for one register.
 const LINEAR_STEPS_MAX: u64 = 2_000_000;
 
-/// Checks a history with everything that there is: the certificate, where versions are known, and the others, where they
-/// apply.
+/// Checks a history with all checkers: the certificate if versions are known, and the others where they apply.
 ///
 /// # Errors
-/// What the certificate found, else what another found.
+/// The certificate's finding, or else that of another checker.
 pub fn check(history: &History) -> Result<(), Violation> {
     if !history.is_black_box() {
         let replayed = certificate::check(history);
@@ -38,7 +37,7 @@ pub fn with_black_box_findings(found: Violation, history: &History) -> Violation
     Violation { detail: found.detail + &others, ..found }
 }
 
-/// What each checker finds that does not trust versions.
+/// The findings of the checkers that do not trust versions.
 pub fn black_box_violations(history: &History) -> Vec<Violation> {
     let tasks = tasks(history);
     let all = [check_lists(&tasks), check_registers(history, &tasks), check_accounts(&tasks), check_set(&tasks)];
@@ -84,9 +83,9 @@ pub(super) struct Invocation<'h, T> {
 
 /// How an operation ended.
 pub(super) enum Completion<'h> {
-    /// Answered so, at this moment.
+    /// Succeeded at this moment, with this response.
     Done(u64, &'h serde_json::Value, Option<u64>),
-    /// Surely not done.
+    /// Definitely not applied.
     Refused,
     /// The outcome is unknown.
     Unknown,
@@ -234,7 +233,7 @@ fn missed_swap(call: &Call) -> Option<(String, linear::Operation)> {
     unmet.then(|| (name.clone(), miss))
 }
 
-/// Every read of all accounts has one sum, once all are open.
+/// Once all accounts are open, every read of all of them has the same total.
 fn check_accounts(operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
     let mut opened: BTreeMap<&str, (i64, u64)> = BTreeMap::new();
     for operation in operations {

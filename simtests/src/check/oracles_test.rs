@@ -1,4 +1,4 @@
-//! Each of the checkers sees what only it is for, through calls and answers as the simulator keeps them.
+//! Each checker detects its own kind of violation, in calls and responses as the simulator records them.
 
 use super::*;
 use crate::workload::Reply;
@@ -152,7 +152,7 @@ fn a_set_only_grows() {
     assert!(found(with(&[])).contains("set (lost)"));
     assert!(found(with(&[7, 9])).contains("set (unheard-of)"));
     assert!(found(with(&[7, 7])).contains("set (twice)"));
-    // The certificate holds a call without an answer for one that was not done, until its repetition is answered.
+    // The certificate treats an unanswered call as not applied until its retry is answered.
     assert!(check_set(&operations(&history(with(&[7, 8])), task)).is_ok());
 }
 

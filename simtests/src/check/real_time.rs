@@ -44,7 +44,7 @@ fn done(history: &History) -> impl Iterator<Item = (&Call, u64)> {
 /// Checks each response against the writes acknowledged before its invocation.
 ///
 /// # Errors
-/// An answer that is older than it may be.
+/// A response that is staler than allowed.
 pub fn check(history: &History) -> Result<(), Violation> {
     let ended = || done(history).filter_map(|(call, version)| Some((call.ended?, version, call)));
     let in_order = Acknowledged::new(ended().map(|(at, version, call)| (at.order, version, call)));
@@ -147,7 +147,7 @@ mod tests {
 
     const STRONG: ReadOptions = ReadOptions { stale: false, bound_ms: None, at_least: None };
 
-    /// What becomes of a read of version 10, 100 ms after 20 was acknowledged.
+    /// The verdict on a read of version 10, 100 ms after 20 was acknowledged.
     fn late(read: ReadOptions) -> String {
         class(&[(Some("a"), STRONG, [0, 1], 10), (Some("b"), STRONG, [2, 100], 20), (None, read, [200, 300], 10)])
     }

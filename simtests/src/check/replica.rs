@@ -8,7 +8,7 @@ use vivarium_storage::runtime::now;
 use vivarium_storage::{KeyRange, Space};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// No key begins with so many of the greatest byte.
+/// Greater than every key.
 const GREATEST_KEY: [u8; 64] = [0xFF; 64];
 const SPACES: [Space; 4] = [Space::Meta, Space::Document, Space::Index, Space::KeyValue];
 
@@ -21,10 +21,10 @@ pub struct Dump {
 }
 
 impl Dump {
-    /// Everything that a node holds now.
+    /// Dumps the node's current contents.
     ///
     /// # Errors
-    /// Those of reading.
+    /// If a read fails.
     pub async fn of(node: &Node) -> Result<Dump> {
         let mut transaction = node.begin(Consistency::Stale, now()).await?;
         transaction.read_only();
@@ -50,7 +50,7 @@ impl Dump {
     }
 }
 
-/// Compares what nodes hold that are at the same version.
+/// Compares the contents of nodes that are at the same version.
 ///
 /// # Errors
 /// The first cell that two of them do not agree on.

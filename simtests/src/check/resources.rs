@@ -6,9 +6,9 @@
 use super::Violation;
 use vivarium_consensus::QueueDepths;
 
-/// Tasks of a node at rest, the harness's own included: 7 to 18 were measured, with up to five nodes.
+/// Tasks of an idle node, including the harness's own: 7 to 18 were measured, with up to five nodes.
 const TASKS_MAX: usize = 40;
-/// Open files without a name, such as tables that were merged away and that a snapshot still reads: none was measured.
+/// Open but unlinked files, such as compacted tables that a snapshot still reads: none was measured.
 const NAMELESS_FILES_MAX: usize = 2;
 /// Handles of one file: one was measured.
 const HANDLES_MAX: usize = 4;
@@ -26,20 +26,20 @@ pub struct ResourceCount {
     pub tasks: usize,
     /// Open files.
     pub files: usize,
-    /// Those whose names are gone.
+    /// Open files that have been unlinked.
     pub nameless_files: usize,
     /// Handles of the file that has most.
     pub handles: usize,
     /// Snapshots of the store.
     pub snapshots: usize,
-    /// What waits.
+    /// The depths of its queues.
     pub queues: QueueDepths,
 }
 
-/// A node at rest holds no more than it needs.
+/// Checks that an idle node holds no more resources than it needs.
 ///
 /// # Errors
-/// What there is too much of.
+/// The resource that exceeds its limit.
 pub fn check(node: &str, resources: &ResourceCount) -> Result<(), Violation> {
     let QueueDepths { requests, readers, commits, waiting, unapplied_bytes, unsent_bytes } = resources.queues;
     let limits = [

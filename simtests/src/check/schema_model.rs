@@ -22,10 +22,10 @@ pub struct Thing {
     pub day: Option<i64>,
 }
 
-/// Everything, and the schema that it is under.
+/// All records, and the current schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SchemaState {
-    /// What holds.
+    /// The current schema revision.
     pub revision: Revision,
     /// By name.
     pub things: BTreeMap<String, Thing>,
@@ -37,7 +37,7 @@ pub struct SchemaState {
 
 const DUPLICATE: Refusal = Refusal(&["UNIQUE_VIOLATION"]);
 const MISSING: Refusal = Refusal(&["NOT_FOUND"]);
-/// Both are wrong with it, and either may be said.
+/// Both errors apply, and either may be reported.
 const DUPLICATE_OR_MISSING: Refusal = Refusal(&["UNIQUE_VIOLATION", "NOT_FOUND"]);
 /// The operation's document or variables use something that the schema lacks.
 const UNKNOWN: Refusal = Refusal(&["GRAPHQL_VALIDATION_FAILED", "BAD_USER_INPUT"]);
@@ -79,10 +79,10 @@ impl SchemaState {
         Ok(state)
     }
 
-    /// Does one task. The answer is its `data` without commits.
+    /// Executes one task, and returns its `data` without commits.
     ///
     /// # Errors
-    /// [`Refusal`]; the state is then of no use.
+    /// [`Refusal`]; the state must then be discarded.
     pub fn run(&mut self, task: &Task) -> Result<Value, Refusal> {
         if task.needs().iter().any(|(feature, wanted)| self.revision.has(*feature) != *wanted) {
             return Err(UNKNOWN);
@@ -167,7 +167,7 @@ impl SchemaState {
         self.put((name, said), changed(&Thing::default(), said))
     }
 
-    /// True when a thing is to be related to one that is not there. Links are made when it is there itself, a reference before.
+    /// True if a thing is to be related to a missing one. Links are made after the thing exists, a reference before.
     fn misses_relatives(&self, name: &str, said: &ThingInput) -> bool {
         let is_there =
             |other: &String| self.things.contains_key(other) || other == name && self.revision.has(Feature::Several);
@@ -312,8 +312,8 @@ fn number(value: &Value) -> Option<Option<i64>> {
     }
 }
 
-/// Features whose coming or going may refuse a write with this code, because others are not to see yet what is made true of
-/// all things.
+/// Features whose addition or removal may reject a write with this code: their constraint is enforced during the
+/// backfill, before clients can see it.
 pub fn refused_for(task: &Task, code: &str) -> Vec<Feature> {
     let (Task::Create { said, .. } | Task::Change { said, .. } | Task::Both { said, .. }) = task else {
         return Vec::new();

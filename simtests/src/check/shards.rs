@@ -26,7 +26,7 @@ impl StoreDump {
     /// What the node's own store has now.
     ///
     /// # Errors
-    /// Those of reading.
+    /// If a read fails.
     pub fn of(node: &Node) -> Result<StoreDump> {
         let (snapshot, mut shards) = (node.store()?.snapshot(), BTreeMap::<Shard, Cells>::new());
         for space in SHARDED_SPACES {
@@ -92,7 +92,7 @@ pub fn check_placement(status: &ShardStatus) -> std::result::Result<(), Violatio
 /// Exports all shards through a node, and compares the cells with those that a transaction reads at the same version.
 ///
 /// # Errors
-/// Those of reading; inside, the first difference.
+/// The outer error if a read fails; the inner one is the first difference.
 pub async fn check_export(node: &Node) -> Result<std::result::Result<(), Violation>> {
     // Nothing suspends between the two, so both have the same snapshot.
     let mut transaction = node.begin(Consistency::Stale, now()).await?;

@@ -4,7 +4,7 @@ use super::Violation;
 use std::collections::BTreeMap;
 use vivarium_consensus::{Role, Status};
 
-/// All that was seen of a run.
+/// The statuses observed so far in a run.
 #[derive(Clone, Debug, Default)]
 pub struct StatusChecker {
     /// The leader of each term.
@@ -19,7 +19,7 @@ impl StatusChecker {
     /// Observes the status of a node in one boot.
     ///
     /// # Errors
-    /// What cannot be.
+    /// The violated invariant.
     pub fn observe(&mut self, generation: u64, status: &Status) -> Result<(), Violation> {
         let node = status.node;
         let wrong = |class: &str, detail: String| Err(Violation::new("raft", class, detail));

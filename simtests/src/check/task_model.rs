@@ -26,7 +26,7 @@ const UNMET: Refusal = Refusal(&["PRECONDITION_FAILED"]);
 /// A missing record or a failed precondition: a transaction reports the first that it encounters.
 const EITHER: Refusal = Refusal(&["NOT_FOUND", "PRECONDITION_FAILED"]);
 
-/// Reads all of it in one operation. `first` is above what the workloads ever make.
+/// Reads all of it in one operation. `first` exceeds what the workloads ever create.
 pub fn document() -> String {
     format!(
         "query {{ gates(first: 10) {{ nodes {{ name }} }} entries(first: 1000) {{ {ENTRIES} }} \
@@ -68,10 +68,10 @@ impl TaskState {
         Ok(state)
     }
 
-    /// Does one task. The answer is its `data` without commits; of a transaction, the lists that it read.
+    /// Executes one task, and returns its `data` without commits; for a transaction, the lists that it read.
     ///
     /// # Errors
-    /// [`Refusal`]; the state is then of no use.
+    /// [`Refusal`]; the state must then be discarded.
     pub fn run(&mut self, task: &Task) -> Result<Value, Refusal> {
         Ok(match task {
             Task::OpenGate => {

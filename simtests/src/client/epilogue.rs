@@ -55,7 +55,7 @@ impl Epilogue {
         })
     }
 
-    /// Whether the supervisor is to restart the nodes [`AGE_MICROS`] later, and go on with `churn` and `revisit`.
+    /// Whether the supervisor should restart the nodes [`AGE_MICROS`] later, and continue with `churn` and `revisit`.
     pub fn ages(&self) -> bool {
         matches!(self.workload, Workload::Stream | Workload::Past) && !self.commits.is_empty()
     }
@@ -124,7 +124,7 @@ impl Epilogue {
         Ok(())
     }
 
-    /// Waits until every subscriber has recorded that it is sent nothing more.
+    /// Waits until every subscriber has recorded that it receives no more messages.
     async fn await_silence(&mut self) -> Result<(), Violation> {
         let shared = self.client.shared.clone();
         let count = shared.inner().subscribers.tasks.len();

@@ -1,6 +1,7 @@
-//! A client on a machine of its own: does its steps, keeps its idempotency keys, tries again as the documentation says.
+//! A client on its own machine: runs its steps, keeps its idempotency keys, and retries as the documentation
+//! recommends.
 //!
-//! An answer counts only when the power was still on as it arrived.
+//! A response counts only if the node's power was still on when it arrived.
 
 mod epilogue;
 mod resolve;
@@ -27,13 +28,13 @@ use subscriber::{Subscriber, Subscribers};
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::sometimes;
 
-/// How soon a client looks again whether a node is back; then less and less often.
+/// The initial delay before a client checks again whether a node is back. It backs off from there.
 const RECONNECT_DELAY: Duration = Duration::from_millis(1);
-/// How seldom at most.
+/// The maximum reconnect delay.
 const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(32);
-/// How long a request is waited for that no client waits for.
+/// The timeout of a request that no client waits for.
 const DETACHED_TIME_MAX: Duration = Duration::from_secs(40);
-/// How long a client waits for a declaration: longer than a node tries.
+/// How long a client waits for a schema declaration: longer than a node's own timeout.
 const DECLARE_TIME_MAX: Duration = Duration::from_secs(50);
 /// Pages of one walk: more than the workload ever fills.
 const PAGES_MAX: usize = 30;
@@ -52,9 +53,9 @@ struct Inner {
     violation: Option<Violation>,
     finished: usize,
     network: ClientNetwork,
-    /// Requests that are under way and that no client waits for.
+    /// In-flight requests that no client waits for.
     detached_requests: usize,
-    /// Wall clocks jump: a snapshot may be older than what is kept from one call to the next.
+    /// Wall clocks jump, so a snapshot may expire between two calls.
     snapshots_age: bool,
     subscribers: Subscribers,
 }
@@ -69,12 +70,12 @@ impl Shared {
         act(&mut self.inner().history)
     }
 
-    /// Now, as the history counts.
+    /// The current moment of the history.
     pub fn moment(&self) -> Moment {
         self.inner().history.moment(interpose::stamp(), trace::micros())
     }
 
-    /// Lets clients in to a machine, or (with `None`) keeps them out.
+    /// Opens a machine to clients or, with `None`, closes it to them.
     pub fn set_handle(&self, machine: usize, handle: Option<NodeHandle>) {
         let handles = &mut self.inner().handles;
         match handle {
@@ -83,7 +84,7 @@ impl Shared {
         };
     }
 
-    /// Notes what an audit was answered when it repeated calls that had no answer, and when it read.
+    /// Records an audit's calls: its retries of unanswered mutations, and its reads.
     pub fn note_audited(&self, handle: &NodeHandle, answered: Answered) {
         for (key, action, reply) in answered {
             let begun = self.moment();
@@ -107,7 +108,7 @@ impl Shared {
         self.inner().detached_requests
     }
 
-    /// Lets a request go its way, whether its client still waits or not.
+    /// Lets a request proceed, whether or not its client still waits.
     fn detach(&self, way: impl Future<Output = ()> + Send + 'static) {
         self.inner().detached_requests += 1;
         let shared = self.clone();
@@ -122,7 +123,7 @@ impl Shared {
         self.inner().finished
     }
 
-    /// What a client found wrong.
+    /// A violation that a client found.
     pub fn violation(&self) -> Option<Violation> {
         self.inner().violation.clone()
     }
@@ -142,7 +143,7 @@ impl Shared {
         });
     }
 
-    /// From now on the versions that answers name are forgotten: only what an outsider sees is checked.
+    /// From now on the versions in responses are discarded, so only externally visible behaviour is checked.
     pub fn forget_versions(&self) {
         sometimes("a run is checked without versions");
         self.with_history(History::forget_versions);
@@ -175,7 +176,7 @@ impl Client {
         Client { shared, number, client_policy: Some(ClientPolicy::new(number, nodes, seed)) }
     }
 
-    /// Does the steps of one client.
+    /// Runs the steps of one client.
     pub async fn run(mut self, steps: Vec<Step>) {
         let begun = Duration::from_micros(trace::micros());
         for mut step in steps {
@@ -192,7 +193,7 @@ impl Client {
             self.shared.with_history(|history| resolve::resolve(&mut step.action, history));
             match step.sent {
                 Sent::Once => self.walk(step).await,
-                // A repetition must be answered as the first one was, whether that answer arrived or not.
+                // A retry must get the same response as the original, whether or not that response arrived.
                 Sent::Again => {
                     if self.call_any(&step).await.is_some() {
                         self.call_any(&step).await;
@@ -209,13 +210,13 @@ impl Client {
         self.shared.inner().finished += 1;
     }
 
-    /// The same client once more, perhaps at another node.
+    /// A second instance of the same client, possibly at another node.
     fn twin(&mut self) -> Client {
         let client_policy = self.client_policy.as_mut().map(ClientPolicy::twin);
         Client { shared: self.shared.clone(), number: self.number, client_policy }
     }
 
-    /// Makes one call and those that follow from its answer: the pages after a page, a write of what was read.
+    /// Makes one call and its follow-ups: the next pages, or a write based on what was read.
     async fn walk(&mut self, mut step: Step) {
         for _ in 0..PAGES_MAX {
             let Some(number) = self.call_any(&step).await else { return };
@@ -232,7 +233,7 @@ impl Client {
 
     /// Makes one call through any serving node. `None` when it definitely had no effect.
     ///
-    /// With several nodes it tries again at another one, under the same key, as long as it does not know.
+    /// With several nodes it retries at another one, under the same key, while the outcome is unknown.
     async fn call_any(&mut self, step: &Step) -> Option<usize> {
         // Stale reads move to a random node, so that they often hit one that is behind.
         if let Some(client_policy) = self.client_policy.as_mut().filter(|_| !step.freshness.is_newest()) {
@@ -242,7 +243,7 @@ impl Client {
             let (at, handle) = self.connect().await;
             let declares = step.action.declares().is_some();
             let fate = match &self.client_policy {
-                // Nothing of it may stray: a declaration that comes late would undo later ones.
+                // Declarations get no network faults: a late one would undo later ones.
                 Some(_) if !declares => self.shared.with_network(|network| network.fate(self.number, at)),
                 _ => CallFate::FAULTLESS,
             };
@@ -295,12 +296,12 @@ impl Client {
     }
 }
 
-/// Makes one call: its number in the history.
+/// Makes one call, and returns its number in the history.
 pub async fn call(shared: &Shared, handle: NodeHandle, client: u64, step: &Step, patience: Option<Duration>) -> usize {
     send(shared, handle, (client, step), patience, CallFate::FAULTLESS).await
 }
 
-/// Brings a request to a node and its answer back. Without an end when one of them is lost.
+/// Delivers a request to a node and its response back. Never completes if either is lost.
 async fn deliver(
     shared: &Shared,
     handle: &NodeHandle,
@@ -376,7 +377,7 @@ async fn send(
     call
 }
 
-/// What an answer means; a wrong one is a violation.
+/// Classifies a response; an incorrect one is a violation.
 fn judge(shared: &Shared, handle: &NodeHandle, action: &Action, reply: Reply) -> End {
     let disk = if handle.expects_errors() { answer::Disk::Faulty } else { answer::Disk::Sound };
     let aged = shared.inner().snapshots_age && answer::is_of_an_old_snapshot(&reply);

@@ -16,13 +16,13 @@ use std::time::Duration;
 const NUMBER: u64 = 1_000_000;
 /// Roughly the disk operations of a small schema change.
 const CHANGES_MAX: u64 = 30;
-/// Before it dies, if its disk does not change so often.
+/// The node dies after this time at the latest, if its disk sees fewer operations.
 const DIES_TIME_MAX: Duration = Duration::from_secs(2);
 /// By then the leader has finished the abandoned change; it waits two seconds for the dead node.
 const FINISHED_TIME_MAX: Duration = Duration::from_secs(20);
 
 impl Cluster {
-    /// Asks a node for a change of the schema, lets it die, and sees that what it began is not left half done.
+    /// Requests a schema change, kills the node, and checks that the change is not left half done.
     pub(super) async fn abandon_schema_change(&mut self) -> Result<(), Violation> {
         if self.plan.knobs.workload != Workload::Schema || self.members.len() < 3 || !self.cluster.is_redundant() {
             return Ok(());

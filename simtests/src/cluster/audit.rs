@@ -10,7 +10,7 @@ use crate::trace;
 use madsim::time::sleep;
 use std::time::Duration;
 
-/// After this what belongs to a request that was answered is gone.
+/// After this time, the resources of answered requests have been released.
 const REST: Duration = Duration::from_secs(1);
 
 impl Cluster {
@@ -39,7 +39,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Nodes of which nothing is asked hold no more than they need.
+    /// Checks that idle nodes hold no more resources than they need.
     pub(super) async fn check_resources(&mut self) -> Result<(), Violation> {
         sleep(REST).await;
         self.poll()?;
@@ -79,7 +79,7 @@ impl Cluster {
         }
     }
 
-    /// The power of all goes at once, and comes back.
+    /// Cuts and restores the power of all machines together.
     pub(super) async fn power_cycle(&mut self) -> Result<(), Violation> {
         for slot in &mut self.slots {
             slot.machine.compare_record()?;

@@ -37,17 +37,17 @@ impl Cluster {
         }
     }
 
-    /// Leaves a minority broken, if the plan says so: the others recover without it. Then it comes back.
+    /// Leaves a minority broken, if the plan says so: the others must recover without it. Then restores it.
     pub(super) async fn run_with_broken_minority(&mut self) -> Result<(), Violation> {
         let Some(broken_minority) = self.cluster.broken_minority.clone() else { return Ok(()) };
-        // A learner that awaits promotion is no part of a majority.
+        // A learner that awaits promotion does not count towards a majority.
         if self.membership.asked > 0 {
             self.recover().await?;
         }
         let topology = self.topology();
         let broken: BTreeSet<usize> = resolve(&broken_minority.broken, &topology).into_iter().collect();
         let others: BTreeSet<usize> = self.members.difference(&broken).copied().collect();
-        // What is damaged is repaired by the others: all of them may be needed.
+        // A damaged disk is repaired from the other nodes, and all of them may be needed.
         if !self.atlas.is_clear() || others.len() <= self.members.len() / 2 || others.len() == self.members.len() {
             return Ok(());
         }
@@ -72,13 +72,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until the nodes of all members are up, know one leader and are all its voters, for no longer than that may
-    /// take.
+    /// Waits, with a timeout, until the nodes of all members are up, agree on a leader and are all voters.
     pub(super) async fn recover(&mut self) -> Result<(), Violation> {
         self.recover_these(&self.members.clone()).await
     }
 
-    /// The same of some of them, while the others may be broken.
+    /// The same for a subset of the members, while the others may be broken.
     async fn recover_these(&mut self, these: &BTreeSet<usize>) -> Result<(), Violation> {
         let since = now();
         loop {

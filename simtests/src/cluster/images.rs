@@ -12,7 +12,7 @@ use crate::timeline;
 use crate::trace;
 
 impl Cluster {
-    /// Starts the cluster from what a power failure of all nodes would have left at many moments, and audits it.
+    /// Restarts and audits the cluster from the disks that a total power failure would have left, at many moments.
     pub(super) async fn audit_images(&mut self) -> Result<(), Violation> {
         self.stats.terms = self.statuses.terms_led();
         let recordings: Vec<_> =
@@ -42,7 +42,7 @@ impl Cluster {
     }
 
     async fn audit_image(&mut self, known: &Expectations) -> Result<(), Violation> {
-        // Another timeline: what was seen in the run says nothing about it.
+        // A different timeline: the run's observations do not apply to it.
         self.statuses = StatusChecker::default();
         self.monitor.forget();
         self.recover().await?;

@@ -20,7 +20,7 @@ use vivarium_storage::runtime::sometimes;
 const SAFETY_TIME_MAX: Duration = Duration::from_secs(120);
 
 impl Cluster {
-    /// Clients work, and whatever the plan says goes wrong.
+    /// Injects the plan's faults while clients work.
     pub(super) async fn inject_faults(&mut self) -> Result<(), Violation> {
         let begun = now();
         timeline::stage("disturbed");
@@ -136,7 +136,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Damages the disk of a node that is up, if the others can bear it. While members come or go they may not.
+    /// Damages the disk of a running node, if the cluster can tolerate it. During a membership change it may not.
     fn rot(&mut self, index: usize, damage: Damage, down: Duration) {
         let bearable = self.slots[index].handle().is_some() && self.is_membership_stable();
         // A founder without `peers` and `started` cannot be told from a new one, see docs/internals/format.md.

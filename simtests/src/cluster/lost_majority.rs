@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::sync::oneshot::error::TryRecvError;
 use vivarium_storage::runtime::sometimes;
 
-/// Nodes that were lost with the majority and are back with what they had.
+/// Nodes that were lost with the majority and have returned with their old data.
 #[derive(Default)]
 pub(super) struct StaleNodes {
     /// Until when, by their indexes.
@@ -27,7 +27,7 @@ pub(super) struct StaleNodes {
 }
 
 impl StaleNodes {
-    /// They have been there for long enough.
+    /// Ends their period as stale nodes.
     pub fn end(&mut self) {
         self.until.values_mut().for_each(|until| *until = Duration::ZERO);
     }
@@ -70,10 +70,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// What the survivor has not is given up, and all that was seen before it.
+    /// Discards the commits that the survivor lacks, and all earlier observations.
     fn begin_epoch(&mut self, survivor: usize) -> Result<(), Violation> {
         let kept = self.monitor.shared_version(&self.slots[survivor].machine.log_on_disk());
-        // Later the answers of the lost are not looked at any more.
+        // The responses of the lost nodes cannot be checked later.
         let found = self.shared.with_history(|history| oracles::black_box_violations(history));
         found.into_iter().try_for_each(|violation| muted_checkers::unless_muted(Err(violation)).map(|_| ()))?;
         let given_up = self.shared.with_history(|history| history.give_up_after(kept));
@@ -88,7 +88,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The operator's command, begun again after a power failure in its middle. Right after it the power goes once more.
+    /// Runs the operator's command, restarting it after a power failure. The power fails once more right after it.
     async fn force_recovery(&mut self, survivor: usize, after_changes: u64) -> Result<(), Violation> {
         let since = now();
         let machine = &mut self.slots[survivor].machine;
@@ -143,7 +143,7 @@ impl Cluster {
         }
     }
 
-    /// Looks at a node that came back; when its time is over, its disk is wiped and its machine joins.
+    /// Checks a node that came back; when its time is over, its disk is wiped and its machine joins.
     pub(super) fn poll_stale_node(&mut self, index: usize) -> Result<(), Violation> {
         let until = self.stale_nodes.until.get(&index).copied().unwrap_or_default();
         if until <= now() {

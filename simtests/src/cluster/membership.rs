@@ -16,9 +16,9 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vivarium_consensus::Token;
 
-/// The most members that the product lets a cluster have as voters.
+/// The product's maximum number of voters.
 const MEMBERS_MAX: usize = 7;
-/// Before something is asked for again.
+/// The delay before a request is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// After healing, every change is done or refused within this time, and removed nodes know of their removal.
 const SETTLE_TIME_MAX: Duration = Duration::from_secs(90);
@@ -30,26 +30,27 @@ pub(super) struct Membership {
     pub token: Option<Token>,
     /// The number that each machine's node had when it was last seen.
     numbers: BTreeMap<usize, u64>,
-    /// Machines whose nodes are on their way in.
+    /// Machines whose nodes are joining.
     joining: BTreeSet<usize>,
     removals: Vec<Removal>,
-    /// Changes that were asked for.
+    /// The number of requested changes.
     pub asked: u64,
 }
 
-/// A node that is to go.
+/// A node that is to be removed.
 struct Removal {
     number: u64,
-    /// Its machine; none when that lost its disk and goes on as another node.
+    /// Its machine; `None` if that lost its disk and continues as another node.
     index: Option<usize>,
     answer: Option<oneshot::Receiver<AdminResult>>,
     ask_again_at: Duration,
-    /// An answer was lost: it may be done already, whatever is said from here on.
+    /// A response was lost, so the removal may have happened, whatever later responses say.
     unsure: bool,
 }
 
 impl Membership {
-    /// A machine will go on as another node, or with another store: what its disk held before is not of this cluster.
+    /// A machine will continue as another node, or with another store: its earlier disk contents do not belong to this
+    /// cluster.
     pub fn expect_another_disk(&mut self) {
         self.asked += 1;
     }
@@ -125,8 +126,8 @@ impl Cluster {
         self.membership.removals.push(removal);
     }
 
-    /// A member's disk is lost. Its machine joins again, and the node that it was is removed. Never more than one at a
-    /// time, and none while others come or go: what only a majority has must stay there.
+    /// Loses a member's disk: its machine joins again, and its old node is removed. Only one at a time, and never
+    /// during a membership change, so that data held by a bare majority survives.
     fn replace(&mut self, target: &Target) -> Result<(), Violation> {
         let topology = self.topology();
         let index = resolve(target, &topology).into_iter().find(|index| self.is_removable(*index));
@@ -173,7 +174,7 @@ impl Cluster {
         }
     }
 
-    /// The handle of a member that serves: another one than `but`, if there is one.
+    /// The handle of a serving member, other than `but` if possible.
     pub(super) fn serving_member(&self, but: Option<usize>) -> Option<crate::node::NodeHandle> {
         let handles = || self.members.iter().filter_map(|index| Some((*index, self.slots[*index].handle()?)));
         let other = handles().find(|(index, _)| Some(*index) != but);
@@ -201,7 +202,7 @@ impl Cluster {
         }
     }
 
-    /// True while it is under way.
+    /// Returns true while the removal is in progress.
     fn poll_removal(&mut self, removal: &mut Removal) -> bool {
         let Some(answer) = removal.answer.as_mut() else {
             if removal.ask_again_at <= now()

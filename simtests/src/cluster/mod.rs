@@ -41,9 +41,9 @@ use vivarium_consensus::{Role, Status};
 
 /// How often the supervisor polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// After healing, so soon there is one leader that all know.
+/// After healing, all nodes agree on one leader within this time.
 const RECOVERY_TIME_MAX: Duration = Duration::from_secs(30);
-/// After this a start, a stop or the rest of the workload hangs.
+/// After this time a start, a stop or the rest of the workload counts as hung.
 const HANG_TIMEOUT: Duration = Duration::from_secs(200);
 
 /// A run of several machines.
@@ -53,7 +53,7 @@ pub struct Cluster {
     shared: Shared,
     /// All machines, the spare ones last.
     slots: Vec<MachineSlot>,
-    /// The places of those whose nodes belong to the cluster, as the harness has arranged it.
+    /// The slots whose nodes belong to the cluster, as the harness has arranged it.
     members: BTreeSet<usize>,
     membership: Membership,
     shard_requests: ShardRequests,
@@ -78,7 +78,7 @@ enum HealStep {
     ClientPartition(u64),
 }
 
-/// Runs a plan below `base`, an empty folder on a tmpfs. The statistics are filled in as far as it came.
+/// Runs a plan below `base`, an empty folder on a tmpfs. The statistics are filled in even if the run fails.
 ///
 /// # Errors
 /// The first violation.
@@ -154,7 +154,7 @@ impl Cluster {
         self.run_with_broken_minority().await?;
         self.recover().await?;
         if self.membership.asked > 0 {
-            // Before that others belonged to it: what its disks held then is not the cluster of today.
+            // The cluster had other members before this point, so earlier disk contents do not represent it.
             self.set_up_at = interpose::stamp();
         }
         self.finish_workload().await?;
@@ -201,7 +201,7 @@ impl Cluster {
         stats
     }
 
-    /// Looks at every machine once: notes what it says, brings back those that are down for long enough.
+    /// Polls every machine once: records its status, and restarts those that have been down long enough.
     fn poll(&mut self) -> Result<(), Violation> {
         let now = now();
         let due: Vec<(Duration, HealStep)> = self.heal_steps.extract_if(.., |(at, _)| *at <= now).collect();

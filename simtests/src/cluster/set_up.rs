@@ -1,4 +1,4 @@
-//! Before anything goes wrong: the first node founds the cluster, the others join, the schema is declared.
+//! Set-up before any fault: the first node founds the cluster, the others join, the schema is declared.
 
 use super::{Cluster, HANG_TIMEOUT, POLL_INTERVAL, now};
 use crate::check::Violation;

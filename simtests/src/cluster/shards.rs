@@ -1,4 +1,4 @@
-//! An operator's work with shards during a run, and the wait until they are at rest.
+//! An operator's shard requests during a run, and the wait until shards stop moving.
 
 use super::{Cluster, now};
 use crate::check::{Violation, muted_checkers, shards};
@@ -14,7 +14,7 @@ use vivarium_consensus::{Moves, ShardStatus};
 const SETTLE_TIME_MAX: Duration = Duration::from_secs(120);
 const STATUS_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The operator's requests that are under way.
+/// The operator's requests that are in progress.
 #[derive(Default)]
 pub(super) struct ShardRequests(Vec<JoinHandle<Result<(), Violation>>>);
 
@@ -126,7 +126,7 @@ impl Cluster {
             && status.nodes.iter().all(|node| node.report.is_some())
     }
 
-    /// Repeats a request to a healed cluster until it is done.
+    /// Retries a request to a healed cluster until it succeeds.
     async fn insist(&mut self, what: &str, mut is_done: impl AsyncFnMut(NodeHandle) -> bool) -> Result<(), Violation> {
         let since = now();
         while now() - since < SETTLE_TIME_MAX {

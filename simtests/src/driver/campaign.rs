@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 /// The wall-clock limit of a replay, which is interactive and may print a full trace.
 pub(super) const REPLAY_LIMIT: Duration = Duration::from_secs(3600);
-/// How a run of the other commands is limited.
+/// The wall-clock limit of a run in the other commands.
 pub(super) const RUN_LIMIT: Duration = Duration::from_secs(120);
 
 fn seeds(run: &Run) -> std::ops::Range<u64> {
@@ -25,7 +25,7 @@ fn seeds(run: &Run) -> std::ops::Range<u64> {
     }
 }
 
-/// What many runs add up to.
+/// Totals over many runs.
 #[derive(Default)]
 struct Totals {
     words: BTreeMap<&'static str, u64>,
@@ -78,7 +78,7 @@ impl Totals {
         self.print_cluster_stats();
     }
 
-    /// What runs of several nodes met besides; nothing when there were none.
+    /// Prints the additional statistics of cluster runs, if there were any.
     fn print_cluster_stats(&self) {
         let RunStats { partitions, messages, terms, pauses, clocks, calls, broken_minorities, rots, logs_lost, .. } =
             self.stats;
@@ -90,7 +90,7 @@ impl Totals {
         }
     }
 
-    /// How different the operations were: a generator that makes few kinds finds few bugs.
+    /// Prints how diverse the operations were: a generator that produces few kinds finds few bugs.
     fn print_diversity(&self) {
         let mut kinds = BTreeMap::new();
         let mut outcomes: BTreeMap<&str, u64> = BTreeMap::new();
@@ -171,7 +171,7 @@ fn append(path: &Path) -> Result<fs::File, String> {
     opened.map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Keeps the plan of a failed run, and says how to repeat it.
+/// Saves the plan of a failed run, and returns the command that reproduces it.
 fn save_plan(plan: &Plan, folder: &Path) -> String {
     let path = folder.join(format!("{}.toml", plan.seed));
     let kept = fs::create_dir_all(folder).and_then(|()| fs::write(&path, plan.print()));
@@ -181,7 +181,7 @@ fn save_plan(plan: &Plan, folder: &Path) -> String {
     }
 }
 
-/// Keeps a page about a failed run beside its plan.
+/// Saves an HTML report of a failed run next to its plan.
 fn save_page(plan: &Plan, folder: &Path, repeat: &str) {
     let page = folder.join(format!("{}.html", plan.seed));
     match html_report::write(plan, repeat, &page) {
@@ -280,7 +280,8 @@ pub fn determinism(determinism: &Determinism) -> Result<bool, String> {
     Ok(different == 0 && paired)
 }
 
-/// Runs each plan in two processes and hands both reports over, until it is enough. False when one lacks its second.
+/// Runs each plan in two processes and passes both reports to a callback, until that returns false. Returns false if a
+/// second report is missing.
 fn run_twice(
     plans: impl Iterator<Item = Plan> + Send,
     jobs: usize,
@@ -299,7 +300,7 @@ fn run_twice(
     first.is_empty()
 }
 
-/// True when two processes did the same.
+/// True if two processes behaved identically.
 pub(super) fn is_same(one: &Report, other: &Report) -> bool {
     let same = one.trace == other.trace && one.events == other.events && one.verdict == other.verdict;
     same && !one.trace.is_empty()

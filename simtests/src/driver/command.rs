@@ -5,7 +5,7 @@ use crate::workload::Workload;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 
-/// Breaks whole Vivarium nodes on purpose, repeatably, and proves that they held.
+/// Deterministic simulation testing of Vivarium nodes and clusters under injected faults.
 #[derive(Parser)]
 #[command(name = "vivarium-sim", version)]
 pub struct Arguments {
@@ -19,23 +19,23 @@ pub struct Arguments {
 pub enum Command {
     /// Run seeds.
     Run(Run),
-    /// Run one saved plan or one seed again, with its trace if asked.
+    /// Replay one saved plan or one seed, optionally with its trace.
     Replay(Replay),
     /// Render one run as an HTML timeline of nodes, calls, faults and the violation.
     Report(HtmlReport),
-    /// Make a plan that fails small: take away what the failure does not need.
+    /// Shrink a failing plan by removing what the failure does not need.
     Minimise(Minimise),
     /// Run all plans that once failed.
     Regress(Regress),
-    /// Check the history of a run again, without running it.
+    /// Check the recorded history of a run, without running it.
     Check(Check),
     /// Run each seed twice, in two processes, and compare the traces.
     Determinism(Determinism),
-    /// Plant each known bug and see that it is caught.
+    /// Plant each known bug and check that it is caught.
     Mutants(Mutants),
     /// Run seeds and count the rare paths that they took.
     Marks(Run),
-    /// Run seeds under strace: what the kernel changed is what was recorded.
+    /// Run seeds under strace and check that every change that reached the kernel was recorded.
     Strace(Strace),
     /// Print the plan of a seed, or a saved plan in its short form.
     Plan(Source),
@@ -44,16 +44,16 @@ pub enum Command {
     Worker(Worker),
 }
 
-/// What runs are about.
+/// The scenario of a run.
 #[derive(Args, Clone, Copy)]
 pub struct Scenario {
-    /// What the runs are about.
+    /// The profile: topology and kinds of faults.
     #[arg(long, value_enum, default_value = "swarm")]
     pub profile: Profile,
-    /// What clients do; without it what the profile says.
+    /// The clients' workload; by default the profile chooses it.
     #[arg(long, value_enum)]
     pub workload: Option<Workload>,
-    /// For how much virtual time clients work and faults come: 60s.
+    /// The virtual time during which clients work and faults are injected, such as 60s.
     #[arg(long, value_parser = seconds, default_value_t = TIME_S, value_name = "SECONDS")]
     pub time: u64,
     /// Discard the versions in responses and check only what an outside observer sees. Some swarm runs always do.
@@ -62,7 +62,7 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// What to draw.
+    /// The options from which plans are generated.
     pub fn options(&self, mutants: &[String], images: u64) -> RunOptions {
         let Scenario { profile, workload, time, black_box } = *self;
         RunOptions { profile, workload, time_s: time, mutants: mutants.to_vec(), images, black_box }
@@ -87,51 +87,51 @@ fn seconds(text: &str) -> Result<u64, String> {
     within.ok_or_else(|| format!("specify a time from 1s to {TIME_S_MAX}s, such as 60s or 2m"))
 }
 
-/// Which runs, and how.
+/// Options of `run` and `marks`.
 #[derive(Args, Clone)]
 pub struct Run {
     /// One seed.
     #[arg(long, conflicts_with_all = ["seeds", "from"])]
     pub seed: Option<u64>,
-    /// So many seeds.
+    /// The number of seeds.
     #[arg(long, default_value_t = 24)]
     pub seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 1)]
     pub from: u64,
-    /// Runs at the same time.
+    /// The number of parallel runs.
     #[arg(long, short, default_value_t = 2)]
     pub jobs: usize,
-    /// What they are about.
+    /// The scenario.
     #[command(flatten)]
     pub scenario: Scenario,
-    /// Crash images that are opened and audited after each run.
+    /// The number of crash images to open and audit after each run.
     #[arg(long, default_value_t = 100)]
     pub images: u64,
     /// Plant this bug.
     #[arg(long)]
     pub mutant: Vec<String>,
-    /// Go on after a failure.
+    /// Continue after a failure.
     #[arg(long)]
     pub keep_going: bool,
-    /// Start no run after so many seconds.
+    /// Start no new run after this many seconds.
     #[arg(long)]
     pub budget_s: Option<u64>,
-    /// Seconds that one run may take.
+    /// The time limit of one run, in seconds.
     #[arg(long, default_value_t = 120)]
     pub limit_s: u64,
     /// Append each report to this file, as a line of JSON.
     #[arg(long)]
     pub json: Option<PathBuf>,
-    /// Keep the plans of failed runs in this folder.
+    /// Save the plans of failed runs in this folder.
     #[arg(long, default_value = "sim-failures")]
     pub failures: PathBuf,
-    /// Keep a page about each failed run beside its plan.
+    /// Save an HTML report of each failed run next to its plan.
     #[arg(long)]
     pub reports: bool,
 }
 
-/// One run: a saved plan, or what a seed draws.
+/// One run: a saved plan, or the plan of a seed.
 #[derive(Args)]
 pub struct Source {
     /// A saved plan.
@@ -140,7 +140,7 @@ pub struct Source {
     /// Or a seed.
     #[arg(long, conflicts_with = "plan")]
     pub seed: Option<u64>,
-    /// What the seed's run is about.
+    /// The scenario of the seed's run.
     #[command(flatten)]
     pub scenario: Scenario,
     /// Crash images of the seed's run.
@@ -164,7 +164,7 @@ impl Source {
         }
     }
 
-    /// The words after `replay` that name it.
+    /// The arguments of `replay` that select it.
     pub fn words(&self) -> String {
         match (&self.plan, self.seed) {
             (Some(path), _) => format!("{} --trace full", path.display()),
@@ -177,78 +177,78 @@ impl Source {
     }
 }
 
-/// Which run again.
+/// Options of `replay`.
 #[derive(Args)]
 pub struct Replay {
-    /// Which.
+    /// The run.
     #[command(flatten)]
     pub source: Source,
     /// Print every event.
     #[arg(long, value_parser = ["full"])]
     pub trace: Option<String>,
-    /// Write all calls and their answers to this file, for `check`.
+    /// Write all calls and their responses to this file, for `check`.
     #[arg(long)]
     pub history: Option<PathBuf>,
 }
 
-/// Which plan to make small.
+/// Options of `minimise`.
 #[derive(Args)]
 pub struct Minimise {
     /// A plan that fails.
     pub plan: PathBuf,
-    /// How long it may take: 15m.
+    /// The time budget, such as 15m.
     #[arg(long, value_parser = seconds, default_value = "15m")]
     pub budget: u64,
-    /// Where the small plan goes; without it beside the plan.
+    /// Where to write the minimised plan; by default next to the original.
     #[arg(long, short)]
     pub output: Option<PathBuf>,
-    /// Print the small plan too.
+    /// Also print the minimised plan.
     #[arg(long)]
     pub print: bool,
 }
 
-/// Which run to draw.
+/// Options of `report`.
 #[derive(Args)]
 pub struct HtmlReport {
-    /// Which.
+    /// The run.
     #[command(flatten)]
     pub source: Source,
-    /// The page: one file that needs nothing else.
+    /// The output: one self-contained HTML file.
     #[arg(long, short, default_value = "report.html")]
     pub output: PathBuf,
 }
 
-/// Which history.
+/// Options of `check`.
 #[derive(Args)]
 pub struct Check {
     /// The file that `replay --history` wrote.
     pub history: PathBuf,
 }
 
-/// Which plans.
+/// Options of `regress`.
 #[derive(Args)]
 pub struct Regress {
     /// The folder of plans.
     #[arg(default_value = "simtests/regress")]
     pub folder: PathBuf,
-    /// Runs at the same time.
+    /// The number of parallel runs.
     #[arg(long, short, default_value_t = 2)]
     pub jobs: usize,
 }
 
-/// Which seeds twice.
+/// Options of `determinism`.
 #[derive(Args)]
 pub struct Determinism {
-    /// So many seeds.
+    /// The number of seeds.
     #[arg(long, default_value_t = 8)]
     pub seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 1)]
     pub from: u64,
-    /// Runs at the same time.
+    /// The number of parallel runs.
     #[arg(long, short, default_value_t = 2)]
     pub jobs: usize,
-    /// What they are about.
+    /// The scenario.
     #[command(flatten)]
     pub scenario: Scenario,
     /// Crash images after each run.
@@ -256,16 +256,16 @@ pub struct Determinism {
     pub images: u64,
 }
 
-/// Which bugs.
+/// Options of `mutants`.
 #[derive(Args)]
 pub struct Mutants {
-    /// For how much virtual time clients work and faults come: 10s.
+    /// The virtual time during which clients work and faults are injected, such as 10s.
     #[arg(long, value_parser = seconds, default_value_t = 10, value_name = "SECONDS")]
     pub time: u64,
-    /// Only these.
+    /// Plant only these bugs.
     #[arg(long)]
     pub only: Vec<String>,
-    /// Print which checkers see each bug when none hides what another would have found, in all of the seeds.
+    /// Run all seeds with all checkers muted, and print which checkers detect each bug.
     #[arg(long)]
     pub matrix: bool,
     /// A bug that survives this many seeds counts as not caught.
@@ -274,7 +274,7 @@ pub struct Mutants {
     /// Write the killing seeds into this file, usually simtests/mutants.toml. Later builds try them first.
     #[arg(long, value_name = "FILE", conflicts_with = "matrix")]
     pub record: Option<PathBuf>,
-    /// Runs at the same time.
+    /// The number of parallel runs.
     #[arg(long, short, default_value_t = 2)]
     pub jobs: usize,
     /// Crash images after each run.
@@ -282,30 +282,30 @@ pub struct Mutants {
     pub images: u64,
 }
 
-/// Which seeds under strace.
+/// Options of `strace`.
 #[derive(Args)]
 pub struct Strace {
-    /// So many seeds.
+    /// The number of seeds.
     #[arg(long, default_value_t = 1)]
     pub seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 1)]
     pub from: u64,
-    /// What the runs are about.
+    /// The scenario.
     #[command(flatten)]
     pub scenario: Scenario,
 }
 
-/// How the worker runs.
+/// Options of `worker`.
 #[derive(Args)]
 pub struct Worker {
     /// Print every event.
     #[arg(long)]
     pub trace: bool,
-    /// Write all calls and their answers to this file.
+    /// Write all calls and their responses to this file.
     #[arg(long)]
     pub history: Option<PathBuf>,
-    /// Write what happened to this file, as data.
+    /// Write the run's timeline to this file.
     #[arg(long)]
     pub record: Option<PathBuf>,
 }

@@ -48,7 +48,7 @@ impl TempFiles {
         TempFiles { history: named("calls"), timeline: named("record") }
     }
 
-    /// Reads them, and takes them away. A run that died left none.
+    /// Reads and deletes the files. A run that died left none.
     fn take(&self) -> (Result<Timeline, String>, Result<History, String>) {
         let read = |path: &Path| {
             let text = fs::read_to_string(path);

@@ -50,7 +50,7 @@ mod tests {
                 made(&path, marks);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let source = std::fs::read_to_string(&path).unwrap();
-                // In two parts, lest this line be found.
+                // Split in two, so that the search does not match this line.
                 let calls = source.split(concat!("some", "times(")).skip(1);
                 let name = |call: &str| Some(call.trim_start().strip_prefix('"')?.split_once('"')?.0.to_owned());
                 marks.extend(calls.filter_map(name));

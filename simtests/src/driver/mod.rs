@@ -1,4 +1,4 @@
-//! The command line: draws plans, starts one worker process per run, collects their reports, says what they mean.
+//! The command line: generates plans, starts one worker process per run, and collects and summarises their reports.
 //!
 //! Exit codes: 0 all passed, 1 something failed, 2 wrong use or wrong build.
 
@@ -18,7 +18,7 @@ use clap::Parser;
 use command::{Arguments, Command};
 use std::process::ExitCode;
 
-/// Exit code when something did not hold.
+/// Exit code when a check failed.
 const FAILED: u8 = 1;
 /// Exit code when nothing could be run.
 const MISUSED: u8 = 2;
@@ -76,7 +76,7 @@ fn worker_main(_worker: &command::Worker) -> Result<bool, String> {
     Err("no simulator in this build".into())
 }
 
-/// Prints a failed run on one screen, with the line that repeats it.
+/// Prints a failed run on one screen, with the command that reproduces it.
 fn print_failure(report: &Report, repeat: &str) {
     print_info("");
     print_info(&format!("seed {}: {}", report.seed, report.verdict.word()));

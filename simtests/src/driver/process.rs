@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
-/// How often a running worker is looked at.
+/// How often a running worker is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Optional outputs of a run.
@@ -21,7 +21,7 @@ pub struct Outputs {
     pub trace: bool,
     /// Its calls in this file.
     pub history: Option<PathBuf>,
-    /// What happened, as data, in this file.
+    /// Its timeline in this file.
     pub timeline: Option<PathBuf>,
 }
 
@@ -86,7 +86,7 @@ fn wait(mut child: Child, began: Instant, limit: Duration, trace: bool) -> Resul
     })
 }
 
-/// Runs plans, `jobs` at a time, and hands each report over as it comes. `each` says whether to go on.
+/// Runs plans, `jobs` at a time, and passes each report to `each`, which returns whether to continue.
 pub fn run_all(
     plans: impl Iterator<Item = Plan> + Send,
     jobs: usize,

@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 
 /// Candidates that run at the same time.
 const JOBS: usize = 2;
-/// A candidate may take so much longer than the plan that it comes from.
+/// A candidate's timeout, as a multiple of the original plan's run time.
 const TIMEOUT_FACTOR: u32 = 4;
-/// How long any candidate may take at least.
+/// The minimum timeout of a candidate.
 const TIMEOUT_MIN: Duration = Duration::from_secs(10);
 
-/// Makes a saved plan small.
+/// Minimises a saved plan.
 pub fn minimise(arguments: &Minimise) -> Result<bool, String> {
     let plan = Plan::read(&arguments.plan)?;
     let report = process::run(&plan, campaign::REPLAY_LIMIT, &Outputs::default());

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 
 /// How many sentences about one run are printed.
 const PRINTED_MAX: usize = 20;
-/// Characters of each string that strace shows: events of a trace begin with what they are.
+/// The number of characters of each string that strace shows: trace events start with their kind.
 const SHOWN_CHARS: &str = "160";
 
 /// Runs some seeds under strace. Fails where strace cannot run.

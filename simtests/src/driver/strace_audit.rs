@@ -14,11 +14,11 @@ const DISKS: &str = "/dev/shm/vivarium-sim-";
 /// The result of an audit.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct AuditResult {
-    /// Changes that the kernel did and that were recorded.
+    /// Changes that the kernel made and that were recorded.
     pub matched: u64,
     /// Boots of machines.
     pub lives: u64,
-    /// What may not be, each in a sentence.
+    /// The violations, one sentence each.
     pub wrong: Vec<String>,
 }
 
@@ -29,7 +29,7 @@ struct Call<'t> {
     failed: bool,
 }
 
-/// Goes through what strace wrote.
+/// Audits the output of strace.
 pub fn check(text: &str) -> AuditResult {
     let mut auditor = Auditor::default();
     for line in joined(text) {
@@ -82,7 +82,8 @@ impl Auditor {
         self.waits = Some((machine, kind, format!("{} of {below}", call.name)));
     }
 
-    /// What waits for its event when something else comes was not recorded. Files that are there are opened without one.
+    /// A change that still awaits its event when another arrives was not recorded. Opening an existing file has no
+    /// event.
     fn settle(&mut self) {
         if let Some((machine, kind, what)) = self.waits.take().filter(|(_, kind, _)| *kind != "create") {
             self.seen.wrong.push(format!("{what} on {machine} is not in the record ({kind})"));
@@ -110,7 +111,7 @@ impl Auditor {
         };
         match what {
             ["power", ..] => drop(self.on.remove(&machine)),
-            // Nothing is asked of the kernel for it: a tmpfs has nothing to sync.
+            // These make no system call: a tmpfs has nothing to sync.
             ["fsync" | "fault" | "no", ..] => {}
             [kind @ ("create" | "mkdir" | "write" | "truncate" | "allocate" | "rename" | "remove"), ..] => {
                 self.match_event(&machine, kind);
@@ -140,7 +141,7 @@ impl Auditor {
     }
 }
 
-/// What a call changes; `None` when nothing.
+/// The kind of change that a call makes, if any.
 fn kind(call: &Call<'_>) -> Option<&'static str> {
     Some(match call.name {
         "openat" | "open" | "openat2" if !call.arguments.contains("O_CREAT") => return None,
@@ -186,7 +187,7 @@ fn path(call: &Call<'_>) -> Option<String> {
     }
 }
 
-/// True for what a file system holds, not for pipes and terminals.
+/// True for files and folders, not for pipes and terminals.
 fn is_file(path: &str) -> bool {
     path.starts_with('/') && !path.starts_with("/dev/") && !path.starts_with("/proc/")
 }
@@ -203,7 +204,7 @@ fn parse(line: &str) -> Option<Call<'_>> {
     Some(Call { name, arguments, failed: result.starts_with('-') })
 }
 
-/// Lines of calls that were shown in two parts, because another thread came between, made whole.
+/// Rejoins the calls that strace split into two lines because another thread intervened.
 fn joined(text: &str) -> Vec<String> {
     let mut open: BTreeMap<&str, String> = BTreeMap::new();
     let mut lines = Vec::new();

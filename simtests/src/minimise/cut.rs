@@ -1,4 +1,4 @@
-//! The lists and numbers of a plan that may become smaller, whatever they are about.
+//! The lists and numbers of a plan that the minimiser may shrink.
 
 use crate::plan::Plan;
 use std::ops::Range;
@@ -8,9 +8,9 @@ use std::ops::Range;
 pub(super) enum List {
     /// Whole clients.
     Clients,
-    /// What goes wrong with a cluster.
+    /// The faults of a cluster.
     ClusterFaults,
-    /// What goes wrong with a single node.
+    /// The faults of a single node.
     NodeFaults,
     /// Faults of the healed cluster.
     IsolatedFaults,
@@ -20,7 +20,7 @@ pub(super) enum List {
     Steps,
 }
 
-/// All of them, those first whose parts are the largest.
+/// All lists, those with the largest elements first.
 pub(super) const LISTS: [List; 6] =
     [List::Clients, List::ClusterFaults, List::NodeFaults, List::IsolatedFaults, List::FoundingFaults, List::Steps];
 
@@ -36,7 +36,7 @@ impl List {
         }
     }
 
-    /// A plan without some parts. What comes after them comes no sooner.
+    /// A plan without some elements. Later elements keep their start times.
     pub(super) fn without(self, plan: &Plan, range: &Range<usize>) -> Plan {
         let mut plan = plan.clone();
         match self {

@@ -1,4 +1,4 @@
-//! Makes a failing plan small: takes parts away as long as what is left fails in the same way (delta debugging).
+//! Minimises a failing plan: removes parts as long as the rest fails in the same way (delta debugging).
 //!
 //! Fewer events change the schedule, so each candidate may fail under any of a few seeds.
 
@@ -9,31 +9,31 @@ use crate::plan::{Calls, Messages, Plan};
 use crate::workload::Sent;
 use cut::{LISTS, List};
 
-/// Seeds that a candidate is tried with, its own first: large parts are worth more tries than small ones.
+/// The number of seeds to try a large cut with, starting with the plan's own. Large cuts are worth more tries.
 const SEEDS_FOR_MANY: u64 = 8;
 const SEEDS_FOR_FEW: u64 = 3;
-/// From so many parts on a cut is a large one.
+/// A cut of at least this many parts counts as large.
 const MANY: usize = 4;
-/// Rounds over all lists; after two or three nothing changes any more.
+/// The maximum number of rounds over all lists; after two or three nothing changes.
 const ROUNDS_MAX: usize = 6;
 
-/// What a trial of some plans says.
+/// The result of running some candidate plans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trial {
-    /// This one, by its place, fails as the first one did.
+    /// The candidate at this index fails as the original did.
     Fails(usize),
     /// None of them does.
     Holds,
-    /// There is no time to try any more.
+    /// The time budget is exhausted.
     Over,
 }
 
 /// How big a plan is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Size {
-    /// What goes wrong.
+    /// The number of faults.
     pub faults: usize,
-    /// What clients do.
+    /// The number of client operations.
     pub operations: usize,
     /// Clients.
     pub clients: usize,
@@ -77,7 +77,7 @@ struct Search<T> {
 
 impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
     fn run(&mut self) {
-        // How much was answered says nothing about how it fails.
+        // The number of answered calls is irrelevant to the failure.
         self.plan.acknowledged_min = 0;
         self.simplify();
         for _ in 0..ROUNDS_MAX {
@@ -93,7 +93,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         self.shrink_numbers();
     }
 
-    /// Takes a candidate if it fails under one of so many seeds.
+    /// Accepts a candidate if it fails under one of `seeds` seeds.
     fn attempt(&mut self, candidate: Plan, seeds: u64) -> bool {
         if self.over || candidate == self.plan {
             return false;
@@ -119,7 +119,8 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         self.attempt(candidate, SEEDS_FOR_MANY);
     }
 
-    /// Takes parts out of a list: halves, quarters, at last one by one. The last ones first: they often come too late.
+    /// Removes parts of a list: halves, quarters, then single elements. The last go first: they often follow the
+    /// failure.
     fn shorten(&mut self, list: List) {
         let mut size = list.len(&self.plan).div_ceil(2);
         while size > 0 && !self.over {
@@ -199,7 +200,7 @@ impl<T: FnMut(&[Plan]) -> Trial> Search<T> {
         }
     }
 
-    /// Takes all faults of a kind out; the others come no sooner.
+    /// Removes all faults of a kind; the others keep their start times.
     fn try_without(&mut self, is_meant: impl Fn(&Fault) -> bool) {
         let mut candidate = self.plan.clone();
         let faults = |plan: &Plan| plan.cluster.as_ref().map_or(0, |cluster| cluster.faults.len());

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-/// The damage that there is.
+/// The damaged disks.
 #[derive(Clone, Debug, Default)]
 pub struct Atlas {
     damaged: BTreeSet<usize>,
 }
 
 impl Atlas {
-    /// Notes damage on one more disk. False when too few of the members would be left whole: then it must not be done.
+    /// Records damage on one more disk. Returns false if too few members would stay intact: the fault must then be
+    /// skipped.
     pub fn admits(&mut self, index: usize, members: &BTreeSet<usize>) -> bool {
         let whole = members.iter().filter(|member| **member != index && !self.damaged.contains(member)).count();
         let admits = members.contains(&index) && whole > members.len() / 2;
@@ -19,17 +20,17 @@ impl Atlas {
         admits
     }
 
-    /// A disk is whole again.
+    /// Marks a disk as intact again.
     pub fn mark_repaired(&mut self, index: usize) {
         self.damaged.remove(&index);
     }
 
-    /// True when all disks are whole.
+    /// True if all disks are intact.
     pub fn is_clear(&self) -> bool {
         self.damaged.is_empty()
     }
 
-    /// The disks that are not.
+    /// The disks that are damaged.
     pub fn damaged(&self) -> impl Iterator<Item = usize> + '_ {
         self.damaged.iter().copied()
     }

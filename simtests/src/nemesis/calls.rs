@@ -3,7 +3,7 @@
 use super::{Fault, draw_target};
 use crate::rng::Rng;
 
-/// Numbers of clients that may be meant, whether they are there or not.
+/// The highest client number that a partition may name, whether or not that client exists.
 const CLIENTS_MAX: u64 = 12;
 
 /// Some clients do not reach some nodes.

@@ -3,7 +3,7 @@
 use super::{Fault, draw_target};
 use crate::rng::Rng;
 
-/// What bad clocks do, and what very bad ones do.
+/// The drift rates of bad and of very bad clocks.
 const DRIFTS_PPM: [i64; 6] = [-500, 500, -20_000, 20_000, -300_000, 1_000_000];
 
 /// A wall clock that jumps, or that runs too fast or too slowly.

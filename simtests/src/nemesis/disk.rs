@@ -1,4 +1,4 @@
-//! Disks that fail a call, are full, or rot. After a failed call a node must stop rather than go on.
+//! Disks that fail a call, are full, or rot. After a failed call a node must stop rather than continue.
 
 use super::Fault;
 use crate::rng::Rng;
@@ -13,7 +13,7 @@ pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
         3 | 4 => return Fault::FullDisk { node, bytes_more: rng.spread(1, 64 << 10) },
         _ => {}
     }
-    // All that a node says to others is built upon that its log is durable.
+    // Every message that a node sends relies on its log being durable.
     let of_the_log = |rng: &mut Rng| {
         let nth = rng.spread(1, 8);
         IoFault { kind: Kind::Sync, files: Files::Log, nth, reason: Reason::Io, short_bytes: 0 }
@@ -22,7 +22,7 @@ pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
     Fault::Io { node, fault, power: rng.chance(1, 2).then(|| super::draw_policy(rng)) }
 }
 
-/// A disk that changes the rows of tables.
+/// A disk that corrupts the rows of tables.
 pub fn draw_rot_of_tables(nodes: u64, rng: &mut Rng) -> Fault {
     let node = rng.between(1, nodes);
     Fault::Rot { node, damage: *rng.pick(&[Damage::Table, Damage::Rows, Damage::Rows]) }

@@ -14,15 +14,15 @@ pub enum Fault {
         /// What is affected.
         shape: Shape,
     },
-    /// Nodes end without warning.
+    /// Nodes crash without warning.
     Crash {
         /// What is affected.
         #[serde(alias = "who")]
         target: Target,
-        /// What is left of unsynced changes when the power goes too; everything when only the process dies.
+        /// Which unsynced changes survive, if the power fails too. If only the process dies, all do.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         power: Option<Policy>,
-        /// At the n-th change of each one's disk from now; at once when 0.
+        /// At the n-th change of each node's disk from now; immediately if 0.
         after_changes: u64,
     },
     /// Nodes are closed cleanly and come back.
@@ -31,7 +31,7 @@ pub enum Fault {
         #[serde(alias = "who")]
         target: Target,
     },
-    /// Processes are paused, as under SIGSTOP, and go on.
+    /// Processes are paused, as under SIGSTOP, and later resumed.
     Pause {
         /// What is affected.
         #[serde(alias = "who")]
@@ -45,7 +45,7 @@ pub enum Fault {
         /// Which nodes.
         #[serde(alias = "who")]
         target: Target,
-        /// Requests are lost; else they are carried out, and their answers are lost.
+        /// Requests are lost; otherwise they are executed and their responses are lost.
         requests: bool,
     },
     /// A file call of a node fails. The node is then killed, as an operator would, and started again.
@@ -55,18 +55,18 @@ pub enum Fault {
         node: u64,
         /// Which call.
         fault: IoFault,
-        /// What is left of unsynced changes when the power goes too.
+        /// Which unsynced changes survive, if the power fails too.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         power: Option<Policy>,
     },
-    /// The disk of a node is full after so many more bytes, until the node is started again.
+    /// A node's disk is full after `bytes_more` more bytes, until the node restarts.
     FullDisk {
         /// The affected node.
         node: u64,
         /// Bytes that still fit.
         bytes_more: u64,
     },
-    /// A node ends, and while it is down its disk is damaged. The atlas may refuse it.
+    /// A node stops, and its disk is damaged while it is down. The atlas may reject this.
     Rot {
         /// The affected node.
         node: u64,
@@ -132,9 +132,9 @@ pub enum Fault {
         /// How far they are off from now on.
         skew_micros: i64,
     },
-    /// So many machines that have no node join at once, with empty disks.
+    /// Spare machines join concurrently, with empty disks.
     Join {
-        /// How many, if there are so many.
+        /// How many, if enough are available.
         machines: u64,
     },
     /// An operator removes a member.
@@ -142,10 +142,10 @@ pub enum Fault {
         /// The first of these that is a member.
         #[serde(alias = "who")]
         target: Target,
-        /// Its machine goes on until it learns of it; else its power goes first.
+        /// Its machine keeps running until it learns of the removal; otherwise it is powered off first.
         runs_on: bool,
     },
-    /// A member loses its disk. Its machine joins again, and the node that it was is removed.
+    /// A member loses its disk. Its machine joins again, and its old node is removed.
     Replace {
         /// The first of these that is a member.
         #[serde(alias = "who")]
@@ -164,7 +164,7 @@ pub enum Fault {
     },
     /// An operator pauses the moves of shards, and resumes them.
     PauseMoves,
-    /// A node exports all shards. They must be what a transaction reads at the same version.
+    /// A node exports all shards. The export must equal what a transaction reads at the same version.
     Backup {
         /// The first of these.
         target: Target,
@@ -182,7 +182,7 @@ impl Fault {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Target {
-    /// The one that leads when it happens; the first when none does.
+    /// The leader at that time, or the first node if there is none.
     Leader,
     /// These, by number.
     Nodes(Vec<u64>),
@@ -210,7 +210,7 @@ pub enum Shape {
         from: u64,
         /// The receiving node.
         to: u64,
-        /// Nor the other way round.
+        /// Messages in the other direction are lost too.
         both_ways: bool,
     },
     /// Each node reaches only its two neighbours.
@@ -221,11 +221,11 @@ pub enum Shape {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeFault {
-    /// The power goes at the n-th change of the disk from now.
+    /// The power fails at the n-th change of the disk from now.
     PowerCut {
         /// How many changes still reach the disk's cache.
         after_changes: u64,
-        /// What of them is on the disk afterwards.
+        /// Which of these changes are on the disk afterwards.
         policy: Policy,
     },
     /// The process dies at the n-th change of the disk from now; the page cache stays.
@@ -238,10 +238,10 @@ pub enum NodeFault {
     Io {
         /// What is affected.
         fault: IoFault,
-        /// The power goes too, right after the node has stopped.
+        /// The power fails too, right after the node has stopped.
         power_cut: Option<Policy>,
     },
-    /// The disk is full after so many more bytes, until the node is started again.
+    /// The disk is full after `bytes_more` more bytes, until the node restarts.
     FullDisk {
         /// Bytes that still fit.
         bytes_more: u64,

@@ -48,7 +48,7 @@ fn shuffle(numbers: &mut [u64], rng: &mut Rng) {
     }
 }
 
-/// The links that a partition of this shape cuts. Machines that are no members are on the side of the others.
+/// The links that a partition of this shape cuts. Non-member machines are on the side of the untargeted nodes.
 pub fn links(shape: &Shape, topology: &Topology) -> BTreeSet<Link> {
     let few = |target: &Target| -> BTreeSet<usize> { resolve(target, topology).into_iter().collect() };
     let machines = topology.machines;

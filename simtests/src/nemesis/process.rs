@@ -3,7 +3,7 @@
 use super::{Fault, Target, draw_policy, draw_target};
 use crate::rng::Rng;
 
-/// Nodes that end and come back.
+/// Nodes that stop and restart.
 pub fn draw(nodes: u64, rng: &mut Rng) -> Fault {
     let target = if rng.chance(1, 5) { Target::All } else { draw_target(nodes, rng) };
     if rng.chance(1, 8) {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// The current cluster. Machines are identified by their index, from 0.
 #[derive(Clone, Debug)]
 pub struct Topology {
-    /// How many machines there are, those included that are no members.
+    /// The number of machines, including non-members.
     pub machines: usize,
     /// Those whose nodes belong to the cluster.
     pub members: BTreeSet<usize>,
@@ -22,7 +22,7 @@ impl Topology {
     }
 }
 
-/// The machines that are meant.
+/// The machines that a target selects.
 pub fn resolve(target: &Target, topology: &Topology) -> Vec<usize> {
     match target {
         Target::Leader => vec![topology.leader_or_first()],
@@ -34,7 +34,7 @@ pub fn resolve(target: &Target, topology: &Topology) -> Vec<usize> {
     }
 }
 
-/// Some of so many nodes.
+/// A random target among `nodes` nodes.
 pub fn draw_target(nodes: u64, rng: &mut Rng) -> Target {
     match rng.below(4) {
         0 => Target::Leader,

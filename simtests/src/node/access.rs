@@ -130,7 +130,7 @@ fn session(grant: &Grant) -> Session {
     Session::token(Token::parse(&grant.token).expect("a node issued the token"))
 }
 
-/// Accepts the refusal that means that an earlier call has done the work.
+/// Ignores the error that means that an earlier call has already done the work.
 fn ignore<T>(result: Result<T, Abort>, code: Code) -> Result<(), Abort> {
     match result {
         Err(Abort::Failed(failure)) if failure.code == code => Ok(()),

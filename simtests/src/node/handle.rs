@@ -44,7 +44,7 @@ pub(super) enum NodeRequest {
 pub enum AdminResult {
     /// It is done.
     Done,
-    /// Nothing was changed, and why.
+    /// Nothing was changed, for this reason.
     Refused(String),
     /// The outcome is unknown.
     Unknown,
@@ -63,18 +63,18 @@ impl AdminResult {
 /// The handle of a node. Cheap to clone.
 #[derive(Clone)]
 pub struct NodeHandle {
-    /// The number of the machine that it leads into.
+    /// The number of its machine.
     pub number: u64,
     pub(super) requests: mpsc::UnboundedSender<NodeRequest>,
     pub(super) stopped: Arc<Mutex<Option<String>>>,
     pub(super) drive: Option<Drive>,
     /// False when the database has no schema yet.
     pub declared: bool,
-    /// What others need to join, of the first node of a new cluster.
+    /// The join token, for the first node of a new cluster.
     pub token: Option<Token>,
     /// The store was found corrupt and rebuilt from the log. A crash alone must never cause that.
     pub rebuilt: bool,
-    /// What is worked on.
+    /// The workload.
     pub workload: Workload,
 }
 
@@ -90,12 +90,12 @@ fn request(action: &Action, key: Option<&str>, asked: ReadOptions) -> Request {
 }
 
 impl NodeHandle {
-    /// Does what a client does, as strongly as can be. `None` when no answer came.
+    /// Executes a client action with strong consistency. `None` if no response came.
     pub async fn act(&self, action: &Action, key: Option<&str>) -> Option<Result<Reply, String>> {
         self.act_as_asked(action, key, ReadOptions::default()).await
     }
 
-    /// Does what a client does that may ask for less than the newest. `None` when no answer came.
+    /// Executes a client action with the requested consistency. `None` if no response came.
     pub async fn act_as_asked(
         &self,
         action: &Action,
@@ -186,7 +186,7 @@ impl NodeHandle {
         self.ask(NodeRequest::Snapshots).await
     }
 
-    /// What waits in the node. `None` when no answer came.
+    /// The node's queue depths. `None` if no response came.
     pub async fn queues(&self) -> Option<Result<QueueDepths, String>> {
         self.ask(NodeRequest::QueueDepths).await
     }
@@ -206,7 +206,7 @@ impl NodeHandle {
         self.ask(|answer| NodeRequest::Remove(number, answer)).await.unwrap_or(AdminResult::Unknown)
     }
 
-    /// Asks for another leader.
+    /// Requests a leadership transfer.
     pub async fn transfer(&self, to: Option<u64>) -> AdminResult {
         self.ask(|answer| NodeRequest::Transfer(to, answer)).await.unwrap_or(AdminResult::Unknown)
     }
@@ -231,7 +231,7 @@ impl NodeHandle {
         self.drive.map_or(0, Drive::fired)
     }
 
-    /// True when its disk was given faults: errors are to be expected.
+    /// True if disk faults were injected, so errors are expected.
     pub fn expects_errors(&self) -> bool {
         self.drive.is_some_and(Drive::expects_errors)
     }

@@ -36,14 +36,15 @@ use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
 
 /// The one database of a simulated node.
 const DATABASE: DatabaseId = DatabaseId(1);
-/// Bytes that may wait for the log: far more than the workload makes at once.
+/// The limit of the log's queue: far more than the workload has in flight.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// After so much virtual time without an answer something hangs.
+/// After this much virtual time without a response, a call counts as hung.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// How often a node publishes its status.
 const STATUS_INTERVAL: Duration = Duration::from_millis(10);
-/// Between two attempts to open the database of a node that cannot read yet, or to read from one that is opened again.
+/// The delay between attempts to open the database of a node that cannot read yet, or to read from one that is
+/// reopening.
 const RETRY: Duration = Duration::from_millis(50);
 
 /// After this a joining node tries another member.
@@ -66,9 +67,9 @@ pub struct StartOptions {
     pub seed: u64,
     /// How far its wall clock is off.
     pub skew_micros: i64,
-    /// What it is to become.
+    /// Its role at startup.
     pub start: Start,
-    /// The record of its folder, if there is one.
+    /// The recorder of its folder, if there is one.
     pub drive: Option<Drive>,
     /// The store was corrupted on purpose, so it may be rebuilt. A crash alone must never cause that.
     pub is_rotten: bool,
@@ -79,10 +80,10 @@ pub struct StartOptions {
 /// The latest status of a node; `None` while it is not running.
 pub type SharedStatus = Arc<Mutex<Option<Status>>>;
 
-/// What a node is to become.
+/// The role in which a node starts.
 #[derive(Clone, Debug)]
 pub enum Start {
-    /// A node without others.
+    /// A standalone node.
     Alone {
         /// Declares the schema when there is none.
         declares: bool,
@@ -92,7 +93,7 @@ pub enum Start {
         /// Where it listens for others.
         address: String,
     },
-    /// A new node of a cluster that is there.
+    /// A new node of an existing cluster.
     Joiner {
         /// Where it listens for others.
         address: String,
@@ -101,7 +102,7 @@ pub enum Start {
         /// The members that it tries in turn.
         members: Vec<String>,
     },
-    /// A node that founds, joins or goes on by itself, as with `serve --join` and a token.
+    /// A node that decides by itself whether to found, join or resume, as with `serve --join` and a token.
     Listed {
         /// Where it listens for others.
         address: String,
@@ -110,7 +111,7 @@ pub enum Start {
         /// The addresses of all nodes.
         seeds: Vec<String>,
     },
-    /// A node that has its place in a cluster.
+    /// An existing member of a cluster.
     Member {
         /// Where it listens for others.
         address: String,
@@ -314,7 +315,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
         {
             sleep(RETRY).await;
         }
-        // Its database opens when the others let it read.
+        // Its database opens once the cluster lets it read.
         let database = loop {
             match Database::open(node.clone(), DATABASE, Limits::default()).await {
                 Ok(database) => break database,
@@ -335,7 +336,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
     Ok(OpenedNode { database, declared: version > 0, token, stopped })
 }
 
-/// Makes the folder a node of a cluster, if it is to become one. The token of a new cluster.
+/// Initialises the folder as a founder or a joiner, if required. Returns the token of a new cluster.
 async fn init_or_join(start_options: &StartOptions, runtime: &Runtime) -> Result<Option<Token>, String> {
     match &start_options.start {
         Start::Founder { .. } => {
@@ -391,7 +392,7 @@ async fn import(database: &Database, batch: &BulkBatch) -> Reply {
     Reply { data: written.map_or(Value::Null, |written| json!(written)), errors: errors.collect(), version: None }
 }
 
-/// Makes a declaration, if it was not made before: the version since which it holds, or why it does not.
+/// Applies a declaration unless it was already applied. Returns the version at which it took effect, or the rejection.
 async fn change_schema(database: &Database, declaration: Declaration) -> Result<u64, (&'static str, String)> {
     let Declaration { number, toggles, accepted } = declaration;
     let unknown = |error: String| ("UNAVAILABLE", error);

@@ -1,4 +1,4 @@
-//! What the harness asks a simulated node about shards.
+//! The harness's shard requests to a simulated node.
 
 use super::handle::NodeRequest;
 use super::{AdminResult, CHANGE_TIME_MAX, NodeHandle};

@@ -1,13 +1,14 @@
-//! When clients work: bursts over the time of a run, and quiet between them. Some bugs need quiet first.
+//! Client timing: bursts of work over the length of a run, with idle periods between. Some bugs need an idle period
+//! first.
 //!
-//! Waiting costs nothing, so a long run is a short one with room between its bursts. Faults are aimed at bursts.
+//! Virtual waiting is free, so a long run is a short one with gaps between its bursts. Faults are aimed at bursts.
 
 use crate::rng::Rng;
 use crate::workload::Step;
 
-/// A run as long as this has one burst, each further one needs so much more time.
+/// A run has one burst for each period of this length.
 const BURST_TIME_S: u64 = 10;
-/// Clients of a burst begin within so much of each other.
+/// The clients of a burst start within this time of each other.
 const JITTER_MS_MAX: u64 = 200;
 /// How long before its burst a fault may begin.
 const LEAD_MS_MAX: u64 = 100;
@@ -16,7 +17,7 @@ const LEAD_MS_MAX: u64 = 100;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bursts {
     time_ms: u64,
-    /// When bursts begin, in order; the first one at once.
+    /// The start times of the bursts, ascending; the first is 0.
     bursts_ms: Vec<u64>,
 }
 
@@ -25,7 +26,7 @@ impl Bursts {
     pub fn draw(time_s: u64, rng: &mut Rng) -> Bursts {
         let time_ms = time_s * 1000;
         let count = rng.between(1, (time_s / BURST_TIME_S).max(1));
-        // The last ones shall have time to end.
+        // Leave the last bursts time to finish.
         let mut bursts_ms: Vec<u64> = (1..count).map(|_| rng.below(time_ms * 9 / 10)).collect();
         bursts_ms.push(0);
         bursts_ms.sort_unstable();
@@ -37,18 +38,18 @@ impl Bursts {
         self.bursts_ms.len() as u64
     }
 
-    /// Deals the steps of a client out to the bursts, in order. It may miss some of them.
+    /// Distributes a client's steps over the bursts, in order. The client may skip some bursts.
     pub fn deal(&self, steps: &mut [Step], rng: &mut Rng) {
         let mut firsts: Vec<usize> =
             self.bursts_ms[1..].iter().map(|_| rng.below(steps.len() as u64) as usize).collect();
         firsts.sort_unstable();
         for (first, burst_ms) in firsts.into_iter().zip(&self.bursts_ms[1..]) {
-            // Of several bursts that begin with the same step the last one has it.
+            // If several bursts start at the same step, the last one wins.
             steps[first].at_ms = burst_ms + rng.below(JITTER_MS_MAX);
         }
     }
 
-    /// A moment for a fault: mostly while a burst is under way that lasts for so long, or just before.
+    /// A time for a fault: usually during a burst of length `burst_ms`, or just before it.
     pub fn moment_ms(&self, burst_ms: u64, rng: &mut Rng) -> u64 {
         if rng.chance(1, 4) {
             return rng.below(self.time_ms.max(1));

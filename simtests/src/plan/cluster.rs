@@ -1,4 +1,4 @@
-//! The part of a plan that is about several nodes: how many, over which network, and what happens to them meanwhile.
+//! The cluster part of a plan: the number of nodes, the network, and the faults.
 //!
 //! Faults run beside the workload and may overlap. Their targets are resolved when they begin.
 
@@ -18,16 +18,16 @@ use serde::{Deserialize, Serialize};
 pub struct Cluster {
     /// How many.
     pub nodes: u64,
-    /// Machines beside them that are empty and not started, for nodes that join later. Their numbers follow.
+    /// Additional empty machines that are not started, for nodes that join later. They are numbered after the nodes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub spares: u64,
     /// How far the wall clock of each is off at the beginning; nodes without an entry are on time.
     #[serde(default, skip_serializing_if = "is_default")]
     pub skews_micros: Vec<i64>,
-    /// What becomes of messages between them.
+    /// The fault rates of messages between nodes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub messages: Messages,
-    /// What becomes of calls between clients and nodes.
+    /// The fault rates of calls between clients and nodes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub calls: Calls,
     /// What stays broken when all else is healed.
@@ -36,13 +36,13 @@ pub struct Cluster {
     /// The majority is lost permanently.
     #[serde(default, skip_serializing_if = "Option::is_none", alias = "lost")]
     pub lost_majority: Option<LostMajority>,
-    /// The nodes found the cluster by themselves, and the run is about nothing else.
+    /// The nodes found the cluster by themselves, and the run tests only that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founding: Option<Founding>,
     /// How the data is spread when the clients begin; on every node when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sharding: Option<Sharding>,
-    /// What goes wrong, in order.
+    /// The faults, in order.
     #[serde(default, skip_serializing_if = "is_default", alias = "disturbances")]
     pub faults: Vec<ScheduledFault>,
     /// Faults that are injected one at a time after the cluster has healed.
@@ -50,44 +50,44 @@ pub struct Cluster {
     pub isolated_faults: Vec<IsolatedFault>,
 }
 
-/// What becomes of Raft messages until the cluster is healed, in parts of a thousand.
+/// The fault rates of Raft messages until the cluster is healed, per thousand.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Messages {
-    /// So many are lost.
+    /// The rate of lost messages.
     #[serde(skip_serializing_if = "is_default")]
     pub lost: u64,
-    /// So many arrive twice.
+    /// The rate of duplicated messages.
     #[serde(skip_serializing_if = "is_default")]
     pub doubled: u64,
-    /// So many come late, behind others.
+    /// The rate of delayed and reordered messages.
     #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
-    /// How late at most.
+    /// The maximum delay.
     #[serde(skip_serializing_if = "is_default")]
     pub late_ms_max: u64,
-    /// Before so many writes the connection breaks.
+    /// The rate of writes before which the connection breaks.
     #[serde(skip_serializing_if = "is_default")]
     pub resets: u64,
 }
 
-/// What becomes of calls until the cluster is healed, in parts of a thousand.
+/// The fault rates of calls until the cluster is healed, per thousand.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Calls {
-    /// So many requests are lost: they are never carried out.
+    /// The rate of lost requests, which are never executed.
     #[serde(skip_serializing_if = "is_default")]
     pub requests_lost: u64,
-    /// So many answers are lost: what they answer was carried out.
+    /// The rate of lost responses, whose requests were executed.
     #[serde(skip_serializing_if = "is_default")]
     pub answers_lost: u64,
-    /// So many requests, and so many answers, come late.
+    /// The rate of delayed requests, and of delayed responses.
     #[serde(skip_serializing_if = "is_default")]
     pub late: u64,
-    /// So many requests arrive once more, later.
+    /// The rate of requests that arrive a second time, later.
     #[serde(skip_serializing_if = "is_default")]
     pub doubled: u64,
-    /// How late at most.
+    /// The maximum delay.
     #[serde(skip_serializing_if = "is_default")]
     pub late_ms_max: u64,
 }
@@ -101,21 +101,21 @@ pub struct BrokenMinority {
     pub cut_off: bool,
 }
 
-/// The majority is lost permanently: an operator makes a survivor the only voter, and new nodes join it. Some of the lost
-/// come back with what they have, and must not be heard.
+/// The majority is lost permanently: an operator makes a survivor the only voter, and new nodes join it. Some lost
+/// nodes return with their old data, and must be fenced off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostMajority {
     /// Virtual milliseconds after the clients began.
     pub at_ms: u64,
     /// The first of these that is a member survives.
     pub survivor: Target,
-    /// These come back, by number: fewer than the old majority, else the last of them stay away.
+    /// The nodes that return, by number. They must be fewer than the old majority; any excess at the end stays away.
     #[serde(alias = "exiles")]
     pub stale_nodes: Vec<u64>,
-    /// For so long at most. Then their disks are wiped, and they join like the others.
+    /// How long they run at most. Then their disks are wiped, and they join like the others.
     #[serde(alias = "exile_ms")]
     pub stale_ms: u64,
-    /// The power of the survivor goes at the n-th change that the recovery makes, and it is begun again; not when 0.
+    /// The survivor loses power at the recovery's n-th disk change, and the recovery is restarted; 0 for never.
     pub after_changes: u64,
 }
 
@@ -131,7 +131,7 @@ pub struct ScheduledFault {
     pub fault: Fault,
 }
 
-/// As many as the product lets a cluster have voters.
+/// The product's maximum number of voters.
 const MACHINES_MAX: u64 = 7;
 /// A longer fault would exercise nothing new.
 const LASTS_MS_MAX: u64 = 30_000;
@@ -158,7 +158,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::ClusterCalm => FaultKinds::default(),
         Profile::ClusterCrash => FaultKinds { crashes: true, ..FaultKinds::default() },
         Profile::Partition => FaultKinds { partitions: true, ..FaultKinds::default() },
-        // Now and then nothing at all goes wrong for a long time.
+        // Occasionally a run has no faults at all.
         Profile::Swarm if rng.chance(1, 16) => FaultKinds::default(),
         Profile::Cluster | Profile::Swarm => {
             let mut on = || rng.chance(1, 2);

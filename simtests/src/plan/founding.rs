@@ -13,7 +13,7 @@ pub struct Founding {
     /// This node lists itself first until the faults are over; none when 0.
     #[serde(default, skip_serializing_if = "is_default")]
     pub misconfigured: u64,
-    /// What goes wrong, in order.
+    /// The faults, in order.
     #[serde(default, skip_serializing_if = "is_default")]
     pub faults: Vec<FoundingFault>,
 }
@@ -36,7 +36,7 @@ pub struct FoundingFault {
     pub isolated_ms: u64,
 }
 
-/// How far a cluster has come.
+/// How far the founding has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
@@ -56,7 +56,7 @@ pub enum Stage {
 pub enum FaultKind {
     /// It comes back with an empty volume.
     LoseVolume,
-    /// Its power fails after so many changes of its disk.
+    /// Its power fails after this many disk changes.
     PowerCut(u64),
 }
 

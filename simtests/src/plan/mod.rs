@@ -1,6 +1,6 @@
 //! Everything that one run does, drawn from its seed before it begins: knobs, steps of the clients, faults.
 //!
-//! A plan is a text that can be kept, edited and played again; nothing else decides what happens in a run.
+//! A plan is text that can be saved, edited and replayed; nothing else determines what happens in a run.
 
 mod bursts;
 mod cluster;
@@ -26,26 +26,26 @@ use std::path::Path;
 pub const TIME_S: u64 = 60;
 /// The longest run; well below the simulator's own time limit.
 pub const TIME_S_MAX: u64 = 1800;
-/// Steps of all clients together: they cost more than the time between them.
+/// The maximum number of steps of all clients together. Steps cost more than the time between them.
 const STEPS_MAX: u64 = 300;
-/// Runs of a swarm whose versions are forgotten, where that is possible: one in so many. The others see more.
+/// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
 const BLACK_BOX_ONE_IN: u64 = 6;
-/// For how long a burst of work goes on in a cluster, more or less, and with a single node.
+/// The approximate length of a burst in a cluster, and with a single node.
 const BURST_MS: [u64; 2] = [4000, 300];
 
-/// What a run is about.
+/// The topology and the kinds of faults of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Profile {
-    /// Whatever the seed says: one node or several, the workload, each kind of fault on or off.
+    /// Chosen by the seed: one node or several, the workload, and each kind of fault on or off.
     Swarm,
-    /// One node, whatever the seed says: each of the three that follow.
+    /// One node; the seed chooses one of the next three profiles.
     Mix,
     /// No faults at all.
     Calm,
     /// Power cuts and killed processes.
     Crash,
-    /// Errors and full disks, and power cuts beside them.
+    /// I/O errors and full disks, along with power cuts.
     Disk,
     /// Several nodes without faults.
     ClusterCalm,
@@ -53,21 +53,21 @@ pub enum Profile {
     ClusterCrash,
     /// Several nodes whose disks fail, are full, rot, or lose their log.
     ClusterDisk,
-    /// Several nodes whose tables rot, so small that they are read again and again.
+    /// Several nodes whose tables rot, with caches so small that the tables are read repeatedly.
     Rot,
     /// Faults of ordinary machines: slow disks, full log queues, file limits, unmounted, wiped and restored folders.
     Machine,
     /// Several nodes with network partitions.
     Partition,
-    /// Several nodes that come and go.
+    /// Several nodes that join and leave.
     Membership,
-    /// Several nodes whose majority is lost permanently: one that survived goes on without it.
+    /// Several nodes whose majority is lost permanently; a survivor is recovered by force.
     Recover,
     /// Several nodes that found their cluster by themselves, start in any order and lose volumes.
     Found,
     /// More nodes than replicas: shards move while nodes come, go and fail.
     Shards,
-    /// Several nodes; each kind of fault is there or not.
+    /// Several nodes; each kind of fault is on or off.
     Cluster,
 }
 
@@ -97,7 +97,7 @@ impl Profile {
     }
 }
 
-/// What is worked on, and sizes that make rare paths common.
+/// The workload, and sizes that make rare paths common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Knobs {
     /// What clients do.
@@ -116,7 +116,7 @@ pub struct Knobs {
     pub cache_bytes: u64,
     /// Virtual milliseconds between two rounds of flushing and compacting.
     pub maintain_ms: u64,
-    /// Whether rare things happen often inside the product: at sites of `runtime::buggify`.
+    /// Whether `runtime::buggify` sites in the product make rare events common.
     #[serde(default, skip_serializing_if = "is_default")]
     pub buggify: bool,
     /// The settings of nodes that matter once there are more nodes than replicas.
@@ -130,7 +130,7 @@ const CLUSTER_IMAGES_PART: u64 = 20;
 /// A fault of a single node, and when it begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduledNodeFault {
-    /// Not before so many virtual milliseconds after the run began.
+    /// The earliest start, in virtual milliseconds after the run began.
     #[serde(default, skip_serializing_if = "is_default")]
     pub at_ms: u64,
     /// Virtual milliseconds after the node came back from the last one.
@@ -140,10 +140,10 @@ pub struct ScheduledNodeFault {
     pub fault: NodeFault,
 }
 
-/// How many crash images are opened and audited after the run, beside the power cuts in it.
+/// The crash images to open and audit after the run, in addition to the power cuts during it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Images {
-    /// How many places of the record, spread over all of it.
+    /// The number of positions, spread over the whole recording.
     #[serde(alias = "places")]
     pub count: u64,
 }
@@ -160,9 +160,9 @@ pub struct Client {
 pub struct Plan {
     /// The seed that it was drawn from, and that the scheduler and the images still draw from.
     pub seed: u64,
-    /// What it is about.
+    /// Its profile.
     pub profile: Profile,
-    /// Virtual seconds for which clients work and faults come; as long as they need when 0.
+    /// The virtual seconds during which clients work and faults are injected; 0 for as long as they need.
     #[serde(default, skip_serializing_if = "is_default")]
     pub time_s: u64,
     /// Planted bugs that are on.
@@ -171,10 +171,10 @@ pub struct Plan {
     /// Checkers whose violations are noted and ignored; `all` stands for all of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", alias = "blind")]
     pub muted: Vec<String>,
-    /// Versions that answers name are forgotten, so that only checkers see what is wrong that need none.
+    /// The versions in responses are discarded, so only black-box checkers apply.
     #[serde(default, skip_serializing_if = "is_default")]
     pub black_box: bool,
-    /// Least number of acknowledged operations, else the run proves nothing.
+    /// The minimum number of acknowledged operations; a run with fewer is invalid.
     #[serde(default, skip_serializing_if = "is_default")]
     pub acknowledged_min: u64,
     /// Sizes.
@@ -185,7 +185,7 @@ pub struct Plan {
     /// The nodes, when they form a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Cluster>,
-    /// What goes wrong with a single node, in order.
+    /// The faults of a single node, in order.
     #[serde(default, skip_serializing_if = "is_default", alias = "incidents")]
     pub node_faults: Vec<ScheduledNodeFault>,
     /// The clients.
@@ -196,17 +196,17 @@ pub struct Plan {
 /// What the command line may set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunOptions {
-    /// What the run is about.
+    /// The profile.
     pub profile: Profile,
-    /// What clients do; when absent what the profile says.
+    /// The workload; by default the profile chooses it.
     pub workload: Option<Workload>,
-    /// Virtual seconds for which clients work and faults come.
+    /// The virtual seconds during which clients work and faults are injected.
     pub time_s: u64,
     /// Planted bugs.
     pub mutants: Vec<String>,
     /// Crash images per run.
     pub images: u64,
-    /// Versions are forgotten, where a checker that needs none knows the workload; some of a swarm's runs do so anyway.
+    /// Discard versions, if the workload has a black-box checker. Some swarm runs do so anyway.
     pub black_box: bool,
 }
 
@@ -272,7 +272,7 @@ impl Plan {
         }
     }
 
-    /// True when versions that answers name are forgotten: those of imports and of `access` name none.
+    /// True if the versions in responses are discarded. Responses of imports and of `access` have none.
     pub fn forgets_versions(&self) -> bool {
         self.black_box || matches!(self.knobs.workload, Workload::Import | Workload::Access)
     }
@@ -367,7 +367,7 @@ fn draw_file_limits(bursts: &Bursts, rng: &mut Rng) -> Vec<ScheduledNodeFault> {
 
 fn draw_node_fault(profile: Profile, rng: &mut Rng) -> NodeFault {
     let policy = *rng.pick(&Policy::ALL);
-    // A start takes some tens of changes: a small number hits recovery itself.
+    // A start makes a few dozen changes, so a small number hits recovery itself.
     let after_changes = rng.spread(1, 120);
     match (profile, rng.below(20)) {
         (_, 0) => NodeFault::Close,

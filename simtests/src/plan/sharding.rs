@@ -1,4 +1,4 @@
-//! The part of a plan that spreads the data over the nodes, and changes that meanwhile.
+//! The part of a plan that spreads the data over the nodes, and changes the placement during the run.
 
 use super::BURST_MS;
 use super::bursts::Bursts;
@@ -19,7 +19,7 @@ pub struct Sharding {
 /// The settings of the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardingKnobs {
-    /// The machines are in so many zones, in turn.
+    /// The number of zones; machines are assigned round-robin.
     pub zones: u64,
     /// Bytes that a transaction may send to nodes that do not need them, before it takes two phases.
     pub surplus_bytes_max: u64,

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// What goes wrong: its kind, and the rest in words. `leader` led then.
+/// Describes a fault as its kind and its details. `leader` is the leader at that time.
 pub fn fault(what: &Value, leader: Option<u64>) -> (String, String) {
     let (kind, inner) = match what {
         Value::Object(fields) if fields.len() == 1 => {
@@ -74,7 +74,7 @@ fn spaced(name: &str) -> String {
     name.replace(['-', '_'], " ")
 }
 
-/// A span of time in the greatest unit that keeps it short.
+/// Formats a duration in the largest unit that keeps it short.
 pub fn time(micros: i64) -> String {
     let (size, unit) = match micros.unsigned_abs() {
         0 => return "0".into(),

@@ -1,6 +1,6 @@
 //! A run as one self-contained HTML page.
 //!
-//! What is drawn is data (`page_data.rs`); the page only shows it.
+//! `page_data.rs` computes the content; the page only renders it.
 
 mod describe;
 mod page;

@@ -11,7 +11,7 @@ pub fn page(page_data: &PageData) -> String {
         ("/*styles*/", include_str!("page.css")),
         ("/*script*/", script),
         ("/*title*/", &page_data.title.replace('<', "&lt;")),
-        // The data comes last: nothing in it is looked at again.
+        // The data is substituted last, so that it is not searched for placeholders.
         ("/*data*/", &data),
     ];
     parts.iter().fold(include_str!("page.html").to_owned(), |page, (hole, part)| page.replacen(hole, part, 1))

@@ -1,4 +1,4 @@
-//! What a page about a run shows, as data: lanes, bands, calls, and what went wrong with its place in time.
+//! The content of a run's report, as data: lanes, bands, calls, and the violation with its time.
 //!
 //! Built from the timeline and the history, never from log text. Texts are truncated to bound the page's size.
 
@@ -12,25 +12,25 @@ use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// A page may be so big; what is around the calls takes little of it.
+/// The size budget for a page's calls; the rest of the page is small.
 const CALLS_BYTES_MAX: usize = 1_500_000;
-/// How long the text of a request or an answer may be, from the most generous to what always fits.
+/// Length limits for the text of a request or response, from the most generous to one that always fits.
 const TEXT_CHARS_MAX: [usize; 5] = [6_000, 1_500, 400, 100, 0];
-/// A string within a request or an answer is shown so far.
+/// The length at which a string inside a request or response is truncated.
 const STRING_CHARS_MAX: usize = 80;
 
 /// All that a page shows.
 #[derive(Clone, Debug, Serialize)]
 pub struct PageData {
-    /// What it is about, in a line.
+    /// A one-line summary.
     pub title: String,
-    /// The line that runs the plan again.
+    /// The command that replays the plan.
     pub repeat: String,
     /// Facts about the run: name and value.
     pub facts: Vec<(String, String)>,
     /// How the run ended, in a word.
     pub verdict: String,
-    /// What did not hold.
+    /// The violation.
     pub violation: Option<ShownViolation>,
     /// What each checker of histories finds.
     pub explanations: Vec<Explanation>,
@@ -40,9 +40,9 @@ pub struct PageData {
     pub stages: Vec<(u64, String)>,
     /// The machines.
     pub nodes: Vec<Node>,
-    /// What goes wrong.
+    /// The faults.
     pub faults: Vec<FaultSpan>,
-    /// From when which links are cut.
+    /// The cut links, from each point in time.
     pub links: Vec<(u64, Vec<(u64, u64)>)>,
     /// The documents of the requests.
     pub documents: Vec<String>,
@@ -52,20 +52,20 @@ pub struct PageData {
     pub last: Vec<String>,
 }
 
-/// What did not hold.
+/// The violation.
 #[derive(Clone, Debug, Serialize)]
 pub struct ShownViolation {
     /// The checker that found it.
     pub checker: String,
-    /// What kind it is.
+    /// The class of the violation.
     pub class: String,
-    /// In words.
+    /// A description for humans.
     pub detail: String,
-    /// Its place in time.
+    /// When it happened.
     pub at: u64,
-    /// True when that is a moment whose crash image was found wrong afterwards.
+    /// True if `at` is the moment of a crash image that failed its audit later.
     pub of_image: bool,
-    /// The calls that it is about, by the order of their begins.
+    /// The calls involved, numbered in invocation order.
     pub calls: Vec<u64>,
 }
 
@@ -77,7 +77,7 @@ pub type StatusChange = (u64, String, u64, Option<u64>, Vec<u64>);
 pub struct Node {
     /// Its number.
     pub number: u64,
-    /// From when it does what, and why.
+    /// Its state changes, each with a time and a reason.
     pub states: Vec<(u64, State, String)>,
     /// Its status changes.
     pub statuses: Vec<StatusChange>,
@@ -85,16 +85,16 @@ pub struct Node {
     pub schemas: Vec<(u64, u32)>,
 }
 
-/// Something that goes wrong.
+/// A fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FaultSpan {
     /// When it begins.
     pub from: u64,
-    /// When it ends; at once when it is a moment.
+    /// When it ends; equal to `from` if it is instantaneous.
     pub until: u64,
     /// Its kind.
     pub kind: String,
-    /// The rest in words.
+    /// A description of its details.
     pub words: String,
     /// The affected nodes.
     pub nodes: Vec<u64>,
@@ -103,7 +103,7 @@ pub struct FaultSpan {
 /// A call.
 #[derive(Clone, Debug, Serialize)]
 pub struct ShownCall {
-    /// The order of its begin.
+    /// Its number in invocation order.
     pub order: u64,
     /// Which client made it; 0 is the harness.
     pub client: u64,
@@ -123,11 +123,11 @@ pub struct ShownCall {
     pub version: Option<u64>,
     /// Its idempotency key.
     pub key: Option<String>,
-    /// Its document, by its place among [`PageData::documents`].
+    /// Its document, as an index into [`PageData::documents`].
     pub document: usize,
     /// Its variables.
     pub variables: String,
-    /// What came back.
+    /// The response.
     pub answer: String,
 }
 
@@ -310,7 +310,7 @@ fn violation(report: &Report, timeline: &Timeline, history: &History, ends: u64)
     })
 }
 
-/// About when so many operations had been recorded.
+/// The approximate time at which `stamp` operations had been recorded.
 fn moment_of(stamp: u64, history: &History) -> u64 {
     let moments = history.calls.iter().flat_map(|call| [Some(call.begun), call.ended]).flatten();
     moments.filter(|moment| moment.stamp <= stamp).map(|moment| moment.micros).max().unwrap_or(0)
@@ -343,7 +343,7 @@ fn shown_call(call: &Call, (node, document): (u64, usize), chars_max: usize) -> 
     }
 }
 
-/// The name of an action as data, of a task that of the task.
+/// The variant name of a call's action or, for a task, of the task.
 fn kind(call: &Call) -> String {
     let mut value = serde_json::to_value(&call.action).unwrap_or(Value::Null);
     if let Some(task) = value.get_mut("task") {
@@ -357,7 +357,7 @@ fn kind(call: &Call) -> String {
     name.replace('-', " ")
 }
 
-/// JSON in a few characters: long strings in it are cut.
+/// Formats JSON within `chars_max` characters, truncating long strings.
 fn shortened(value: &Value, chars_max: usize) -> String {
     fn cut_strings(value: &mut Value) {
         match value {

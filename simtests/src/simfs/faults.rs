@@ -13,7 +13,7 @@ pub enum Kind {
     Write,
     /// fsync, fdatasync.
     Sync,
-    /// Opening a file that is not there yet.
+    /// Opening a file that does not exist yet.
     Create,
 }
 
@@ -30,7 +30,7 @@ pub enum Files {
 }
 
 impl Files {
-    /// True for a path below the node's folder that is meant.
+    /// True if a path below the node's folder is among these files.
     pub fn covers(self, path: &str) -> bool {
         match self {
             Files::Any => true,
@@ -60,7 +60,7 @@ impl Reason {
     }
 }
 
-/// One failure to come.
+/// A scheduled failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IoFault {
     /// What kind of call.
@@ -71,17 +71,17 @@ pub struct IoFault {
     pub nth: u64,
     /// The error that the call returns.
     pub reason: Reason,
-    /// Of a write, so many bytes are done first: a short write, and the error on the next call.
+    /// For a write, this many bytes succeed first: a short write, then the error on the next call.
     #[serde(default, skip_serializing_if = "is_default")]
     pub short_bytes: u64,
 }
 
-/// What a call must do.
+/// How an intercepted call behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallOutcome {
-    /// Nothing special.
+    /// It proceeds normally.
     Pass,
-    /// Do so many bytes and say so.
+    /// It transfers only this many bytes.
     Short(u64),
     /// Fail with this error number.
     Fail(i32),
@@ -92,7 +92,7 @@ struct Armed {
     left: u64,
 }
 
-/// The faults that are armed, and the space that there is.
+/// The armed faults, and the resource limits.
 #[derive(Default)]
 pub struct IoFaults {
     armed: Vec<Armed>,
@@ -119,7 +119,7 @@ impl IoFaults {
         self.quota_bytes = Some(bytes);
     }
 
-    /// Takes back what has not fired.
+    /// Cancels the faults that have not fired.
     pub fn disarm(&mut self) {
         self.armed.clear();
         self.quota_bytes = None;
@@ -131,7 +131,7 @@ impl IoFaults {
         !self.armed.is_empty()
     }
 
-    /// What a call of this kind on this path must do. Counts it.
+    /// Counts a call of this kind on this path, and returns how it must behave.
     pub fn intercept(&mut self, kind: Kind, path: &str) -> CallOutcome {
         let mut verdict = CallOutcome::Pass;
         for armed in &mut self.armed {
@@ -156,7 +156,7 @@ impl IoFaults {
         verdict
     }
 
-    /// Counts a call that failed for want of space.
+    /// Counts a call that failed for lack of space.
     pub fn out_of_space(&mut self) -> i32 {
         self.fired += 1;
         libc::ENOSPC

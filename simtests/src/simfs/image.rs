@@ -10,10 +10,10 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// A disk writes sectors of this size whole or not at all, but for the one that it is at when the power goes.
+/// A disk writes sectors of this size atomically, except the one in progress when the power fails.
 const SECTOR: u64 = 512;
 
-/// What becomes of bytes that no fsync covered.
+/// What happens to bytes that no fsync covered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DataRule {
@@ -31,7 +31,7 @@ pub enum DataRule {
     Mixed,
 }
 
-/// What becomes of names that no fsync of their folder covered.
+/// What happens to directory entries that no fsync of their folder covered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EntryRule {
@@ -88,7 +88,7 @@ pub struct Image {
 impl Disk {
     /// Draws one state that a power failure now may leave.
     pub fn image(&self, policy: Policy, rng: &mut Rng) -> Image {
-        // One journal orders the names of all folders: it ends at one place.
+        // One journal orders the entries of all folders, so it is cut at a single position.
         let journal_end = self.entries_journaled + rng.below(self.entries_changed - self.entries_journaled + 1);
         Image { root: self.draw_folder(ROOT, policy, journal_end, rng) }
     }
@@ -167,13 +167,13 @@ fn draw_file(file: &File, rule: DataRule, rng: &mut Rng) -> Content {
     };
     let mut content = file.durable.clone();
     let cached = file.changes.iter().filter(|(_, fate)| *fate == Durability::Cached).count() as u64;
-    // Of the cached changes so many are whole; the next one is torn.
+    // This many cached changes are complete; the next one is torn.
     let whole = match rule {
         DataRule::Keep | DataRule::Sectors => cached,
         DataRule::Prefix | DataRule::TornSector => rng.below(cached + 1),
         DataRule::Drop | DataRule::Mixed => 0,
     };
-    // Half of the sectors make ruins at the first write; a single one makes a hole deep inside.
+    // Losing half of the sectors corrupts the first write; losing few leaves a hole deep inside.
     let lost_of = *rng.pick(&[2, 8, 64]);
     let mut seen = 0;
     for (change, fate) in &file.changes {
@@ -241,10 +241,10 @@ fn tear(change: &Change, content: &mut Content, spoil_sector: bool, rng: &mut Rn
 }
 
 impl Image {
-    /// Writes the image to a folder that is not there yet.
+    /// Writes the image to a new folder.
     ///
     /// # Errors
-    /// Those of the real file system below.
+    /// If the underlying file system fails.
     pub fn put(&self, dir: &Path) -> io::Result<()> {
         fn fill(dir: &Path, nodes: &BTreeMap<String, Node>) -> io::Result<()> {
             std::fs::create_dir(dir)?;
@@ -265,10 +265,10 @@ impl Image {
         fill(dir, &self.root)
     }
 
-    /// The first difference between the image and a folder, in words.
+    /// Describes the first difference between the image and a folder.
     ///
     /// # Errors
-    /// Those of the real file system below.
+    /// If the underlying file system fails.
     pub fn difference(&self, dir: &Path) -> io::Result<Option<String>> {
         fn compare(dir: &Path, nodes: &BTreeMap<String, Node>) -> io::Result<Option<String>> {
             let mut names = std::fs::read_dir(dir)?

@@ -19,7 +19,7 @@ const HARD_STATE_BYTES: usize = 25;
 pub enum Record {
     /// An entry, with a hash of its payload.
     Entry {
-        /// Its place.
+        /// Its index.
         index: u64,
         /// Its term.
         term: u64,
@@ -34,7 +34,7 @@ pub enum Record {
     Purge(u64, u64),
     /// The log begins after this entry, of this term.
     Checkpoint(u64, u64),
-    /// A record of the group of parts, which is no concern of Raft.
+    /// A record of the log of prepared parts, which does not concern Raft.
     Part,
 }
 
@@ -85,12 +85,12 @@ impl Batch {
         whole.then_some(Batch { number, stands_for, span, records })
     }
 
-    /// All whole batches of a segment.
+    /// All intact batches of a segment.
     pub fn all(bytes: &[u8]) -> Vec<Batch> {
         Batch::places(bytes).into_iter().map(|(_, batch)| batch).collect()
     }
 
-    /// All whole batches of a segment, and where they begin.
+    /// All intact batches of a segment, with their offsets.
     pub fn places(bytes: &[u8]) -> Vec<(usize, Batch)> {
         let (mut batches, mut at) = (Vec::new(), BLOCK);
         while at < bytes.len() {
@@ -133,7 +133,7 @@ impl Record {
 /// What a log holds after some of its batches.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Log {
-    /// The last entry that is gone; of term 0 when that is not known.
+    /// The last purged entry; its term is 0 if unknown.
     pub first: (u64, u64),
     /// Term and hash of each entry.
     pub entries: BTreeMap<u64, (u64, u64)>,
@@ -144,21 +144,21 @@ pub struct Log {
 }
 
 impl Log {
-    /// What a log holds whose segments have these bytes, in order. A torn end does not count.
+    /// Parses a log from its segments, in order. A torn tail is ignored.
     pub fn of(segments: &[Vec<u8>]) -> Log {
         let mut log = Log::default();
         segments.iter().flat_map(|bytes| Batch::all(bytes)).for_each(|batch| log.add(&batch));
         log
     }
 
-    /// Goes on with a batch, or begins again with the first one of another log.
+    /// Appends a batch, or restarts with the first batch of another log.
     pub fn add(&mut self, batch: &Batch) {
         if self.begin(batch) {
             batch.records.iter().for_each(|record| self.take(*record));
         }
     }
 
-    /// Makes ready to take the records of a batch. False when they are taken already, and this batch repeats them.
+    /// Prepares to apply the records of a batch. Returns false if it repeats records that are already applied.
     pub fn begin(&mut self, batch: &Batch) -> bool {
         if batch.number == 1 {
             *self = Log::default();
@@ -182,7 +182,7 @@ impl Log {
             Record::Entry { index, term, hash } => {
                 self.entries.split_off(&index);
                 if self.last() + 1 != index {
-                    // What lies between was in segments that are deleted.
+                    // The entries in between were in deleted segments.
                     (self.first, self.entries) = ((index - 1, 0), BTreeMap::new());
                 }
                 self.entries.insert(index, (term, hash));
@@ -205,7 +205,7 @@ impl Log {
         self.entries.last_key_value().map_or(self.first.0, |(index, _)| *index)
     }
 
-    /// The term of an entry, or of the last that is gone.
+    /// The term of an entry, or of the last purged one.
     pub fn term_of(&self, index: u64) -> Option<u64> {
         if index == self.first.0 {
             return Some(self.first.1).filter(|term| *term > 0);
@@ -213,7 +213,7 @@ impl Log {
         self.entries.get(&index).map(|(term, _)| *term)
     }
 
-    /// True when it has an entry, or had it until the store did.
+    /// True if it has the entry, or has purged it after the store applied it.
     pub fn holds(&self, index: u64, term: u64) -> bool {
         index <= self.first.0 || self.term_of(index) == Some(term)
     }

@@ -1,6 +1,6 @@
 //! The simulated file system: records this process's file calls below some folders, and injects failures into them.
 //!
-//! The kernel (a tmpfs) does the work; `model` knows what of it a power failure may keep, `image` draws one such state.
+//! The kernel (a tmpfs) does the work; `model` tracks what a power failure may keep, and `image` draws one such state.
 
 pub mod faults;
 pub mod image;

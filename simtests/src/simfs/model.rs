@@ -50,33 +50,33 @@ pub enum Op {
         /// Its length.
         len: u64,
     },
-    /// Space for at least so many bytes.
+    /// Allocates space for at least `len` bytes.
     Allocate {
         /// The file.
         ino: Ino,
         /// The length that it has at least.
         len: u64,
     },
-    /// Another name, in the same or another folder. What had that name is gone.
+    /// A rename within or across folders. It replaces any entry with the new name.
     Rename {
         /// Folder and name before.
         from: (Ino, String),
         /// Folder and name now.
         to: (Ino, String),
     },
-    /// A file or an empty folder lost its name.
+    /// A file or an empty folder was unlinked.
     Remove {
         /// Its folder.
         folder: Ino,
         /// Its name there.
         name: String,
     },
-    /// Everything before in this file or folder is durable.
+    /// All earlier changes of this file or folder are durable.
     Sync {
         /// The file or folder.
         ino: Ino,
     },
-    /// An fsync that failed: each change before may be durable or not, and a later fsync does not help it.
+    /// A failed fsync: each earlier change may or may not be durable, and a later fsync does not change that.
     SyncFailed {
         /// The file or folder.
         ino: Ino,
@@ -169,7 +169,7 @@ impl Change {
     }
 }
 
-/// How far a change of a file has come.
+/// How durable a change of a file is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Durability {
     /// In the page cache only.
@@ -231,9 +231,9 @@ pub(super) enum Inode {
 pub struct FileState {
     /// The file.
     pub ino: Ino,
-    /// What a power failure leaves for certain.
+    /// The contents that survive any power failure.
     pub durable: Content,
-    /// What is read from it.
+    /// The contents that a read returns.
     pub now: Content,
 }
 
@@ -293,7 +293,7 @@ impl Disk {
         String::new()
     }
 
-    /// What lies at a path.
+    /// The file or folder at a path.
     pub fn at(&self, path: &str) -> Option<Ino> {
         path.split('/').try_fold(ROOT, |folder, name| self.child(folder, name))
     }

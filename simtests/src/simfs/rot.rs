@@ -12,21 +12,21 @@ use std::ops::Range;
 
 /// Bytes that rot together: no more than a block of a table.
 const PAGE: usize = 4096;
-/// Where rows end in a table, at least: in so many parts of it what opening reads fills the last ones.
+/// A table's rows fill at least its first 1/`FRONT`; the data that is read on opening is at the end.
 const FRONT: usize = 4;
-/// The bytes of a segment's header that say something.
+/// The meaningful bytes of a segment's header.
 const SEGMENT_HEADER: usize = 64;
 
 /// What is damaged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Damage {
-    /// A bit of what lists the tables of the store.
+    /// One bit of the store's list of tables.
     #[default]
     ListOfTables,
-    /// A bit in each page of the tables that lie together. Small ones are found when the store is opened.
+    /// One bit in each page of the tables in one folder. Small tables are detected when the store is opened.
     Table,
-    /// A bit in each page of the front of the tables that lie together, where their rows are: found when those are read.
+    /// One bit in each page at the front of the tables in one folder, where the rows are. Detected when those are read.
     Rows,
     /// A bit of the log, before its last batch.
     Log,
@@ -53,7 +53,7 @@ pub enum Wipe {
 }
 
 impl Damage {
-    /// What became of what was damaged.
+    /// A word for what happened to the damaged data.
     pub fn word(self) -> &'static str {
         match self {
             Damage::ListOfTables | Damage::Table | Damage::Rows | Damage::Log => "rots",
@@ -67,15 +67,15 @@ impl Damage {
         matches!(self, Damage::Table | Damage::Rows)
     }
 
-    /// True when the node cannot know any more what it promised.
+    /// True if the node loses the record of its votes and acknowledgements.
     pub fn loses_log(self) -> bool {
         matches!(self, Damage::Log | Damage::NoLog | Damage::NoLogAndStore | Damage::NoLogStoreAndMarker)
     }
 }
 
-/// What lists the tables of a store: read whole, and checked, whenever it is opened.
+/// The files that list the tables of a store. They are read and checked in full whenever it is opened.
 ///
-/// Tables themselves are checked as they are read, so rot in them may sleep for longer than a run.
+/// Tables themselves are checked as they are read, so rot in them may stay latent for longer than a run.
 pub fn is_list_of_tables(path: &str) -> bool {
     let Some((folder, name)) = path.rsplit_once('/') else { return false };
     let is_version = name.strip_prefix('v').is_some_and(|number| number.parse::<u64>().is_ok());
@@ -88,7 +88,7 @@ fn is_table(path: &str) -> bool {
 }
 
 impl Image {
-    /// Does damage: to what. `None` when there is not what is meant.
+    /// Applies damage, and returns what was damaged. `None` if the target does not exist.
     pub fn damage(&mut self, damage: Damage, rng: &mut Rng) -> Option<String> {
         match damage {
             Damage::ListOfTables => self.rot(is_list_of_tables, rng),
@@ -125,7 +125,7 @@ impl Image {
         self.root.remove(folder).map(|_| folder.to_owned())
     }
 
-    /// The parts of the log, by path, that a later part shows to have been written whole.
+    /// The ranges of the log, by path, that later data proves were written completely.
     fn proven(&mut self) -> Vec<(String, Range<usize>)> {
         let mut paths = Vec::new();
         list(&self.root, "", &mut paths);
@@ -152,7 +152,7 @@ impl Image {
         content.write(at, &[byte ^ (1 << rng.below(8))]);
     }
 
-    /// Flips a bit in each page of the first `part`th of all tables that lie in one folder: the path of one of them.
+    /// Flips a bit in each page of the first `part`th of all tables in one folder. Returns the path of one of them.
     fn rot_tables(&mut self, part: usize, rng: &mut Rng) -> Option<String> {
         let mut paths = Vec::new();
         list(&self.root, "", &mut paths);
@@ -168,7 +168,7 @@ impl Image {
         Some(found)
     }
 
-    /// Flips one bit in one of the files that are meant: its path. `None` when there is none that has bytes.
+    /// Flips one bit in one of the selected files, and returns its path. `None` if all are empty.
     pub fn rot(&mut self, is_meant: impl Fn(&str) -> bool, rng: &mut Rng) -> Option<String> {
         let mut paths = Vec::new();
         list(&self.root, "", &mut paths);

@@ -210,12 +210,12 @@ impl Action {
         matches!(self, Action::Schema(_))
     }
 
-    /// The task of [`notes`] that it is.
+    /// The action as a task of [`notes`], if it is one.
     pub fn note_task(&self) -> Option<&notes::Task> {
         if let Action::Notes(task) = self { Some(task) } else { None }
     }
 
-    /// The declaration that it is.
+    /// The action as a schema declaration, if it is one.
     pub fn declares(&self) -> Option<schema_change::Declaration> {
         match self {
             Action::Schema(schema_change::Task::Declare(declaration)) => Some(declaration.clone()),
@@ -442,7 +442,7 @@ fn change_input(change: &ItemChange) -> Value {
     input
 }
 
-/// What came back.
+/// A response.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Reply {
     /// `data`, null when absent.

@@ -6,7 +6,7 @@ use super::rows::table::Table;
 use super::rows::{Change, FollowUp, NewRow, Operation, Part, Query};
 use crate::rng::Rng;
 
-/// Counters: few, so that clients meet.
+/// The number of counters: few, for contention.
 const COUNTERS: u64 = 2;
 
 /// The initial data, which the first client creates.
@@ -32,7 +32,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Operation {
             let tick = NewRow::new(format!("tick{client}-{number}"), [("counter", Datum::Text(name))]);
             Operation::of(vec![Part::Create { of: Table::Tick, rows: vec![tick] }])
         }
-        // An update of nothing: no version may change.
+        // An empty update: no version may change.
         8 => Operation::of(vec![Part::Change(Change::of(Table::Counter, name)), get]),
         _ => {
             let order = vec![OrderKey::up("name")];

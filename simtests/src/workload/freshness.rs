@@ -42,7 +42,7 @@ impl Freshness {
         }
     }
 
-    /// True when nothing is said of it.
+    /// True for the default.
     pub fn is_newest(&self) -> bool {
         *self == Freshness::Newest
     }
@@ -68,7 +68,7 @@ impl ReadOptions {
         !self.stale || (self.bound_ms.is_some() && self.at_least.is_some())
     }
 
-    /// True when nothing was said of it.
+    /// True if no option is set.
     pub fn is_silent(&self) -> bool {
         *self == ReadOptions::default()
     }
@@ -76,11 +76,11 @@ impl ReadOptions {
     /// The action's document with these options.
     pub fn document(&self, action: &Action) -> Cow<'static, str> {
         let document = action.document();
-        // An import is no operation.
+        // An import is not a GraphQL operation.
         let Some(begin) = document.find('{') else { return document };
         let (head, selection) = document.split_at(begin);
-        // What belongs to a page before is read where that was. The first page says so too, or its cursor names no version;
-        // that of a stale page names one.
+        // A continuation page is read at the version of the previous page. The first page must request that too, or its
+        // cursor has no version; the cursor of a stale page always has one.
         if action.pinned_at().is_some() || (is_paginated(action) && !self.stale) {
             return Cow::Owned(format!("{} @consistency(level: SNAPSHOT) {selection}", head.trim_end()));
         }

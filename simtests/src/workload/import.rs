@@ -42,18 +42,18 @@ pub enum Collection {
 pub struct Row {
     /// The number of the station, or of the ride in its file.
     pub number: u64,
-    /// The zone or the fare. Without one the row says something that is no number.
+    /// The zone or the fare. `None` puts a non-numeric value in the row.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<i64>,
     /// The station that it refers to: the next one, or the first of the ride.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<u64>,
-    /// An earlier answer said that its record is there without that.
+    /// An earlier response said that its record exists without that reference.
     #[serde(default, skip_serializing_if = "is_default")]
     pub begun: bool,
 }
 
-/// How far an import is.
+/// The stage of an import.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 #[allow(missing_docs, reason = "the product says what each does")]
@@ -64,7 +64,7 @@ pub enum Stage {
     Last,
 }
 
-/// What becomes of a record that differs from its row.
+/// What to do with a record that differs from its row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 #[allow(missing_docs, reason = "the product says what each does")]
@@ -78,16 +78,16 @@ pub enum OnConflict {
 /// Rows that are written together.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
-    /// What they become.
+    /// The target collection.
     #[serde(rename = "sort")]
     pub collection: Collection,
-    /// How far the import is.
+    /// The stage of the import.
     #[serde(default, skip_serializing_if = "is_default")]
     pub stage: Stage,
-    /// What becomes of records that differ.
+    /// What to do with records that differ.
     #[serde(default, skip_serializing_if = "is_default")]
     pub on_conflict: OnConflict,
-    /// Under which key the rows are sent that have to wait.
+    /// The key under which deferred rows are resent.
     pub then: String,
     /// The rows.
     pub rows: Vec<Row>,
@@ -238,7 +238,7 @@ impl Task {
         }
     }
 
-    /// What is left to be sent when an import was answered so: the rows that wait, until nothing more comes of it.
+    /// The follow-up to an import's response: the deferred rows, until they make no more progress.
     pub fn next(&self, reply: &Reply) -> Option<(String, Task)> {
         let ImportAction::Import(batch) = &self.action else { return None };
         let left = |refusal: &Value| {
@@ -285,7 +285,7 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
     Task { tenant, action }
 }
 
-/// A file of a tenant, the same for each client. Its rows refer to stations before them, behind them and nowhere, and some repeat.
+/// A tenant's file, the same for each client. Its rows refer to earlier, later and missing stations, and some repeat.
 fn file(tenant: u64, collection: Collection) -> Vec<Row> {
     let mut rng = Rng::stream(tenant, &word(&collection));
     let stations = Rng::stream(tenant, "stations").between(2, 5);
@@ -302,7 +302,7 @@ fn file(tenant: u64, collection: Collection) -> Vec<Row> {
     }
     if rng.chance(1, 3) {
         let again = rng.pick(&rows).clone();
-        // A ride that is as another one is a ride of its own.
+        // A ride that equals another is still a separate ride.
         let number = if collection == Collection::Ride { count } else { again.number };
         rows.push(Row { number, ..again });
     }

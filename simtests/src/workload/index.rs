@@ -19,7 +19,7 @@ const PAIR_STEPS: u64 = 4;
 const SAMPLES: u64 = 40;
 /// The page size, larger than any table of the workload.
 const ALL: u64 = 1000;
-/// Scores at which encodings go wrong.
+/// Boundary values for score encodings.
 const SCORES: [i64; 19] = [
     i32::MIN as i64,
     i32::MIN as i64 + 1,
@@ -331,7 +331,7 @@ fn purses(rng: &mut Rng) -> Query {
     Query { of: Table::Purse, first: 10, counted: rng.chance(1, 2), order, filter, below: None }
 }
 
-/// Where something is put.
+/// The side of a pair that an insert targets.
 #[derive(Clone, Copy, PartialEq)]
 enum Side {
     Left,

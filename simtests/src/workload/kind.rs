@@ -18,7 +18,7 @@ const LISTS: u64 = 3;
 const LIST_STEPS: u64 = 12;
 /// Accounts of the bank.
 const ACCOUNTS: u64 = 4;
-/// What is on each account at first.
+/// The initial balance of each account.
 pub const BALANCE: i64 = 100;
 /// Registers.
 const REGISTERS: u64 = 3;
@@ -47,23 +47,23 @@ pub enum Workload {
     Mixed,
     /// Transactions of appends to lists and reads of them, checked for cycles too.
     Append,
-    /// Transfers between accounts: all reads have one sum.
+    /// Transfers between accounts: every read has the same total.
     Bank,
     /// Registers with compare-and-set, checked for linearizability too.
     Register,
     /// A set that grows: what was added stays.
     Set,
-    /// Reads through indexes, with filters and orders, beside writes.
+    /// Reads through indexes, with filters and orders, concurrent with writes.
     Index,
-    /// Walks over pages.
+    /// Pagination.
     Pagination,
-    /// Values that only one may have.
+    /// Unique constraints.
     Unique,
     /// Records that refer to each other.
     Relation,
     /// Counters under requests that are sent twice.
     Counter,
-    /// A schema that changes meanwhile.
+    /// Concurrent schema changes.
     Schema,
     /// Files that are imported, and imported again.
     Import,
@@ -75,7 +75,7 @@ pub enum Workload {
     Stream,
     /// Time travel, histories of records and restores, while the schema changes.
     Past,
-    /// Records and key-value pairs with short lives.
+    /// Records and key-value pairs with short TTLs.
     Expiry,
     /// Key-value pairs as registers and counters, in transactions with documents.
     Kv,

@@ -1,6 +1,6 @@
 //! What the clients do: mutations and reads of a small schema that has one of everything.
 //!
-//! Steps are drawn before the run and independently of what was written, so many of them are refused: that is checked too.
+//! Steps are drawn before the run and independently of the data, so many of them are rejected; that is checked too.
 
 pub mod access;
 mod action;
@@ -47,7 +47,7 @@ const PRICES: [&str; 5] = ["0", "-1.5", "0.01", "99999999.99", "-0.01"];
 pub struct Step {
     /// Think time before the step, in virtual microseconds.
     pub pause_micros: u64,
-    /// Not before so many virtual milliseconds after the clients began.
+    /// The earliest start, in virtual milliseconds after the clients began.
     #[serde(default, skip_serializing_if = "is_default")]
     pub at_ms: u64,
     /// The key under which a retry returns the first answer; reads have none.
@@ -56,7 +56,7 @@ pub struct Step {
     /// How often it is sent under that key.
     #[serde(default, skip_serializing_if = "is_default")]
     pub sent: Sent,
-    /// How new its answer has to be.
+    /// The requested freshness.
     #[serde(default, skip_serializing_if = "Freshness::is_newest")]
     pub freshness: Freshness,
     /// What it does.

@@ -1,7 +1,7 @@
 //! Forward and backward pagination while groups of four records are inserted, moved and deleted, each group atomically.
 //!
-//! The four of a group have one shade and one plain number, and mostly one rank, which is what walks are sorted by. Of
-//! every second group two are in another table, and walks go over either table or over both at once.
+//! The four records of a group share a shade and a plain number, and usually a rank, by which walks are sorted. In
+//! every second group two are in another table, and walks cover either table or both together.
 
 use super::rows::filter::{Datum, Filter, Operator, OrderKey};
 use super::rows::table::{SHADES, Table};

@@ -188,7 +188,7 @@ fn related(field: &str, how: Quantifier, filter: Filter) -> Filter {
     Filter::Related { field: field.into(), how, filter: Box::new(filter) }
 }
 
-/// What is said of books.
+/// A filter on books.
 fn about_books(rng: &mut Rng) -> Filter {
     let named = |table, rng: &mut Rng| Filter::test("name", Operator::Eq(reference(table, rng)));
     let how = *rng.pick(&[Quantifier::Some, Quantifier::Every, Quantifier::None]);

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// What the description of the type begins with; the number and the features follow.
+/// The prefix of the type's description; the number and the features follow.
 const DECLARED: &str = "Declared as ";
 
 /// An optional part of the schema.
@@ -162,7 +162,7 @@ impl Revision {
         format!("  {name}: {kind} @relation({inverse}onDelete: SET_NULL)\n")
     }
 
-    /// The revision that an SDL is.
+    /// Parses the revision of an SDL.
     pub fn parse(sdl: &str) -> Option<Revision> {
         let (_, said) = sdl.split_once(DECLARED)?;
         let (number, words) = said.split_once('"')?.0.split_once(':')?;

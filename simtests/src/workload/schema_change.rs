@@ -1,6 +1,6 @@
-//! A schema that changes while clients write: fields and a collection come, go and are renamed, an index and a unique key are
-//! built, values change their types and relations their shapes. One client declares, one change at a time; all others work,
-//! and do not know what is declared.
+//! A schema that changes while clients write: fields and a collection are added, dropped and renamed, an index and a
+//! unique key are built, values change type and relations change cardinality. One client declares, one change at a
+//! time; the others do not know the current schema.
 
 use super::Reply;
 use super::revision::{CONVERTED, Feature, related, title};
@@ -17,7 +17,7 @@ pub const SCHEMA: &str = include_str!("things.graphql");
 const THINGS: u64 = 24;
 /// Codes: few enough that a unique key is refused now and then.
 const CODES: u64 = 16;
-/// Sizes at which encodings go wrong.
+/// Boundary values for size encodings.
 const SIZES: [i64; 7] = [i32::MIN as i64, -256, -1, 0, 1, 255, i32::MAX as i64];
 /// The values of the enum.
 pub const MOODS: [&str; 2] = ["CALM", "WILD"];
@@ -31,7 +31,7 @@ pub struct ThingInput {
     /// Its title, and whether the client believes that it is called `label`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub title: Option<(bool, String)>,
-    /// Its code; negative says that it has none.
+    /// Its code; a negative value means null.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<i64>,
     /// Its size.
@@ -40,10 +40,10 @@ pub struct ThingInput {
     /// Its extra number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extra: Option<i64>,
-    /// Its rate, also the one in its pack. It is written alike whatever its type is.
+    /// Its rate, also the one in its pack. The input is the same for either type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<i64>,
-    /// Its marks. One is written alike whether several may be or not.
+    /// Its marks. A single mark has the same input whether or not the field is a list.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub marks: Vec<i64>,
     /// Its mood: a value of the enum, or another text.
@@ -55,7 +55,7 @@ pub struct ThingInput {
     /// A thing that it is near: the only one, or one more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub near: Option<String>,
-    /// The same of `back`.
+    /// Like `near`, for `back`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub back: Option<String>,
 }
@@ -130,7 +130,7 @@ pub enum Task {
         extra: bool,
         #[serde(default, skip_serializing_if = "is_default")]
         worth: bool,
-        /// With all that changes its type.
+        /// Also selects all fields that change type.
         #[serde(default, skip_serializing_if = "is_default")]
         rate: bool,
         /// What they are near, which are several.
@@ -158,10 +158,10 @@ pub enum Task {
 pub struct Declaration {
     /// Its number.
     pub number: u64,
-    /// What comes or goes.
+    /// The features to add or remove.
     pub toggles: Vec<Feature>,
-    /// Each change is accepted by its name, so that a value that does not fit refuses it. Else all are forced, and the value
-    /// becomes null.
+    /// Each breaking change is accepted by name, so a value that does not fit makes it fail. Otherwise all are forced,
+    /// and the value becomes null.
     #[serde(default, skip_serializing_if = "is_default")]
     pub accepted: bool,
 }
@@ -293,8 +293,8 @@ pub(super) fn draw(client: u64, number: u64, rng: &mut Rng) -> Task {
     }
 }
 
-/// Mostly one thing. A change that computes or converts may be taken back only for something else in it, and a relation takes
-/// several steps at once.
+/// Usually one feature. A change that computes or converts may be rolled back only because of another change in it, and
+/// a relation takes several steps together.
 fn toggles(rng: &mut Rng) -> Vec<Feature> {
     let made_over =
         [Feature::Triple, Feature::Exact, Feature::Listed, Feature::Worded, Feature::Timed, Feature::Several];

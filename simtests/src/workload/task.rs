@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
 
-/// The name of the gate: the record that a transaction updates with nothing, so as to read before its first append.
+/// The name of the gate: the record on which a transaction makes an empty update, in order to read before its first
+/// append.
 const GATE: &str = "gate";
 
 /// The name of a gate record that is never created.
@@ -38,7 +39,7 @@ pub enum Part {
 pub struct AccountRead {
     /// Its name.
     pub name: String,
-    /// What was on it.
+    /// Its balance.
     pub balance: i64,
 }
 
@@ -247,7 +248,7 @@ fn list(connection: &Value) -> Result<Vec<u64>, String> {
 /// The lists and values of entries, in the order of their versions and places.
 ///
 /// # Errors
-/// When the connection is not one of entries, or not all of it.
+/// If the connection does not contain entries, or is incomplete.
 pub fn entries(connection: &Value) -> Result<Vec<(u64, u64)>, String> {
     let nodes = connection["nodes"].as_array().ok_or_else(|| format!("{connection} has no nodes"))?;
     if connection["pageInfo"]["hasNextPage"] != false {

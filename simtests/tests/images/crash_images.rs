@@ -17,16 +17,16 @@ use vivarium_storage::{Key, KeyRange, Space, StoreOptions, WalOptions};
 type Writes = Vec<(Key, Option<Vec<u8>>)>;
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// Whether a node in this folder has come to what a test is about.
+/// Whether the node in this folder has reached the state that a test needs.
 type RunStats = fn(&Path) -> bool;
 
-/// How often clients write all that they have to write until a test gives up.
+/// The number of times clients repeat their writes before a test gives up.
 const ROUNDS_MAX: u32 = 10;
 
 /// Draws the length of a value.
 type Bytes = fn(&mut Rng) -> u64;
 
-/// What was acknowledged: by version, the writes and the moment by which it was.
+/// The acknowledged commits by version: the writes, and the moment of the acknowledgement.
 type Acknowledged = BTreeMap<u64, (Writes, u64)>;
 
 fn tokio() -> Tokio {
@@ -74,7 +74,7 @@ async fn client(node: Node, number: u64, commits: u64, bytes: Bytes, acknowledge
     }
 }
 
-/// Runs clients on a new node until what the test is about has been met there, and cuts the power.
+/// Runs clients on a new node until it reaches the state that the test needs, and cuts the power.
 fn record(base: &Path, memtable_bytes: u64, commits: u64, bytes: Bytes, met: RunStats) -> (Recording, Acknowledged) {
     let root = base.join("node");
     std::fs::create_dir_all(&root).unwrap();
@@ -82,7 +82,7 @@ fn record(base: &Path, memtable_bytes: u64, commits: u64, bytes: Bytes, met: Run
     let acknowledged = Arc::new(Mutex::new(Acknowledged::new()));
     tokio().block_on(async {
         let node = Node::open(options(&root, memtable_bytes)).await.unwrap();
-        // Workers that have to wait for a processor come late to what they do.
+        // Background workers may lag when they have to wait for a CPU.
         for round in 1.. {
             let clients: Vec<_> = (1..=3)
                 .map(|number| tokio::spawn(client(node.clone(), number, commits, bytes, Arc::clone(&acknowledged))))
@@ -105,7 +105,7 @@ fn record(base: &Path, memtable_bytes: u64, commits: u64, bytes: Bytes, met: Run
     (recording, acknowledged)
 }
 
-/// Opens an image and compares all that is in it with the acknowledged commits up to the version that it is at.
+/// Opens an image and compares its contents with the acknowledged commits up to its version.
 fn audit(dir: &Path, memtable_bytes: u64, acknowledged: &Acknowledged, moment: u64) -> Result<(), String> {
     let (version, found) = tokio().block_on(async {
         let node = Node::open(options(dir, memtable_bytes)).await.map_err(|error| format!("does not open: {error}"))?;
@@ -136,7 +136,7 @@ fn audit(dir: &Path, memtable_bytes: u64, acknowledged: &Acknowledged, moment: u
     Err(format!("differs at version {version} in key {}", String::from_utf8_lossy(differs)))
 }
 
-/// What clients do to a node until a test has what it is about.
+/// The client load, and the state that it must reach.
 struct Load {
     memtable_bytes: u64,
     commits: u64,
@@ -171,7 +171,7 @@ fn run(name: &str, load: &Load, images: u64, places: impl Fn(&[Op]) -> Vec<usize
     std::fs::remove_dir_all(&base).unwrap();
 }
 
-/// The journals of a node's store. Those of before are deleted once their tables are flushed.
+/// The journals of a node's store. Older ones are deleted once their tables are flushed.
 fn journals(root: &Path) -> Vec<String> {
     let names = std::fs::read_dir(root.join("store")).unwrap();
     let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -187,7 +187,7 @@ fn no_image_loses_what_was_acknowledged() {
 
 #[test]
 fn no_image_around_a_journal_rotation_loses_what_was_acknowledged() {
-    // fjall rotates its journal behind 64 MB.
+    // fjall rotates its journal after 64 MB.
     let load = Load {
         memtable_bytes: 4 << 20,
         commits: 80,

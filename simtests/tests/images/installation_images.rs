@@ -1,4 +1,4 @@
-//! Crash images of a node that takes a checkpoint: from the first chunk until the store that came serves.
+//! Crash images of a node that installs a checkpoint: from the first chunk until the new store serves.
 //!
 //! Every image opens, on the old contents or on the new ones; from the decision on, on the new ones.
 
@@ -59,7 +59,7 @@ fn log(dir: &Path, records: Vec<Record>) {
     wal.close();
 }
 
-/// What a node that opens on a folder has.
+/// The contents of a node that opens this folder.
 fn contents(dir: &Path) -> Result<Contents, String> {
     let tokio = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     tokio.block_on(async {
@@ -76,7 +76,7 @@ fn contents(dir: &Path) -> Result<Contents, String> {
     })
 }
 
-/// Lets a node take a checkpoint, and says when that began and by when it was decided.
+/// Lets a node install a checkpoint, and returns when that began and when it was decided.
 fn record(base: &Path, chunks: &[Vec<u8>]) -> (Recording, [u64; 2], [Contents; 2]) {
     let root = base.join("node");
     std::fs::create_dir_all(&root).unwrap();
@@ -131,7 +131,7 @@ fn no_image_of_an_installation_is_neither_old_nor_new() {
     assert!(old != new && old.len() == 60 && new.len() == 60);
     let mut rng = Rng::stream(7, "installation");
     let count = recording.ops.len();
-    // Around the decision and behind it, where folders move, one after the other; elsewhere some.
+    // Test every position around and after the decision, where folders move, and a sample elsewhere.
     let at = |moment| recording.stamps.iter().position(|stamp| *stamp >= moment).unwrap();
     let (first, turning) = (at(begun), at(decided));
     let mut places: Vec<usize> = (turning.saturating_sub(40).max(first)..count.min(turning + 160)).collect();

@@ -1,6 +1,7 @@
-//! Crash images of a backup that is restored: the power goes at any change of the disk.
+//! Crash images of a backup being restored: the power may fail at any disk change.
 //!
-//! Every image either holds the whole backup or is no data folder and accepts the restore again; after the restore, the former.
+//! Every image either holds the whole backup, or is not a data folder and accepts a new restore. Once the restore has
+//! finished, it holds the backup.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -48,7 +49,7 @@ fn backup(dir: &Path) -> (Vec<Vec<u8>>, Contents) {
     (store.snapshot().export_newest().collect::<vivarium_storage::Result<_>>().unwrap(), rows)
 }
 
-/// What a node that opens on a folder has; `None` when the folder is no data folder.
+/// The contents of a node that opens this folder; `None` if it is not a data folder.
 fn contents(dir: &Path) -> Result<Option<Contents>, String> {
     tokio().block_on(async {
         let node = match Node::open(options(dir)).await {
@@ -81,7 +82,7 @@ fn no_image_of_a_restore_is_half_a_database() {
     let drive = Drive::start("disk", &root, Disk::default());
     restored(&root, &chunks);
     let ended = interpose::stamp();
-    // What is written behind the end must not be needed.
+    // Nothing that is written after the end may be needed.
     assert_eq!(contents(&root).unwrap(), Some(rows.clone()));
     drive.cut();
     let recording = drive.stop().unwrap();
@@ -89,7 +90,7 @@ fn no_image_of_a_restore_is_half_a_database() {
     let count = recording.ops.len();
     let turning = recording.stamps.iter().position(|stamp| *stamp >= ended).unwrap_or(count);
     let mut rng = Rng::stream(7, "restore");
-    // Around the end one after the other, elsewhere some.
+    // Test every position around the end, and a sample elsewhere.
     let mut places: Vec<usize> = (turning.saturating_sub(60)..count.min(turning + 60)).collect();
     places.extend((places.len()..IMAGES).map(|_| usize::try_from(rng.below(count as u64)).unwrap()));
     places.sort_unstable();

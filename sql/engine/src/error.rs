@@ -1,4 +1,4 @@
-//! Why a statement failed, as PostgreSQL's protocol says it.
+//! Statement errors, with the fields of PostgreSQL's protocol.
 
 use std::fmt::{self, Display};
 
@@ -12,7 +12,7 @@ pub struct Error {
     pub code: &'static str,
     /// What went wrong, as a lowercase fragment.
     pub message: String,
-    /// Facts that go with the message.
+    /// Additional information about the error.
     pub detail: Option<String>,
     /// What the user can do about it.
     pub hint: Option<String>,
@@ -20,7 +20,7 @@ pub struct Error {
     pub names: Vec<(Object, String)>,
 }
 
-/// What an error can name in a field of its own.
+/// The kinds of object that an error can name in a separate protocol field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum Object {
@@ -81,7 +81,7 @@ impl Error {
         Self::new("54001", message)
     }
 
-    /// A source has handed over a value that is not of its column's type.
+    /// The source returned a value that does not match its column's type.
     pub(crate) fn mistyped(expected: impl Display) -> Self {
         Self::new("XX000", format!("a value is not of type {expected}"))
     }
@@ -95,7 +95,7 @@ impl Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Returns as much of the user's text as a message quotes.
+/// Truncates user input for quoting in a message.
 pub(crate) fn excerpt(text: impl Display) -> String {
     const CHARACTERS_MAX: usize = 100;
     let mut text = text.to_string();

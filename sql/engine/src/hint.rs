@@ -1,4 +1,5 @@
-//! What to use in place of a feature that is left out. The parser and the host each refuse some of its spellings.
+//! Hints that name alternatives to unsupported features. Shared, because both the parser and the host reject such
+//! syntax.
 
 /// For users and roles.
 pub const USERS: &str = "Users are API keys: see `vivarium key create`.";

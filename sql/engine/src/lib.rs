@@ -1,7 +1,8 @@
-//! Plans and executes SQL queries with PostgreSQL's semantics. It knows no collection, socket or clock.
+//! Plans and executes SQL queries with PostgreSQL's semantics. It does not depend on collections, sockets or clocks.
 //!
-//! [`parse`] gives syntax trees, [`prepare`] binds a query to the tables of a [`Source`], and [`Prepared::execute`]
-//! streams its rows. A host that applies writes binds their parts with a [`Binder`] and runs them in an [`Execution`].
+//! [`parse`] returns syntax trees, [`prepare`] binds a query to the tables of a [`Source`], and
+//! [`Prepared::execute`] streams its rows. A host that applies writes binds their parts with a [`Binder`]
+//! and runs them in an [`Execution`].
 
 mod bind;
 mod error;
@@ -27,9 +28,9 @@ pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Re
 pub use types::{NO_MODIFIER, Type};
 pub use value::{Array, Interval, Numeric, Record, Row, Value, datetime::time_zone};
 
-/// Runs one step of a recursion, on a new piece of stack if the thread's is nearly used up.
+/// Runs one step of a recursion, on a new stack segment if the thread's stack is nearly exhausted.
 fn deeper<T>(step: impl FnOnce() -> T) -> T {
-    /// Enough for what recurses without asking, in a debug build: a regular expression, a value, a clone of a tree.
+    /// Enough for unguarded recursion in a debug build: a regular expression, a value, or cloning a tree.
     const LEFT_BYTES_MIN: usize = 1 << 20;
     stacker::maybe_grow(LEFT_BYTES_MIN, 8 * LEFT_BYTES_MIN, step)
 }

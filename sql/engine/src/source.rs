@@ -1,11 +1,11 @@
-//! What the engine asks of its host: tables, their rows, the session, and functions that need either.
+//! The interface between the engine and its host: tables, their rows, the session, and functions that need either.
 //! The engine calls all of it on the statement's thread, and may have several scans open at once.
 
 use jiff::tz::TimeZone;
 
 use crate::{Error, NO_MODIFIER, Result, Row, Type, Value};
 
-/// What reading, writing and casting values depend on.
+/// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
     /// Returns the setting `TimeZone`; [`time_zone`](crate::time_zone) reads its name.
     fn time_zone(&self) -> TimeZone;
@@ -13,7 +13,7 @@ pub trait Session {
     /// Returns when the transaction began, in microseconds since 1970.
     fn now(&self) -> i64;
 
-    /// Returns the OID that `'name'::ty` means, for a `reg*` type. The engine itself knows its types and digits.
+    /// Returns the OID of `'name'::ty`, for a `reg*` type. The engine resolves its own types and numeric OIDs itself.
     ///
     /// # Errors
     /// If there is no such object: 42P01 for a `regclass`.
@@ -22,13 +22,13 @@ pub trait Session {
         Err(Error::new(code, format!("{ty} \"{name}\" does not exist")))
     }
 
-    /// Returns how an OID of a `reg*` type is written, or `None` for its digits.
+    /// Returns the text form of an OID of a `reg*` type, or `None` to print it as a number.
     fn object_name(&self, _ty: Type, _oid: u32) -> Option<String> {
         None
     }
 }
 
-/// The session of a caller that has none: UTC, in 1970, with no catalog.
+/// The default session: UTC, at the Unix epoch, with no catalog.
 pub struct Utc;
 
 impl Session for Utc {
@@ -46,7 +46,7 @@ pub trait Source: Session + Send + Sync {
     /// Returns the table of this name, looking through the search path if there is no schema. Names are folded.
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>>;
 
-    /// Returns the type that stands for one of the host's in a cast, as `text` does for an enum.
+    /// Returns the type that represents a host type in a cast, such as `text` for an enum.
     fn named_type(&self, _name: &str) -> Option<Type> {
         None
     }
@@ -54,7 +54,7 @@ pub trait Source: Session + Send + Sync {
     /// Begins to read a table that [`Source::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
 
-    /// Says how [`Source::scan`] would read, for `EXPLAIN`.
+    /// Describes how [`Source::scan`] would read, for `EXPLAIN`.
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained>;
 
     /// Returns the overloads of a function of the host, by its name without a schema. They take precedence over the
@@ -73,7 +73,7 @@ pub trait Source: Session + Send + Sync {
     /// Returns 64 random bits, for `random()` and `gen_random_uuid()`.
     fn random(&self) -> u64;
 
-    /// Fails, with 57014, once the statement is cancelled or late. The engine asks about every thousand rows.
+    /// Fails with 57014 once the statement is cancelled or has timed out. Called about every thousand rows.
     fn check(&self) -> Result<()>;
 }
 
@@ -86,7 +86,7 @@ pub struct Column {
     pub ty: Type,
     /// As `pg_attribute.atttypmod`, or [`NO_MODIFIER`].
     pub modifier: i32,
-    /// Whether `*` leaves it out, as it does a system column.
+    /// Whether `*` omits it, like a system column.
     pub hidden: bool,
 }
 
@@ -97,7 +97,7 @@ impl Column {
     }
 }
 
-/// A table. Everywhere else a column of it is its position in `columns`.
+/// A table. Elsewhere, its columns are identified by their position in `columns`.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
     /// Its schema, such as `public`.
@@ -108,22 +108,22 @@ pub struct Table {
     pub columns: Vec<Column>,
     /// The primary key, if any: a query that groups by it may select the other columns.
     pub key: Vec<usize>,
-    /// The columns by which the source finds rows without reading all. A join sends its keys to these.
+    /// The columns that the source can search without a full scan. Index joins look up their keys in these.
     pub indexed: Vec<usize>,
     /// About how many rows it has, if known.
     pub rows: Option<u64>,
 }
 
-/// What the engine wants of a table. Only `columns` binds the source.
+/// A scan request. The source must honour `columns`; the other fields are hints.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Scan {
     /// The columns that each row holds, in this order. They include those of `filter` and `order`; there may be none.
     pub columns: Vec<usize>,
-    /// The source may leave out rows of which this is not true. The engine checks those that it gets.
+    /// The source may skip rows that do not match. The engine rechecks the rows it receives.
     pub filter: Option<Filter>,
     /// The order that would save the engine a sort.
     pub order: Vec<Order>,
-    /// The source may stop after so many rows, if it applies all of `filter` exactly and keeps `order`.
+    /// The source may stop after this many rows, if it applies all of `filter` exactly and honours `order`.
     pub limit: Option<u64>,
 }
 
@@ -131,19 +131,19 @@ pub struct Scan {
 /// more precise than its modifier allows. A null in the column meets only `IsNull`. Texts compare by their bytes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Filter {
-    /// The column compares so with the value.
+    /// The column satisfies the comparison with the value.
     Compare(usize, Comparison, Value),
-    /// The column equals one of the values, which are distinct, ascending, and at least one.
+    /// The column equals one of the values. The list is non-empty, distinct and ascending.
     In(usize, Vec<Value>),
     /// The column is null.
     IsNull(usize),
     /// The column is not null.
     IsNotNull(usize),
-    /// The column's text begins with this one.
+    /// The column's text starts with this prefix.
     Prefix(usize, String),
-    /// All of two or more hold.
+    /// All of two or more filters match.
     And(Vec<Filter>),
-    /// One of two or more holds.
+    /// At least one of two or more filters matches.
     Or(Vec<Filter>),
 }
 
@@ -170,7 +170,7 @@ pub struct Order {
     pub nulls_first: bool,
 }
 
-/// A scan that has begun.
+/// An open scan.
 pub struct Scanned {
     /// Whether the rows come in the order of [`Scan::order`].
     pub ordered: bool,
@@ -193,7 +193,7 @@ pub struct Signature {
     pub arguments: Vec<Type>,
     /// Its result.
     pub returns: Returns,
-    /// Whether it has effects, or may answer differently within one statement.
+    /// Whether it has side effects, or may return different results within one statement.
     pub volatile: bool,
 }
 
@@ -207,7 +207,7 @@ pub enum Returns {
 }
 
 impl Filter {
-    /// Whether a row meets the filter, given the value of each column of the table.
+    /// Whether a row matches the filter, given the value of each column of the table.
     pub fn matches<'a>(&self, column: &impl Fn(usize) -> &'a Value) -> bool {
         match self {
             Filter::Compare(at, comparison, value) => !column(*at).is_null() && comparison.holds(column(*at), value),
@@ -222,7 +222,7 @@ impl Filter {
 }
 
 impl Comparison {
-    /// Whether two values that are not null compare so.
+    /// Whether two non-null values satisfy the comparison.
     pub fn holds(self, left: &Value, right: &Value) -> bool {
         let ordering = left.cmp(right);
         match self {

@@ -1,4 +1,5 @@
-//! The way in: a query is prepared once and executed often; a write binds its parts and evaluates them row by row.
+//! The entry points: a query is prepared once and executed many times; a write binds its parts and evaluates them per
+//! row.
 
 use std::sync::Arc;
 
@@ -11,20 +12,20 @@ use crate::{
     value::row_size,
 };
 
-/// How much a statement may hold for sorts, joins and groups.
+/// The memory that a statement may use for sorts, joins and groups.
 pub const MEMORY_BYTES_MAX: usize = 256 << 20;
 
-/// Binds and plans a query. `declared` are the types that the client gave its parameters, `Unknown` where it gave none.
+/// Binds and plans a query. `declared` has the parameter types that the client specified, `Unknown` for the others.
 ///
 /// # Errors
-/// Class 42 for what PostgreSQL refuses too, 0A000 for what only the engine lacks.
+/// Class 42 for queries that PostgreSQL also rejects, 0A000 for features that only this engine lacks.
 pub fn prepare(query: &ast::Query, declared: &[Type], source: &dyn Source) -> Result<Prepared> {
     let mut binder = Binder::new(source, declared);
     let query = binder.query(query)?;
     Ok(Prepared { query, parameters: binder.parameters() })
 }
 
-/// A query and the types of its parameters. It holds while the tables that it names keep their columns.
+/// A query and its parameter types. It stays valid while the columns of its tables are unchanged.
 #[derive(Clone, Debug)]
 pub struct Prepared {
     /// The query.
@@ -34,7 +35,7 @@ pub struct Prepared {
 }
 
 impl Prepared {
-    /// Begins to execute with a value of each parameter's type.
+    /// Starts execution, with one value of the declared type for each parameter.
     pub fn execute(&self, source: Arc<dyn Source>, parameters: Row) -> Result<Rows> {
         Execution::new(source, parameters).rows(&self.query)
     }
@@ -71,7 +72,7 @@ pub struct Execution(Arc<Owner>);
 /// Closes the context when the execution and all its rows are gone.
 struct Owner(Env);
 
-/// The rows of a query, computed as they are asked for. Nothing follows an error.
+/// The rows of a query, computed lazily. The iterator ends after an error.
 pub type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
 
 impl Execution {
@@ -80,7 +81,7 @@ impl Execution {
         Self::with_memory(source, parameters, MEMORY_BYTES_MAX)
     }
 
-    /// Begins a run that fails with 53200 when it holds more than so many bytes.
+    /// Starts a run that fails with 53200 when it uses more than `bytes_max` bytes.
     pub fn with_memory(source: Arc<dyn Source>, parameters: Row, bytes_max: usize) -> Self {
         Self(Arc::new(Owner(Context::new(source, parameters, bytes_max).into())))
     }

@@ -43,11 +43,11 @@ pub enum Type {
     RegCollation,
     /// An array of `Int2` that counts from 0 and is written with spaces.
     Int2Vector,
-    /// The same of `Oid`.
+    /// Like `Int2Vector`, for `Oid`.
     OidVector,
     Record,
     Void,
-    /// A literal or a parameter that takes the type of its place.
+    /// A literal or a parameter whose type is inferred from its context.
     Unknown,
     /// An array of one dimension; see [`Type::array`].
     Array(&'static Type),
@@ -99,7 +99,7 @@ static ENTRIES: [Entry; 34] = [
 pub const NO_MODIFIER: i32 = -1;
 
 impl Type {
-    /// Returns every type, each followed by that of its arrays.
+    /// Returns every type, each followed by its array type.
     pub fn all() -> impl Iterator<Item = Type> {
         ENTRIES.iter().flat_map(|entry| [Some(entry.0), entry.0.array()]).flatten()
     }

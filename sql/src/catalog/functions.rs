@@ -1,4 +1,4 @@
-//! The functions that describe objects, and the names behind the `reg*` types. All give null for what does not exist.
+//! The functions that describe objects, and name lookup for the `reg*` types. All return null for a missing object.
 
 use super::SystemCatalog;
 use super::objects::{INFORMATION_SCHEMA, Kind, NAMESPACES, PG_CATALOG, PUBLIC, Relation, Rule, USER_OID};
@@ -34,7 +34,7 @@ const COLUMN_PRIVILEGE: Overloads = &[
 ];
 
 impl SystemCatalog {
-    /// The overloads of a function; none if it is not one of the catalogs.
+    /// The overloads of a catalog function; empty for any other name.
     pub fn functions(name: &str) -> Vec<Signature> {
         let rows =
             |columns: &[(&str, Type)]| Returns::Rows(columns.iter().map(|(it, ty)| Column::new(*it, *ty)).collect());
@@ -50,7 +50,7 @@ impl SystemCatalog {
         overloads.iter().map(signature).collect()
     }
 
-    /// Calls one of [`SystemCatalog::functions`] that returns a value. Those that return rows never have any.
+    /// Calls one of [`SystemCatalog::functions`] that returns a value. The set-returning ones always return no rows.
     ///
     /// # Errors
     /// 42P01 or 42703 for an argument that names no table or column.
@@ -95,10 +95,10 @@ impl SystemCatalog {
         })
     }
 
-    /// The OID that `'name'::ty` means.
+    /// Resolves `'name'::ty` to an OID.
     ///
     /// # Errors
-    /// 42P01, 3F000 or 42704 if nothing has that name, and 42602 if it is no name.
+    /// 42P01, 3F000 or 42704 if no object has that name, and 42602 if the name is invalid.
     pub fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
         if let Some((found, _)) = parse_type(name).ok().filter(|_| ty == Type::RegType) {
             return Ok(found.oid());
@@ -125,7 +125,7 @@ impl SystemCatalog {
         found.ok_or_else(|| Error::new(code, format!("{what} \"{}\" does not exist", path.join("."))))
     }
 
-    /// How an OID of a `reg*` type is written.
+    /// The text form of an OID of a `reg*` type.
     pub fn object_name(&self, ty: Type, oid: u32) -> Option<String> {
         match ty {
             RegClass => self.objects().relations.get(&oid).map(Relation::reference),
@@ -137,7 +137,7 @@ impl SystemCatalog {
         }
     }
 
-    /// Whether the role may do this to some rows of a table.
+    /// Whether the role has this privilege on at least some rows of a table.
     pub(super) fn allows(&self, relation: &Relation, privilege: &str) -> bool {
         let Kind::Table(at) = relation.kind else { return privilege == "SELECT" };
         let table = &self.tables.tables[at];

@@ -138,7 +138,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Where the column that column `at` of a foreign key refers to stands in the target's key, from 1.
+    /// The 1-based position, in the target's key, of the column that column `at` of a foreign key references.
     fn position_in_key(&self, rule: &Rule, at: usize) -> Option<i32> {
         let Rule::Reference { columns, index, .. } = rule else { return None };
         let Kind::Index { columns: key, .. } = &self.catalog.objects().relations[index].kind else { return None };

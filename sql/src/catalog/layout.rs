@@ -1,4 +1,4 @@
-//! The columns of the catalogs' tables, from `layouts.txt`, and rows that are filled by the names of columns.
+//! The columns of the catalog tables, from `layouts.txt`, and a builder that fills rows by column name.
 
 use std::sync::LazyLock;
 use vivarium_sql_engine::{self as engine, Column, Row, Type, Utc, Value};
@@ -8,11 +8,11 @@ pub(super) struct Layout {
     pub(super) table: engine::Table,
     pub(super) oid: u32,
     pub(super) is_view: bool,
-    /// What a row has where it sets nothing.
+    /// The default value of each column.
     blank: Row,
 }
 
-/// The rows of one table while they are made.
+/// A builder for the rows of one table.
 pub(super) struct Rows {
     layout: &'static Layout,
     rows: Vec<Row>,

@@ -1,6 +1,6 @@
 //! `pg_catalog` and `information_schema`, and the functions that describe their objects.
 //!
-//! Invariant: everything here is made of one role's [`Tables`], so nothing is listed that the role may not read.
+//! Invariant: everything here is derived from one role's [`Tables`], so nothing is listed that the role may not read.
 
 mod functions;
 mod information_schema;
@@ -14,7 +14,7 @@ use objects::Objects;
 use std::sync::{Arc, OnceLock};
 use vivarium_sql_engine::{self as engine, Row, Scan, Scanned};
 
-/// Who asks.
+/// The user and database of the session that reads the catalogs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Asker {
     /// The session's database, which is the only one that is listed.
@@ -25,7 +25,7 @@ pub struct Asker {
     pub is_admin: bool,
 }
 
-/// The system catalogs of one session and one version of the schema. Each part is made when it is first read.
+/// The system catalogs of one session and one schema version. Each part is built on first use.
 pub struct SystemCatalog {
     tables: Arc<Tables>,
     asker: Asker,
@@ -48,8 +48,8 @@ impl SystemCatalog {
         Some(engine::Table { rows, ..Layout::all()[at].table.clone() })
     }
 
-    /// Reads a table that [`SystemCatalog::table`] has returned; `None` for any other. `settings` gives the names and
-    /// values of `pg_settings`.
+    /// Reads a table that [`SystemCatalog::table`] has returned; `None` for any other. `settings` supplies the names
+    /// and values of `pg_settings`.
     pub fn scan(
         &self,
         table: &engine::Table,

@@ -1,6 +1,6 @@
 //! Tables, indexes, sequences, constraints and types, each with an OID.
 //!
-//! Invariant: the OID of a table or an enum follows from its ID, and outlasts schema changes. The others are counted.
+//! Invariant: the OID of a table or an enum derives from its ID, and survives schema changes. Others are sequential.
 
 use super::layout::Layout;
 use crate::tables::names::{self, Scope};
@@ -24,15 +24,15 @@ pub(super) const NAMESPACES: [Namespace; 3] = [PG_CATALOG, PUBLIC, INFORMATION_S
 /// The only role.
 pub(super) const USER_OID: u32 = 10;
 pub(super) const DATABASE_OID: u32 = 5;
-/// Where PostgreSQL begins to number what users create. Clients tell system objects by it.
+/// PostgreSQL's first OID for user objects. Clients use it to recognise system objects.
 const FIRST_OID: u32 = 16_384;
-/// Far beyond those that follow from IDs, and within the `int` in which JDBC keeps OIDs.
+/// Far above the OIDs derived from IDs, and within the `int` in which JDBC stores OIDs.
 const FIRST_COUNTED_OID: u32 = 1 << 30;
 
 pub(super) struct Objects {
     pub(super) relations: BTreeMap<u32, Relation>,
     pub(super) constraints: BTreeMap<u32, Constraint>,
-    /// The position in [`Tables::enums`] of each.
+    /// Each enum's position in [`Tables::enums`], by OID.
     pub(super) enums: BTreeMap<u32, usize>,
     by_name: BTreeMap<(u32, String), u32>,
     next_oid: u32,
@@ -74,7 +74,7 @@ pub(super) struct Attribute {
     pub(super) sql: engine::Column,
     pub(super) not_null: bool,
     pub(super) default: Option<String>,
-    /// Where its numbers start.
+    /// The start value, if it is an identity column.
     pub(super) identity: Option<i64>,
     pub(super) description: Option<String>,
 }
@@ -122,7 +122,7 @@ impl Objects {
         self.relations.values().filter(|it| matches!(it.kind, Kind::Table(_) | Kind::SystemTable | Kind::SystemView))
     }
 
-    /// `CREATE INDEX`, as `pg_get_indexdef` gives it.
+    /// `CREATE INDEX`, as `pg_get_indexdef` returns it.
     pub(super) fn index_definition(&self, index: &Relation, schema: &str) -> Option<String> {
         let Kind::Index { table, kind, .. } = &index.kind else { return None };
         let unique = if *kind <= IndexKind::Unique { "UNIQUE " } else { "" };
@@ -193,7 +193,7 @@ impl Objects {
         }
     }
 
-    /// Those whose target the role sees, with its key.
+    /// Adds the foreign keys whose target table and key are visible to the role.
     fn add_foreign_keys(&mut self, tables: &Tables, table: &Table) {
         for key in &table.foreign_keys {
             let rule = tables.table(&key.target_table).and_then(|target| {
@@ -219,7 +219,7 @@ impl Objects {
 }
 
 impl Relation {
-    /// Its name as a statement writes it.
+    /// Its name as written in a statement.
     pub(super) fn reference(&self) -> String {
         match self.namespace {
             INFORMATION_SCHEMA => format!("{}.{}", self.namespace.name, self.name),
@@ -252,7 +252,7 @@ impl Attribute {
             // PostgreSQL shows a literal in quotes with its type.
             (Filled::Default(text), _) if text.starts_with('\'') => Some(format!("{text}::{}", column.sql.ty)),
             (Filled::Default(text), _) | (_, Some(text)) => Some(text.clone()),
-            // It is no function, but tells an ORM that the server fills the key.
+            // This function does not exist, but it tells an ORM that the server generates the key.
             (Filled::Id, _) if !column.sql.hidden => Some("generated_id()".to_owned()),
             _ => None,
         };
@@ -262,7 +262,7 @@ impl Attribute {
     }
 }
 
-/// The greatest number of an identity column.
+/// The maximum value of an identity column.
 pub(super) fn sequence_max(ty: Type) -> i64 {
     i64::MAX >> (64 - 8 * ty.length().clamp(2, 8))
 }

@@ -9,7 +9,7 @@ use vivarium_sql_engine::{Row, Type, Value};
 
 pub(super) const PG_CLASS: u32 = 1259;
 pub(super) const PG_TYPE: u32 = 1247;
-/// Nothing refers to defaults and labels by OID. Theirs lie beyond all others.
+/// Nothing refers to defaults and labels by OID. Their OIDs are above all others.
 const FIRST_DEFAULT_OID: u32 = 6 << 28;
 const FIRST_LABEL_OID: u32 = 7 << 28;
 const HEAP: u32 = 2;
@@ -61,7 +61,7 @@ pub(super) fn settings(layout: &'static Layout, settings: Vec<(String, String)>)
     rows.finish()
 }
 
-/// The functions that read values, which is how drivers tell arrays and enums from other types.
+/// The type input functions, which drivers use to distinguish arrays and enums from other types.
 pub(super) fn procedures() -> impl Iterator<Item = (u32, String)> {
     let of_types = Type::all().filter(|ty| !matches!(ty, Type::Array(_))).map(Type::name);
     let stems = ["array_".to_owned(), "enum_".to_owned()].into_iter().chain(of_types);

@@ -32,7 +32,7 @@ impl Schema {
             _ => (None, predicate),
         };
         let mut directive = Directive::new("check").with("expr", filter.clone());
-        // Without a message, a limit on the length would read as the type `varchar`.
+        // Without a message, a length limit would be read back as the type `varchar`.
         let message = (name != derived || limits_length).then(|| Input::String(names::check_message(&name)));
         directive.set("message", message);
         match &field {
@@ -60,7 +60,7 @@ impl Schema {
 struct Translator<'a> {
     schema: &'a Schema,
     table: &'a str,
-    /// The columns that the condition has named so far.
+    /// The columns that the condition has referenced so far.
     slots: Vec<Slot>,
     limits_length: bool,
 }
@@ -166,7 +166,7 @@ impl Translator<'_> {
         Ok(object(&slot.path[0], object(operator, operand(&slot.path[0], slot.sql.ty)?)))
     }
 
-    /// The column that an expression is, under casts that change no comparison, as `pg_dump` writes them.
+    /// The column that an expression refers to, ignoring the casts that `pg_dump` adds and that affect no comparison.
     fn column(&mut self, expr: &Expr) -> Result<Slot> {
         let (expr, cast) = match unnested(expr) {
             Expr::Cast { expr, data_type, .. } => (unnested(expr), Some(Type::from_ast(data_type)?.0)),
@@ -262,7 +262,7 @@ fn whole(expr: &Expr) -> Result<u32> {
     text(expr)?.parse().map_err(|_| unsupported())
 }
 
-/// The operator and the operand that match what a pattern of `LIKE` does.
+/// The filter operator and operand equivalent to a `LIKE` pattern.
 fn like(pattern: &str) -> (&'static str, String) {
     let (mut letters, mut plain, mut regex, mut wildcards) =
         (pattern.chars(), String::new(), String::new(), Vec::new());

@@ -10,11 +10,11 @@ use vivarium_schema::catalog::{capitalize, snake_case};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{self as engine, Error, Result, identifier};
 
-/// The SDL's limit on fields, of which the id and the other sides of relations are some.
+/// The SDL's limit on fields, which includes the id and the inverse sides of relations.
 pub(super) const FIELDS_MAX: usize = 500;
 
 impl Schema {
-    /// Adds a column with its type, its default and whether it is null. Its constraints are the caller's business.
+    /// Adds a column with its type, default and nullability. The caller adds its constraints.
     pub(super) fn add_column(&mut self, table: &str, definition: &ColumnDef, numbering: Numbering) -> Result<()> {
         let (name, type_name) = (identifier(&definition.name), self.records(table)?.type_name.clone());
         self.refuse_column(table, &name)?;
@@ -135,7 +135,7 @@ impl Schema {
             return Err(Error::unsupported(format_args!("NOT NULL on \"{column}\", which is ON DELETE SET NULL,")));
         }
         member.field_type.push('!');
-        // A schema change would fill nulls with the default, where this statement has to fail.
+        // A schema change would fill nulls with the default, but this statement must fail instead.
         self.note_fill(table, &field, None);
         self.note_refusable(table);
         Ok(())
@@ -156,7 +156,7 @@ impl Schema {
         Ok(())
     }
 
-    /// Spells out the names of a field's columns unless they are the derived ones.
+    /// Declares the names of a field's columns explicitly, unless they equal the derived ones.
     pub(super) fn name_columns(&mut self, table: &str, field: &str) {
         let entry = &self.tables[table];
         let slots = entry.columns.iter().filter(|slot| slot.path == [field]);
@@ -178,7 +178,7 @@ impl Schema {
     }
 
     fn refuse_column(&self, table: &str, name: &str) -> Result<()> {
-        // The hidden column gives way.
+        // The new column may take the name of the hidden one.
         if self.column(table, name).is_ok_and(|slot| !slot.sql.hidden) {
             return Err(Error::new("42701", format!("column \"{name}\" of relation \"{table}\" already exists")));
         }
@@ -224,7 +224,7 @@ impl Schema {
             .is_ok_and(|slot| matches!(slot.sql.ty, engine::Type::Timestamp | engine::Type::TimestampTz))
     }
 
-    /// Notes whether the rows that a table has get values in a new column.
+    /// Records whether a table's existing rows get values in a new column.
     fn note_values(&mut self, table: &str, column: &str, field: &str) {
         let member = self.member(table, field);
         let has_default = member.directive("default").is_some();
@@ -240,7 +240,7 @@ fn set_optional(member: &mut Item) {
     member.field_type = member.field_type.trim_end_matches('!').to_owned();
 }
 
-/// Removes whatever fills a field.
+/// Removes the directives that fill in a field's value.
 pub(super) fn drop_default(member: &mut Item) {
     member.remove_directive("default");
     member.remove_directive("autoIncrement");

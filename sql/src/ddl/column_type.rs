@@ -1,4 +1,4 @@
-//! The types of PostgreSQL and of MySQL as types of fields.
+//! Maps PostgreSQL and MySQL column types to field types.
 
 use super::default::{Constant, constant};
 use super::schema::{Schema, unqualified};
@@ -11,15 +11,15 @@ use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type};
 
 /// The longest `varchar` whose check compiles within the limit on regular expressions.
 const LENGTH_MAX: i32 = 1_000;
-/// Those of a Decimal.
+/// The maximum number of digits of a Decimal.
 const DIGITS_MAX: i32 = 28;
-/// Those of the seconds of every time.
+/// The number of fractional second digits of every time type.
 const SECOND_PLACES: i32 = 6;
 
-/// A type in both languages.
+/// A column type in both SQL and the SDL.
 #[derive(Clone, Debug)]
 pub(super) struct FieldType {
-    /// What the column will have, which is not always what the statement said.
+    /// The column's resulting type, which may differ from the one in the statement.
     pub(super) ty: Type,
     pub(super) modifier: i32,
     /// A scalar or an enum.
@@ -27,7 +27,7 @@ pub(super) struct FieldType {
     pub(super) is_serial: bool,
 }
 
-/// Where `@autoIncrement` begins.
+/// The start value of `@autoIncrement`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Numbering(Option<i64>);
 
@@ -98,7 +98,7 @@ impl Schema {
 }
 
 impl FieldType {
-    /// For a type that a column can have.
+    /// Maps a type that is allowed for a column.
     pub(super) fn of(ty: Type, modifier: i32) -> Result<FieldType> {
         let element = if ty == Type::Varchar { Type::Text } else { ty };
         let special = ColumnType::ALL.iter().find(|(each, _, scalar)| scalar_type(*scalar, Some(*each)) == element);
@@ -108,7 +108,7 @@ impl FieldType {
         Ok(FieldType { ty, modifier, name: scalar.name().to_owned(), is_serial: false })
     }
 
-    /// Gives a field this type, with the directives that belong to it. It stays required if it is.
+    /// Sets a field's type and the related directives. A required field stays required.
     pub(super) fn apply(&self, member: &mut Item) {
         let mark = if member.field_type.ends_with('!') { "!" } else { "" };
         member.field_type = match self.ty.element() {
@@ -166,7 +166,7 @@ fn serial(name: &str) -> Option<Type> {
     }
 }
 
-/// The smallest type that holds the values of one that only MySQL has.
+/// The smallest type that holds all values of a MySQL-only type.
 fn mysql(data_type: &DataType) -> Option<Type> {
     use DataType as D;
     Some(match data_type {

@@ -17,7 +17,7 @@ impl Schema {
         let field = self.own_field(table, column)?;
         let mut fields = vec![field.clone()];
         let mut text = self.expression(table, expr, &mut fields, DEPTH_MAX)?;
-        // SQL rounds a value to its column's scale, where `@precision` would refuse it.
+        // SQL rounds a value to its column's scale, whereas `@precision` would reject it.
         let sql = &self.column(table, column)?.sql;
         if sql.ty == Type::Numeric && sql.modifier != NO_MODIFIER {
             text = format!("round({text}, {})", (sql.modifier - MODIFIER_OFFSET) & 0xffff);
@@ -37,7 +37,7 @@ impl Schema {
         let depth = depth.checked_sub(1).ok_or_else(unsupported)?;
         let mut inner = |expr: &Expr| self.expression(table, expr, fields, depth);
         Ok(match unnested(expr) {
-            // `pg_dump` spells out the casts that change no value.
+            // `pg_dump` writes no-op casts explicitly.
             Expr::Cast { expr, data_type, .. }
                 if matches!(Type::from_ast(data_type)?, (Type::Text | Type::Numeric | Type::Float8, -1)) =>
             {

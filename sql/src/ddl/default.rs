@@ -1,4 +1,4 @@
-//! Constants and defaults. What `@default` cannot say becomes `@column(default:)`, which only `INSERT` evaluates.
+//! Constants and defaults. What `@default` cannot express becomes `@column(default:)`, which only `INSERT` evaluates.
 
 use super::column::drop_default;
 use super::column_type::Numbering;
@@ -24,7 +24,7 @@ const NOW: [&str; 7] = [
     "statement_timestamp",
     "clock_timestamp",
 ];
-/// What a default may call besides.
+/// The other functions that a default may call.
 const FUNCTIONS: &str = "gen_random_uuid random localtime current_user session_user md5 lower upper concat substr left \
     replace round floor date_trunc timezone to_char jsonb_build_object jsonb_build_array";
 
@@ -133,7 +133,7 @@ impl Schema {
     }
 }
 
-/// The literal that an expression is, if it is one.
+/// The expression as a literal, if it is one.
 pub(super) fn constant(expr: &Expr) -> Option<Constant> {
     let scalar = |expr: &Expr| match bare(expr) {
         Expr::Value(value) | Expr::TypedString(ast::TypedString { value, .. }) => match &value.value {
@@ -161,7 +161,7 @@ pub(super) fn constant(expr: &Expr) -> Option<Constant> {
     }
 }
 
-/// Whether an expression is the transaction's time, or its day, in UTC.
+/// Whether an expression is the transaction's timestamp or date, in UTC.
 pub(super) fn is_now(expr: &Expr) -> bool {
     let is_utc = |zone: &Expr| matches!(constant(zone), Some(Constant::Text(zone)) if zone.eq_ignore_ascii_case("utc"));
     let is_plain = |expr: &Expr| {
@@ -204,7 +204,7 @@ fn bare(mut expr: &Expr) -> &Expr {
 fn parse(constant: &Constant, ty: Type) -> Result<Value> {
     match (constant, ty.element()) {
         (Constant::Null, _) => Ok(Value::Null),
-        // The engine would read these at its session's time, and a schema has none.
+        // The engine would evaluate these at the session's time, and a schema has no session.
         (Constant::Text(text), _)
             if ty.category() == 'D' && text.trim().starts_with(['n', 'N', 't', 'T', 'y', 'Y']) =>
         {
@@ -218,14 +218,14 @@ fn parse(constant: &Constant, ty: Type) -> Result<Value> {
     }
 }
 
-/// Whether GraphQL can write an input: the members of its objects have names of GraphQL.
+/// Whether an input can be written as a GraphQL literal: its object keys must be valid GraphQL names.
 fn is_literal(input: &Input, depth: usize) -> bool {
     match input {
         Input::List(items) => depth > 0 && items.iter().all(|item| is_literal(item, depth - 1)),
         Input::Object(members) => {
             depth > 0 && members.iter().all(|(name, it)| is_name(name) && is_literal(it, depth - 1))
         }
-        // In a schema with rules, `@default` would take it for a value of the caller.
+        // In a schema with rules, `@default` would interpret it as a caller variable.
         Input::String(text) => !text.starts_with('$'),
         _ => true,
     }

@@ -27,7 +27,7 @@ impl Schema {
         self.create_enum(&unqualified(name)?, &Vec::from_iter(labels.iter().map(|label| label.value.clone()))).map(drop)
     }
 
-    /// Declares the enum of a column of MySQL, and returns its name in the SDL.
+    /// Declares the enum of a MySQL column, and returns its name in the SDL.
     pub(super) fn inline_enum(&mut self, name: &str, labels: &[String]) -> Result<String> {
         let mut scope = Scope::default();
         self.enums.keys().for_each(|taken| drop(scope.take(taken)));

@@ -1,5 +1,5 @@
-//! Foreign keys as relations. The fields of their columns are replaced by one that holds the reference, so the values
-//! that the columns had would be lost: the table must be empty, or the columns new.
+//! Foreign keys as relations. The fields of their columns are replaced by one reference field, which would lose the
+//! columns' values, so the table must be empty or the columns new.
 
 use super::column::FIELDS_MAX;
 use super::column_type::FieldType;
@@ -77,7 +77,7 @@ impl Schema {
                 "dropping {name}, whose columns another foreign key refers to,"
             )));
         }
-        // The rules of the field would not pass to the new ones.
+        // The field's rules would not carry over to the new fields.
         if old.directive("access").is_some() {
             return Err(Error::unsupported(format_args!("dropping {name}, whose field has @access rules,")));
         }
@@ -91,7 +91,7 @@ impl Schema {
         self.entry(table).foreign_keys.retain(|each| each.name != name);
         for (offset, column) in key.columns.iter().enumerate() {
             let (sql, new) = (self.column(table, column)?.sql.clone(), self.column_field(table, column)?);
-            // Rows have no value for a new required field, and one that keeps its name would be converted.
+            // Existing rows have no value for a new required field, and a field that keeps its name would be converted.
             if is_required(&old) || new == field {
                 self.note_refusable(table);
             }
@@ -126,7 +126,7 @@ impl Schema {
         for item in &self.outline.definitions {
             let sides =
                 item.members.iter().filter(|it| named_type(it) == type_name && it.directive("relation").is_some());
-            // A hidden reference has no column, but holds data: it stays, and the schema is refused.
+            // A hidden reference has no column, but holds data: it is kept, and the schema is rejected.
             let sides = sides.filter(|member| member.directive("hidden").is_none());
             found.extend(sides.map(|member| (item.name.clone(), member.name.clone())));
         }
@@ -214,7 +214,8 @@ impl Schema {
         }
     }
 
-    /// Whether columns are some of `to`, or show them through foreign keys. Those have no cycle, so this ends.
+    /// Whether columns are among `to`, directly or through foreign keys. These have no cycle, so the recursion
+    /// terminates.
     fn leads_to(&self, (table, columns): (&str, &[String]), to: (&str, &[String])) -> bool {
         let overlaps = |others: &[String]| others.iter().any(|other| columns.contains(other));
         let keys = self.tables.get(table).into_iter().flat_map(|entry| &entry.foreign_keys);
@@ -257,7 +258,7 @@ impl Schema {
         Ok(Some(one_or_list(&paths)))
     }
 
-    /// Puts `member` in place of `fields`, in the type and in all that names them.
+    /// Replaces `fields` with `member`, in the type and everywhere they are named.
     fn replace_fields(&mut self, table: &str, key: &ReferenceEntry, fields: &[String], mut member: Item) {
         let (type_name, field) = (self.tables[table].type_name.clone(), member.name.clone());
         let plain =

@@ -125,7 +125,7 @@ impl Schema {
                 .with_detail("The SDL does not declare it: it belongs to a one-to-one relation, or to @ttl."));
         }
         self.remove_index(table, name);
-        // A foreign key has its own index again once no key serves it.
+        // A foreign key gets its own index back once no key covers it.
         let (entry, kind) = (self.entry(table), IndexKind::Relation);
         if entry.foreign_keys.iter().any(|key| key.columns == index.columns) {
             let name = names::index(table, index.columns.iter().map(String::as_str), kind);
@@ -186,7 +186,7 @@ impl Schema {
         Some((&mut member.directives, at))
     }
 
-    /// The dotted paths of the fields that columns belong to, up to the id. Empty if the id alone serves.
+    /// The dotted paths of the columns' fields, up to the id. Empty if the id alone is sufficient.
     pub(super) fn index_paths(&self, table: &str, columns: &[String], kind: IndexKind) -> Result<Vec<String>> {
         let mut paths: Vec<String> = Vec::new();
         let mut lists = 0;
@@ -220,7 +220,8 @@ impl Schema {
         Ok(paths)
     }
 
-    /// A reference to a table without a key shows ids, and would show other values once it has one.
+    /// A reference to a table without a key shows ids. Adding a key would change the values it shows, so it is
+    /// rejected.
     fn refuse_other_key(&self, table: &str) -> Result<()> {
         let is_id = |column: &String| self.column(table, column).is_ok_and(|slot| slot.path.is_empty());
         match self.references_to(table).find(|(_, key)| key.target_columns.iter().any(is_id)) {
@@ -231,7 +232,7 @@ impl Schema {
         }
     }
 
-    /// The table of an index, and its name as it is kept.
+    /// The table of an index, and the index's stored name.
     fn find_index(&self, name: &ObjectName) -> Result<(String, String)> {
         let name = unqualified(name)?;
         let named =
@@ -249,7 +250,7 @@ pub(super) fn column_names(columns: &[IndexColumn]) -> Result<Vec<String>> {
     columns.iter().map(name).collect()
 }
 
-/// A name with only the characters that the SDL allows in that of an index.
+/// Reduces a name to the characters that the SDL allows in an index name.
 fn index_name(name: &str) -> String {
     let spell = |letter: char| match letter {
         _ if letter.is_ascii_alphanumeric() => letter.to_string(),

@@ -1,4 +1,4 @@
-//! Tables of two foreign keys as many-to-many relations.
+//! Maps tables that consist of two foreign keys to many-to-many relations.
 
 use super::foreign_key::on_delete;
 use super::index::column_names;
@@ -10,7 +10,7 @@ use vivarium_schema::catalog::{capitalize, snake_case};
 use vivarium_schema::sdl::outline::Item;
 use vivarium_sql_engine::{self as engine, Result, identifier};
 
-/// A column of a table of links.
+/// A column of a link table.
 struct End {
     column: String,
     target: String,
@@ -19,7 +19,7 @@ struct End {
 }
 
 impl Schema {
-    /// Declares a relation if the table is nothing more. False if it needs a collection.
+    /// Declares a relation if the table is only a link table. Returns false if it needs a collection.
     pub(super) fn create_links(&mut self, table: &str, create: &CreateTable) -> Result<bool> {
         let Some([near, far]) = self.ends(create) else { return Ok(false) };
         [&near, &far].into_iter().try_for_each(|end| check_name(&end.column))?;
@@ -46,7 +46,7 @@ impl Schema {
         if columns != [&near_names.0, far_stem].map(|stem| format!("{}_id", snake_case(stem))) {
             member.set_argument("column", "name", Some(list(&columns)));
         }
-        // Of two sides that name nothing, the one that is declared first names the table.
+        // If neither side specifies a table name, the side declared first determines it.
         let position = |name: &str| self.outline.definitions.iter().position(|item| item.name == name);
         if position(&far_type) < position(&near_type) && member.directive("column").is_none() {
             member.set_argument("table", "name", Some(Input::String(table.to_owned())));
@@ -57,7 +57,7 @@ impl Schema {
         Ok(true)
     }
 
-    /// Drops a table of links that is known to exist.
+    /// Drops a link table that is known to exist.
     pub(super) fn drop_links(&mut self, table: &str) {
         let Some(Entry { type_name, links: Some(field), .. }) = self.tables.remove(table) else { return };
         self.remove_other_side(&type_name, &field);

@@ -1,7 +1,7 @@
 //! DDL as edits of the SDL, and the SDL as DDL.
 //!
 //! Invariant: an edit changes only the declarations that its statement names, and a statement that fails changes nothing.
-//! No edit loses values that PostgreSQL would keep: one that cannot carry them over demands an empty table.
+//! No edit loses values that PostgreSQL would keep: one that cannot carry them over requires an empty table.
 
 mod check;
 mod column;
@@ -28,27 +28,27 @@ use vivarium_schema::sdl::{self, SchemaError};
 use vivarium_sql_engine::{Error, Result, TimeZone, hint};
 use vivarium_storage::CollectionId;
 
-/// A schema while statements change it.
+/// A schema that DDL statements are editing.
 #[derive(Clone, Debug)]
 pub struct Draft {
     schema: Schema,
 }
 
-/// What a statement answers.
+/// The result of a DDL statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// Its command tag, such as `CREATE TABLE`.
     pub tag: &'static str,
-    /// What was skipped, or is not as the statement says.
+    /// Notices about parts that were skipped or applied differently.
     pub notices: Vec<String>,
 }
 
 /// One schema change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The SDL to apply. Its breaking changes are meant, but none is to be forced.
+    /// The SDL to apply. Its breaking changes are intended, but none may be forced.
     pub sdl: String,
-    /// What must hold when it is applied.
+    /// The tables that must be empty when it is applied.
     pub must_be_empty: Vec<Emptiness>,
 }
 
@@ -57,12 +57,12 @@ pub struct Step {
 pub struct Emptiness {
     /// Its collection in the catalog that the draft began with.
     pub collection: CollectionId,
-    /// The refusal if it has a record.
+    /// The error to return if it has a record.
     pub error: Error,
 }
 
 impl Draft {
-    /// Begins with a database's whole catalog.
+    /// Starts from a database's complete catalog.
     ///
     /// # Errors
     /// XX000 if its SDL cannot be read.
@@ -91,7 +91,7 @@ impl Draft {
     /// Applies a statement.
     ///
     /// # Errors
-    /// What PostgreSQL would answer, or 0A000 with what to use instead. The draft is then as it was.
+    /// The error that PostgreSQL would return, or 0A000 with a hint. The draft is then unchanged.
     pub fn apply(&mut self, statement: &Statement) -> Result<Outcome> {
         let mut schema = self.schema.clone();
         let tag = apply(&mut schema, statement)?;
@@ -127,7 +127,7 @@ impl Draft {
     }
 }
 
-/// Whether [`Draft::apply`] answers a statement, if only with advice.
+/// Whether [`Draft::apply`] handles a statement, even if only by rejecting it with a hint.
 pub fn is_ddl(statement: &Statement) -> bool {
     use Statement as S;
     advice(statement).is_some()
@@ -187,7 +187,7 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
 
 const ONE_SCHEMA: &str = "All tables are in the schema public. Keep sets of tables apart in databases.";
 
-/// What a statement is, and what to use instead.
+/// The name of an unsupported statement, and a hint at an alternative.
 fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     use Statement as S;
     Some(match statement {
@@ -213,7 +213,7 @@ struct Dropping {
 }
 
 fn invalid_schema(errors: &[SchemaError]) -> Error {
-    /// More than a client shows well.
+    /// The number of errors to report; clients display more poorly.
     const SHOWN_MAX: usize = 5;
     let sentences = Vec::from_iter(errors.iter().take(SHOWN_MAX).map(|error| error.message.as_str()));
     Error::new("42P16", "the statement does not fit the rest of the schema")

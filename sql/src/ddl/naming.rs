@@ -1,4 +1,5 @@
-//! GraphQL names for what SQL creates. A name is free of clashes with the declared names and with those of the API.
+//! GraphQL names for objects created through SQL. They clash with neither declared names nor those of the generated
+//! API.
 
 use super::schema::{Schema, collection, named_type, texts};
 use std::collections::BTreeSet;
@@ -41,13 +42,14 @@ impl Schema {
         self.new_definition(&capitalize(&camel_case(name, "enum")), "Enum", |name| Item::definition("enum", name))
     }
 
-    /// The first of `wanted` that a new field of a type can be called, or else the last with a number.
+    /// The first free name in `wanted` for a new field of a type, or else the last one with a number appended.
     pub(super) fn field_name(&self, type_name: &str, wanted: &[String]) -> String {
         let item = self.definition(type_name).expect("names are in sync with the SDL");
         first_free(wanted, |name| is_free_member(item, name))
     }
 
-    /// As [`Schema::field_name`], for a relation. The API has types that begin with its type's name and its own.
+    /// As [`Schema::field_name`], for a relation. The API has types whose names start with the type's name plus the
+    /// field's.
     pub(super) fn relation_name(&self, type_name: &str, wanted: &[String], replaced: &[String]) -> String {
         let (item, stems) = (self.definition(type_name).expect("names are in sync with the SDL"), self.stems());
         first_free(wanted, |name| {
@@ -56,7 +58,7 @@ impl Schema {
         })
     }
 
-    /// The root fields of a collection, for one and for many.
+    /// The singular and plural root fields of a collection.
     pub(super) fn root_names(&self, type_name: &str) -> (String, String) {
         root_names(self.definition(type_name).expect("names are in sync with the SDL"))
     }
@@ -69,7 +71,7 @@ impl Schema {
                 continue;
             }
             let rivals = Vec::from_iter(self.rivals(&item).map(|rival| rival.name.clone()));
-            // `UserGroup` gives way to `User`, whichever came first, unless it is stored already.
+            // `User` takes precedence over `UserGroup`, whichever came first, unless `UserGroup` is already stored.
             if rivals.iter().all(|rival| rival.starts_with(&name) && self.is_new_collection(rival)) {
                 self.free_name(&name)?;
                 rivals.iter().try_for_each(|rival| self.rename_collection(rival))?;
@@ -79,7 +81,7 @@ impl Schema {
         Err(Error::new("42710", format!("no free name is left for the type {stem}")))
     }
 
-    /// The definitions that cannot stand beside `item`.
+    /// The definitions that conflict with `item`.
     fn rivals<'s>(&'s self, item: &'s Item) -> impl Iterator<Item = &'s Item> {
         let (singular, plural) = root_names(item);
         let is_near = move |other: &&Item| {
@@ -116,7 +118,7 @@ impl Schema {
         Ok(())
     }
 
-    /// The names that types of the API begin with: each type's, and each with that of one of its relations.
+    /// The prefixes of generated API type names: each type's name, alone and followed by each of its relations.
     fn stems(&self) -> BTreeSet<String> {
         let definitions = &self.outline.definitions;
         let collections = definitions.iter().filter(|item| item.directive("collection").is_some());
@@ -131,7 +133,7 @@ impl Schema {
     }
 }
 
-/// `order_lines` to `orderLines`. `fallback` stands in front of a name that does not begin with a letter.
+/// `order_lines` to `orderLines`. `fallback` is prepended to a name that does not start with a letter.
 pub(super) fn camel_case(name: &str, fallback: &str) -> String {
     let words = name.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     let is_shouted = !name.contains(|letter: char| letter.is_ascii_lowercase());

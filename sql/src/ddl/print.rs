@@ -1,11 +1,11 @@
-//! A catalog as DDL that PostgreSQL runs, and from which [`super::Draft`] makes the same tables again.
+//! Prints a catalog as DDL that PostgreSQL accepts, and from which [`super::Draft`] recreates the same tables.
 
 use crate::tables::names::{self, literal};
 use crate::tables::{Column, Filled, IndexKind, Table, Tables, quote};
 use vivarium_schema::Catalog;
 
-/// The types, tables, foreign keys, indexes and comments of a catalog. Rules, history, expiry, and the expressions of computed
-/// fields have no form in it.
+/// The types, tables, foreign keys, indexes and comments of a catalog. Rules, history, expiry and the expressions of
+/// computed fields cannot be expressed and are omitted.
 pub fn print(catalog: &Catalog) -> String {
     let tables = Tables::of(catalog);
     let mut blocks = Vec::new();
@@ -16,7 +16,7 @@ pub fn print(catalog: &Catalog) -> String {
     }
     let (links, records): (Vec<&Table>, Vec<&Table>) = tables.tables.iter().partition(|table| table.links.is_some());
     blocks.extend(records.iter().map(|table| create_table(&tables, table)));
-    // Foreign keys can lead in circles, so they follow all tables.
+    // Foreign keys can form cycles, so they come after all tables.
     let keys = records.iter().flat_map(|table| {
         let known = table.foreign_keys.iter().filter(|key| has_printed_target(&tables, key));
         known.map(|key| format!("ALTER TABLE {} ADD {};\n", quote(&table.name), key.definition(table)))

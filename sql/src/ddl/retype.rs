@@ -1,6 +1,6 @@
 //! `ALTER COLUMN ... TYPE`. A schema change converts values by the SDL's rules, which are not SQL's casts.
 //!
-//! Invariant: rows are converted only where both give the same value, or the SDL refuses the row.
+//! Invariant: rows are converted only where both produce the same value, or the SDL rejects the row.
 
 use super::enum_type::label;
 use super::schema::{Schema, named_type};
@@ -38,12 +38,13 @@ impl Schema {
             || from == Type::Varchar && new.name == old_name && new.ty == Type::Text;
         let is_same = (from, old.sql.modifier, &old_name) == (new.ty, new.modifier, &new.name);
         if !old.is_empty && !is_wider && !is_same {
-            // A schema change goes from the first type to the last, and would skip what those between do to a value.
+            // A schema change converts directly from the first type to the last, and would skip the intermediate
+            // conversions.
             let is_first = self.converted.insert((self.tables[table].type_name.clone(), field.to_owned()));
             if !(is_first && keeps_labels && converts_alike(from, (new.ty, new.modifier), self.is_zone_utc)) {
                 self.require_empty(table, &format!("this change of the type of \"{column}\""), BY_HAND);
             }
-            // Every value has a text.
+            // Every value can be converted to text.
             if new.name != "String" || new.ty != Type::Text {
                 self.note_refusable(table);
             }
@@ -81,7 +82,7 @@ fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) ->
         _ if from == to => true,
         // A `real` is stored as the double that was written, and is rounded only when it is read.
         (Float4, _) | (Float8, Float4) => false,
-        // The SDL makes 1.0 of 1.
+        // The SDL converts 1 to 1.0.
         (Float8, Numeric) => modifier != NO_MODIFIER,
         (Int2 | Int4 | Int8 | Numeric | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
         (Text | Varchar | Int2 | Int4 | Int8 | Numeric | Bool | Uuid | Date, Text | Varchar) => true,
@@ -92,7 +93,7 @@ fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) ->
     }
 }
 
-/// Whether an expression only casts the column to the new type, if by way of text or of another integer.
+/// Whether an expression only casts the column to the new type, possibly through text or another integer type.
 fn is_plain_cast(mut expr: &Expr, column: &str, target: &DataType) -> bool {
     let loses_nothing = |cast: &DataType| match (Type::from_ast(cast), Type::from_ast(target)) {
         (Ok((Type::Text | Type::Varchar, NO_MODIFIER)), _) => true,

@@ -1,6 +1,6 @@
 //! The SDL under edit, with the SQL names of its parts.
 //!
-//! Invariant: the names begin as those of [`Tables`], and every edit keeps them in step with the text.
+//! Invariant: the names start as those of [`Tables`], and every edit keeps them in sync with the text.
 
 use super::steps::Fill;
 use super::{Emptiness, ONE_SCHEMA, invalid_schema};
@@ -19,11 +19,11 @@ pub(super) struct Schema {
     pub(super) tables: BTreeMap<String, Entry>,
     /// The SDL's name of each enum, by its name in SQL.
     pub(super) enums: BTreeMap<String, String>,
-    /// Texts that have to be applied before the current one.
+    /// Earlier SDL texts that must be applied before the current one.
     pub(super) steps: Vec<Arc<str>>,
     /// The types and fields, as `Type` and `Type.field`, that the last step still has.
     pub(super) dropped: BTreeSet<String>,
-    /// The tables whose rows could refuse the current step, if it is not the first.
+    /// The tables whose rows could make the current step fail, if it is not the first.
     pub(super) refusing: BTreeSet<CollectionId>,
     /// The same for `steps`.
     pub(super) refusing_earlier: BTreeSet<CollectionId>,
@@ -34,7 +34,7 @@ pub(super) struct Schema {
     /// Whether the session's time zone is UTC, in which the SDL converts times.
     pub(super) is_zone_utc: bool,
     pub(super) must_be_empty: Vec<Emptiness>,
-    /// Those of the current statement.
+    /// The notices of the current statement.
     pub(super) notices: Vec<String>,
     pub(super) makes_links: bool,
 }
@@ -43,7 +43,7 @@ pub(super) struct Schema {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
     pub(super) type_name: String,
-    /// For a table of links, the field of that type which names it.
+    /// For a link table, the field of that type that determines its name.
     pub(super) links: Option<String>,
     /// `None` for a table that this draft has created, and that therefore has no rows.
     pub(super) stored: Option<CollectionId>,
@@ -82,7 +82,7 @@ pub(super) struct ReferenceEntry {
 pub(super) struct CheckEntry {
     pub(super) name: String,
     pub(super) columns: Vec<String>,
-    /// The field that its directive stands on; `None` for the type.
+    /// The field that carries its directive; `None` if the type does.
     pub(super) field: Option<String>,
     /// The directive's `expr`.
     pub(super) filter: Input,
@@ -92,7 +92,7 @@ impl Schema {
     pub(super) fn of(catalog: &Catalog) -> Result<Schema> {
         let outline =
             Outline::parse(&catalog.sdl).map_err(|errors| Error { code: "XX000", ..invalid_schema(&errors) })?;
-        // A collection that nobody may list has no table, but its name and its references count.
+        // A collection that no role may list has no table, but its name and references still count.
         let mut listed = catalog.clone();
         for collection in &mut listed.collections {
             collection.operations.list = true;
@@ -114,7 +114,7 @@ impl Schema {
         self.tables.get(name).ok_or_else(|| Error::new("42P01", format!("relation \"{name}\" does not exist")))
     }
 
-    /// A table of records that a statement names.
+    /// The record table (not a link table) that a statement names.
     pub(super) fn records(&self, name: &str) -> Result<&Entry> {
         let entry = self.table(name)?;
         match &entry.links {
@@ -183,13 +183,13 @@ impl Schema {
         self.dropped.insert(format!("{type_name}.{field}"));
     }
 
-    /// Refuses `what` if the table turns out to have rows.
+    /// Rejects `what` if the table turns out to have rows.
     pub(super) fn require_empty(&mut self, table: &str, what: &str, hint: &str) {
         let error = Error::unsupported(format_args!("{what} while \"{table}\" has rows")).with_hint(hint);
         self.must_be_empty.extend(self.tables[table].stored.map(|collection| Emptiness { collection, error }));
     }
 
-    /// Tables and indexes share their names.
+    /// Tables and indexes share one namespace.
     pub(super) fn has_relation(&self, name: &str) -> bool {
         self.tables.contains_key(name) || self.tables.values().any(|entry| entry.index(name).is_some())
     }
@@ -219,8 +219,8 @@ impl Schema {
         all.filter(move |(_, key)| key.target == table)
     }
 
-    /// Declares a type that has only these fields of a table, bare, and what `edit` adds. The whole text takes too long
-    /// to declare for each statement.
+    /// Declares a type with only these fields of a table, without directives, plus what `edit` adds. Declaring the
+    /// whole SDL for each statement would be too slow.
     pub(super) fn probe(&self, table: &str, fields: &[String], edit: impl FnOnce(&mut Item)) -> Result<(), String> {
         let original = self.definition(&self.tables[table].type_name).expect("names are in sync with the SDL");
         let (mut outline, mut item) = (Outline::default(), collection("Probe"));
@@ -300,7 +300,7 @@ pub(super) fn collection(name: &str) -> Item {
     item
 }
 
-/// The type of a field without its brackets and marks.
+/// The type of a field without `[]` and `!`.
 pub(super) fn named_type(member: &Item) -> &str {
     member.field_type.trim_matches(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
 }
@@ -341,7 +341,7 @@ pub(super) fn unqualified_path(path: &[String]) -> Result<String> {
     }
 }
 
-/// Refuses a name that `@table`, `@column` and `@sql` would.
+/// Rejects a name that `@table`, `@column` and `@sql` would reject.
 pub(super) fn check_name(name: &str) -> Result<()> {
     const NAME_BYTES_MAX: usize = 255;
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains('\0') {

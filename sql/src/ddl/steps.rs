@@ -1,19 +1,20 @@
-//! Cuts the edits of a draft into schema changes.
+//! Splits the edits of a draft into schema changes.
 //!
-//! Invariant: rows can refuse only the first change, so a refusal leaves everything as it was.
+//! Invariant: existing rows can only make the first change fail, so a failure leaves everything unchanged.
 //!
-//! A schema change fills a required field with its default, and no optional one. SQL fills a new column with its default, and
-//! no old one. So a first change says the defaults as SQL needs them, and a second, which no row can refuse, as they stay.
+//! A schema change backfills the default into required fields only; SQL backfills it into new columns only. So a first
+//! change declares the defaults that SQL's backfill needs, and a second, which cannot fail on any row, declares the
+//! final ones.
 
 use super::schema::{Schema, is_required, named_type};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result};
 use vivarium_storage::CollectionId;
 
-/// Each is a schema change of its own, and a copy of the text.
+/// Each step is a separate schema change, and holds a copy of the text.
 const STEPS_MAX: usize = 200;
 
-/// What the rows of a table get where they have no value in a field.
+/// The value to backfill into existing rows that have none in a field.
 #[derive(Clone, Debug)]
 pub(super) struct Fill {
     field_type: String,
@@ -22,17 +23,17 @@ pub(super) struct Fill {
 }
 
 impl Schema {
-    /// Gives the rows that a table has the default of a new column.
+    /// Backfills a new column's default into a table's existing rows.
     pub(super) fn fill_rows(&mut self, table: &str, column: &str) -> Result<()> {
         let field = self.own_field(table, column)?;
         let default = self.member(table, &field).directive("default").cloned();
-        // What was noted under this name was for a field that a foreign key has replaced, or came before the default.
+        // An earlier entry under this name was for a field that a foreign key has replaced, or predates the default.
         self.fills.remove(&(self.tables[table].type_name.clone(), field.clone()));
         self.note_fill(table, &field, default);
         Ok(())
     }
 
-    /// Notes what the rows get in a field, unless an earlier edit of this step has decided that.
+    /// Records a field's backfill value, unless an earlier edit of this step has set it.
     pub(super) fn note_fill(&mut self, table: &str, field: &str, default: Option<Directive>) {
         if self.tables[table].stored.is_some() {
             let field_type = named_type(self.member(table, field)).to_owned();
@@ -59,7 +60,7 @@ impl Schema {
         Ok(())
     }
 
-    /// The text with the defaults that the rows are to get.
+    /// The SDL text with the defaults to backfill.
     pub(super) fn filling_text(&self) -> String {
         let mut outline = self.outline.clone();
         for ((type_name, field), fill) in &self.fills {
@@ -81,12 +82,12 @@ impl Schema {
         outline.to_string()
     }
 
-    /// Ends the step if it has dropped what a new type or field is called. The text must be valid at this point.
+    /// Ends the step if it has dropped the name of a new type or field. The text must be valid at this point.
     pub(super) fn free_name(&mut self, coordinate: &str) -> Result<()> {
         if self.dropped.contains(coordinate) { self.end_step() } else { Ok(()) }
     }
 
-    /// Notes an edit that rows could refuse. After the first step, the refusal would come too late.
+    /// Records an edit that could fail on existing rows. After the first step, the failure would come too late.
     pub(super) fn note_refusable(&mut self, table: &str) {
         if !self.steps.is_empty() {
             let hint = "Make this change in a transaction of its own.";
@@ -95,7 +96,7 @@ impl Schema {
         }
     }
 
-    /// The rows of a dropped table are in nobody's way, unless a step that still has the table could be refused too late.
+    /// The rows of a dropped table no longer matter, unless a step that still has the table could fail too late.
     pub(super) fn forget_rows(&mut self, collection: CollectionId) {
         if !self.refusing_earlier.contains(&collection) {
             self.must_be_empty.retain(|each| each.collection != collection);

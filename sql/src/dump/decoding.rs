@@ -26,7 +26,7 @@ impl std::fmt::Display for Lsn {
 pub enum Datum {
     /// Null.
     Null,
-    /// A large value that an update left alone, and that the log therefore lacks.
+    /// A large value that an update did not change, and that the log therefore omits.
     Unchanged,
     /// The text that `COPY` would write.
     Text(String),
@@ -53,7 +53,7 @@ pub type Tuple = Vec<(String, Datum)>;
 pub enum Message {
     /// A transaction begins.
     Begin,
-    /// It has committed.
+    /// The transaction has committed.
     Commit,
     /// What `pg_logical_emit_message` wrote.
     Custom,
@@ -107,7 +107,7 @@ impl Message {
     }
 }
 
-/// Takes columns of the form `name[type]:value`.
+/// Parses columns of the form `name[type]:value`.
 fn tuple(cursor: &mut Cursor<'_>) -> Option<Tuple> {
     let mut columns = Vec::new();
     while !cursor.is_empty() && !cursor.rest().starts_with("new-tuple:") {

@@ -1,11 +1,11 @@
-//! The id of an imported record, derived from its table and its primary key. Part of what an import promises: the same
-//! row has the same id in every run and every release.
+//! The id of an imported record, derived from its table and primary key. This is a compatibility promise: the same row
+//! has the same id in every run and every release.
 
 use sha2::{Digest, Sha256};
 use vivarium_storage::DocumentId;
 
-/// A UUID of version 8 that begins with a zero byte, so imported records come before those that are created later.
-/// Those with one integer for a key are in its order.
+/// A version 8 UUID that starts with a zero byte, so imported records sort before those created later. Records with a
+/// single integer key sort in key order.
 pub(super) fn derive<'k>(
     table: &'k str,
     key: impl Iterator<Item = Option<&'k str>>,

@@ -1,6 +1,6 @@
-//! Which collection and field takes each table and column of the source, found by their names in SQL.
+//! Maps each table and column of the source to a collection and field, by SQL name.
 //!
-//! Invariant: every column that has values goes somewhere, or there is no mapping.
+//! Invariant: every column that has values is mapped, or the mapping fails.
 
 use super::decoding::Datum;
 use super::source::{self, Source};
@@ -31,9 +31,9 @@ pub struct Mapping {
 pub struct TableMapping {
     /// Its name at the source.
     pub name: Name,
-    /// Its place in [`Source::tables`].
+    /// Its index in [`Source::tables`].
     pub source: usize,
-    /// The type name of its collection; of links, that of their first end.
+    /// The type name of its collection; for a link table, that of the first end.
     pub collection: String,
     /// That collection.
     pub collection_id: CollectionId,
@@ -44,7 +44,7 @@ pub struct TableMapping {
     pub(super) generated: Vec<String>,
     /// The cells of the primary key.
     pub(super) key: Vec<usize>,
-    /// Of links: their two ends, of which the first has the field.
+    /// For a link table, its two ends. The first has the field.
     pub(super) references: Vec<Reference>,
     /// The partitions that hold its rows.
     pub(super) partitions: Vec<Name>,
@@ -55,7 +55,7 @@ pub struct TableMapping {
 pub enum Shape {
     /// Records whose ids derive from the primary key.
     Keyed,
-    /// Records whose ids derive from all their values, and from their number among equal rows.
+    /// Records whose ids derive from all their values and their position among duplicate rows.
     Keyless,
     /// Links of a many-to-many relation.
     Links,
@@ -80,18 +80,18 @@ enum Conversion {
 
 pub(super) struct Reference {
     pub(super) field: String,
-    /// The place of its table in [`Mapping::tables`].
+    /// The index of its table in [`Mapping::tables`].
     pub(super) target: usize,
     /// The cell for each column of the target's key.
     cells: Vec<usize>,
 }
 
-/// What the tables of one mapping are made from.
+/// The inputs for building the tables of one mapping.
 struct Builder<'a> {
     source: &'a Source,
     catalog: &'a Catalog,
     enums: &'a [tables::Enum],
-    /// The source's tables in their order, each with its table here.
+    /// The source's tables in write order, each with its destination table.
     pairs: Vec<(usize, &'a tables::Table)>,
 }
 
@@ -99,7 +99,7 @@ impl Mapping {
     /// Matches the source to a schema. Timestamps without a zone are in `zone`.
     ///
     /// # Errors
-    /// A sentence that names what the schema lacks.
+    /// A message that names what the schema lacks.
     pub fn new(source: &Source, catalog: &Catalog, zone: TimeZone) -> Result<Mapping, String> {
         let here = Tables::of(catalog);
         let pair = |(at, name): (usize, String)| Ok((at, here.table(&name).ok_or(format!("It has no table {name}."))?));
@@ -112,7 +112,7 @@ impl Mapping {
         Ok(Mapping { tables, places, zone: Zone(zone), catalog: catalog.clone() })
     }
 
-    /// The schema that it leads to.
+    /// The destination schema.
     pub fn catalog(&self) -> &Catalog {
         &self.catalog
     }
@@ -123,12 +123,12 @@ impl Mapping {
         source.named().iter().any(|(_, name)| here.table(name).is_some())
     }
 
-    /// The place in [`Mapping::tables`] of a table, or of a partition's table.
+    /// The index in [`Mapping::tables`] of a table, or of a partition's table.
     pub fn find(&self, name: &Name) -> Option<usize> {
         self.places.get(name).copied()
     }
 
-    /// The id of a row's record; in a table without a key, that of the first of equal rows.
+    /// The id of a row's record; in a table without a key, the id of the first of its duplicates.
     pub fn id(&self, at: usize, cells: &[Datum]) -> DocumentId {
         let table = &self.tables[at];
         if table.shape == Shape::Keyed {
@@ -141,7 +141,7 @@ impl Mapping {
     /// The fields of a row's record, without those of unchanged values.
     ///
     /// # Errors
-    /// A column, and a sentence about its value.
+    /// The column, and a message about its value.
     pub fn fields(&self, at: usize, cells: &[Datum]) -> Result<Map<String, Json>, (String, String)> {
         let table = &self.tables[at];
         let mut fields = Map::with_capacity(cells.len() + 1);
@@ -166,12 +166,12 @@ impl Mapping {
         Ok(fields)
     }
 
-    /// The records that a row of a table of links connects; `None` if one is null.
+    /// The records that a row of a link table connects; `None` if one is null.
     pub fn ends(&self, at: usize, cells: &[Datum]) -> Option<[DocumentId; 2]> {
         Some([self.target_id(at, 0, cells)?, self.target_id(at, 1, cells)?])
     }
 
-    /// The step that leaves two records linked, or not.
+    /// The step that links or unlinks two records.
     pub fn link(&self, at: usize, ends: [DocumentId; 2], linked: bool) -> Step {
         let table = &self.tables[at];
         let [id, other] = [0, 1].map(|end| self.tables[table.references[end].target].global_id(ends[end]).to_string());
@@ -187,7 +187,7 @@ impl Mapping {
         key().all(|cell| cell.text().is_some()).then(|| self.key_id(&self.tables[reference.target], key()))
     }
 
-    /// Keys that PostgreSQL finds equal give one id.
+    /// Keys that PostgreSQL considers equal produce the same id.
     fn key_id<'c>(&self, table: &TableMapping, key: impl Iterator<Item = &'c Datum>) -> DocumentId {
         let types = || table.key.iter().map(|cell| table.columns[*cell].ty);
         let canonical = |(ty, cell): (Type, &'c Datum)| match (ty, cell.text()?) {
@@ -286,7 +286,7 @@ impl Builder<'_> {
         })
     }
 
-    /// The source's foreign key for one here; `None` if the source has none of its columns.
+    /// The source's foreign key that matches a destination key; `None` if the source has none of its columns.
     fn reference(
         &self,
         table: &source::Table,
@@ -339,7 +339,7 @@ impl Builder<'_> {
     }
 }
 
-/// The field that stores a column's values. One with `@hidden` has no column, and is found by the name that it would have.
+/// The field that stores a column's values. A `@hidden` field has no column, and is found by its derived name.
 fn field<'c>(collection: &'c Collection, here: &tables::Table, name: &str) -> Option<&'c Field> {
     let is_named = |field: &&Field| field.column_names().first().map_or(snake_case(&field.name), String::clone) == name;
     let found = match here.position(name).map(|at| &here.columns[at].start) {

@@ -1,7 +1,8 @@
-//! Reads what PostgreSQL writes, dumps and decoded changes, and turns it into a schema, records and steps. No I/O of its own.
+//! Turns PostgreSQL dumps and decoded changes into a schema, records and steps. It does no I/O itself.
 //!
-//! A [`Reader`] gives the rows and the [`Source`] of a dump, [`translate`] its SDL, and a [`Mapping`] the record of each
-//! row. [`NetChanges`] adds up the [`Message`]s of a replication slot, and a [`Plan`] orders them.
+//! A [`Reader`] returns the rows and the [`Source`] of a dump, [`translate`] its SDL, and a [`Mapping`]
+//! the record of each row. [`NetChanges`] merges the [`Message`]s of a replication slot, and a [`Plan`]
+//! orders them.
 
 pub mod copy;
 mod decoding;
@@ -44,7 +45,7 @@ pub enum Error {
         "This is not pg_dump output, which begins with \"-- PostgreSQL database dump\". Run other SQL through the SQL port."
     )]
     NoDump,
-    /// It is of pg_dumpall.
+    /// It was written by pg_dumpall.
     #[error("This is a dump of a whole cluster. Dump one database with pg_dump.")]
     Cluster,
     /// It has no `CREATE TABLE`.
@@ -62,12 +63,12 @@ pub enum Error {
         /// Where it begins.
         line: u64,
     },
-    /// A statement or a row is not as pg_dump writes it.
+    /// A statement or a row is not in pg_dump's format.
     #[error("Line {line}: {reason}")]
     Invalid {
         /// Where it begins.
         line: u64,
-        /// A sentence.
+        /// The reason, as a sentence.
         reason: String,
     },
 }
@@ -78,7 +79,7 @@ impl Error {
     }
 }
 
-/// As much of a text as a message quotes, on one line.
+/// Truncates a text to one short line for quoting in a message.
 fn excerpt(text: &str) -> String {
     const CHARACTERS_MAX: usize = 60;
     let shown: String = text.chars().take(CHARACTERS_MAX).collect();

@@ -1,6 +1,7 @@
-//! The net effect of transactions at the source: for each row, only what is left of it at their end.
+//! The net effect of transactions at the source: only the final state of each row.
 //!
-//! The log has a parent's deletion before its children's, and deferred keys in any order. The end state has neither problem.
+//! The log has a parent's deletion before its children's, and deferred keys in any order. The final state has neither
+//! problem.
 
 use super::decoding::{Datum, Message, Tuple};
 use super::mapping::{Mapping, Shape, TableMapping};
@@ -8,7 +9,7 @@ use super::tokens::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::DocumentId;
 
-/// Changes that have been added up.
+/// Accumulated changes.
 pub struct NetChanges<'m> {
     pub(super) mapping: &'m Mapping,
     /// As [`Mapping::tables`].
@@ -18,12 +19,12 @@ pub struct NetChanges<'m> {
 
 #[derive(Default)]
 pub(super) struct TableChanges {
-    /// The rows from before are gone.
+    /// The table's previous rows were removed.
     pub(super) is_truncated: bool,
     pub(super) rows: BTreeMap<DocumentId, RowChange>,
-    /// Of a table without a key: how many more rows with this content there are.
+    /// For a table without a key: the change in the number of rows with this content.
     pub(super) copies: BTreeMap<DocumentId, (i64, Vec<Datum>)>,
-    /// Of a table of links: whether the pair is linked.
+    /// For a link table: whether the pair is linked.
     pub(super) links: BTreeMap<[DocumentId; 2], bool>,
 }
 
@@ -47,7 +48,7 @@ impl<'m> NetChanges<'m> {
     /// Adds a change.
     ///
     /// # Errors
-    /// A sentence, when the change is not one of the tables that were imported, or does not say which row it is of.
+    /// A message, if the change is not to an imported table or does not identify its row.
     pub fn add(&mut self, message: Message) -> Result<(), String> {
         let no_identity =
             |name| format!("A change of {name} does not identify its row: the table had no replica identity.");
@@ -132,7 +133,7 @@ impl<'m> NetChanges<'m> {
     }
 }
 
-/// Orders the values of a tuple as the table's columns. Those that it lacks are `absent`, if they may be.
+/// Puts the values of a tuple in column order. Missing ones are set to `absent`, if that is allowed.
 fn cells(table: &TableMapping, tuple: Tuple, absent: Option<Datum>) -> Result<Vec<Datum>, String> {
     let other = || format!("A row of {} has other columns than the table had when it was imported.", table.name);
     let mut cells = vec![absent; table.columns.len()];

@@ -1,4 +1,4 @@
-//! Under which names and in which order the source's tables are written: what is referred to comes first, and circles are broken.
+//! The names and write order of the source's tables: referenced tables come first, and cycles are broken.
 
 use super::source::{ForeignKey, Source};
 use super::tokens::Name;
@@ -6,7 +6,8 @@ use crate::tables::names::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Source {
-    /// The tables in their order, each with its name here: its own, or with its schema where that is taken.
+    /// The tables in write order, each with its destination name: its own, or prefixed with its schema if that is
+    /// taken.
     pub(super) fn named(&self) -> Vec<(usize, String)> {
         let order = self.order();
         let names = local_names(order.iter().map(|at| &self.tables[*at].name));
@@ -26,7 +27,8 @@ impl Source {
             && !is_target
     }
 
-    /// All tables but partitions. A circle is entered at a table whose references into it may be null, if it has one.
+    /// All tables except partitions. A cycle is broken at a table whose references into it are nullable, if there is
+    /// one.
     fn order(&self) -> Vec<usize> {
         let mut waiting: BTreeSet<usize> = (0..self.tables.len()).filter(|at| self.root(*at) == *at).collect();
         let mut order = Vec::with_capacity(waiting.len());
@@ -48,7 +50,7 @@ impl Source {
         is_primary.then_some(target)
     }
 
-    /// Where to break a circle that waits for no other one.
+    /// Where to break a cycle that depends on no other cycle.
     fn entry(&self, waiting: &BTreeSet<usize>) -> usize {
         let reach = |from: usize| {
             let (mut reached, mut open) = (BTreeSet::from([from]), vec![from]);
@@ -59,7 +61,7 @@ impl Source {
             }
             reached
         };
-        // What reaches the fewest tables reaches only those that reach it too.
+        // The table that reaches the fewest tables reaches only tables in its own cycle.
         let circle = waiting.iter().map(|at| reach(*at)).min_by_key(BTreeSet::len).unwrap_or_default();
         let cost = |at: &usize| {
             let table = &self.tables[*at];
@@ -77,7 +79,7 @@ impl Source {
     }
 }
 
-/// Names without schemas. Of equal ones that of `public` stays, and the others begin with their schema.
+/// Names without schemas. On a clash the one in `public` is kept, and the others are prefixed with their schema.
 pub(super) fn local_names<'n>(names: impl Iterator<Item = &'n Name>) -> BTreeMap<Name, String> {
     let mut by_name: BTreeMap<&str, BTreeSet<&Name>> = BTreeMap::new();
     for name in names {

@@ -18,14 +18,14 @@ pub struct Plan<'m> {
     is_joined: Vec<bool>,
 }
 
-/// A step. References are named by their place in the table's mapping.
+/// A step. References are identified by their index in the table's mapping.
 enum Planned {
     Clear(Option<usize>),
     /// Without these references, whose targets come later.
     Put(DocumentId, Vec<usize>),
     /// Writes such references.
     Complete(DocumentId, Vec<usize>),
-    /// Empties these references of a record that is about to be deleted after their targets.
+    /// Clears these references of a record that is about to be deleted after their targets.
     Detach(DocumentId, Vec<usize>),
     Delete(DocumentId),
     Add(DocumentId),
@@ -71,7 +71,7 @@ impl<'m> Plan<'m> {
     /// The step with this number.
     ///
     /// # Errors
-    /// A sentence, when a value does not fit its field.
+    /// A message, if a value does not fit its field.
     pub fn step(&self, number: usize) -> Result<Step, String> {
         let (at, planned) = &self.steps[number];
         let (mapping, changes) = (self.changes.mapping, &self.changes.tables[*at]);
@@ -113,7 +113,7 @@ impl<'m> Plan<'m> {
     }
 }
 
-/// Empties links and the references of circles, then the tables, those that refer to others first.
+/// Clears links and cyclic references, then the tables, referencing tables first.
 fn clears(changes: &NetChanges<'_>) -> Vec<(usize, Planned)> {
     let tables = changes.mapping.tables.iter().enumerate().rev().filter(|(at, _)| changes.tables[*at].is_truncated);
     let (mut relations, mut records) = (Vec::new(), Vec::new());
@@ -128,8 +128,8 @@ fn clears(changes: &NetChanges<'_>) -> Vec<(usize, Planned)> {
     relations.into_iter().chain(records).collect()
 }
 
-/// For each table, whether its deleted rows can go before anything is put, which frees their unique values in a plan that is
-/// committed in parts. They cannot if a row that stays may refer to them until it is put, or copies values from them.
+/// For each table, whether its deletes can run before all puts, which frees their unique values in a plan that is
+/// committed in parts. They cannot if a surviving row may reference them until it is put, or copies values from them.
 fn early_deletes(changes: &NetChanges<'_>) -> Vec<bool> {
     let mut early: Vec<bool> =
         changes.tables.iter().map(|table| table.rows.values().all(|row| row.base.is_none())).collect();
@@ -159,7 +159,7 @@ fn deletes(changes: &NetChanges<'_>, is_due: impl Fn(usize) -> bool) -> Vec<(usi
     detached.into_iter().chain(deleted).collect()
 }
 
-/// Rows and links. Within a table they keep the order of the source, which has kept its unique keys.
+/// Rows and links. Within a table they keep the source's order, which satisfied its unique keys.
 fn puts(changes: &NetChanges<'_>) -> Vec<(usize, Planned)> {
     let (mut steps, mut completions) = (Vec::new(), Vec::new());
     for (at, table) in changes.tables.iter().enumerate() {
@@ -192,7 +192,7 @@ fn circular(mapping: &Mapping, at: usize) -> impl Iterator<Item = (usize, usize)
     targets.filter(move |(_, target)| *target >= at)
 }
 
-/// A put copies from a record as its batch finds it, so it shares a commit with an earlier put of that record.
+/// A put copies from a record as it was before the batch, so it shares a commit with an earlier put of that record.
 fn joined(changes: &NetChanges<'_>, steps: &[(usize, Planned)]) -> Vec<bool> {
     let (mut put, mut needs) = (BTreeMap::new(), Vec::with_capacity(steps.len()));
     for (number, (at, step)) in steps.iter().enumerate() {

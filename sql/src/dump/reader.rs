@@ -1,4 +1,4 @@
-//! Reads a dump once: hands out its rows, from `COPY` blocks and `INSERT`s alike, and collects what it declares.
+//! Reads a dump in one pass: yields its rows, from `COPY` blocks and `INSERT`s, and collects its declarations.
 //!
 //! Keys come after the rows and values decide some types, so the [`Source`] is complete only at the end.
 
@@ -15,7 +15,8 @@ use vivarium_sql_engine::{TimeZone, Type};
 /// A row of a dump.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Row {
-    /// The place of its table in [`Source::tables`]. The rows of a partition belong to the partitioned table.
+    /// The index of its table in [`Source::tables`]. The rows of a partition belong to the partitioned
+    /// table.
     pub table: usize,
     /// The line of the dump on which it, or its statement, begins.
     pub line: u64,
@@ -37,7 +38,7 @@ pub struct Reader<R> {
     source: Source,
     zone: Zone,
     block: Block,
-    /// What is left of the last `INSERT`.
+    /// The remaining rows of the last `INSERT`.
     inserted: VecDeque<Cells>,
     skipped: BTreeSet<Name>,
 }
@@ -58,7 +59,7 @@ impl<R: BufRead> Reader<R> {
     /// The next row; `None` at the end of a complete dump.
     ///
     /// # Errors
-    /// When the input is not a whole dump as pg_dump writes it.
+    /// If the input is not a complete dump in pg_dump's format.
     pub fn next_row(&mut self) -> Result<Option<Row>, Error> {
         loop {
             let values = match self.inserted.pop_front() {
@@ -85,7 +86,7 @@ impl<R: BufRead> Reader<R> {
             self.source.remark("table", table, "its rows are left out: the dump does not declare it");
         }
         for table in &mut self.source.tables {
-            // The dump has no values of a generated column, so such a key names no row.
+            // The dump omits the values of a generated column, so such a key identifies no row.
             if table.columns.iter().any(|column| column.is_generated && table.key.contains(&column.name)) {
                 table.key.clear();
             }
@@ -150,7 +151,7 @@ impl<R: BufRead> Reader<R> {
         Ok(Some(Row { table, line: self.splitter.line(), cells }))
     }
 
-    /// Notes the columns with values that their scalars do not hold.
+    /// Records the columns with values that do not fit their scalar type.
     fn observe(&mut self, table: usize, cells: &[Option<String>]) {
         let columns = self.source.tables[table].columns.iter_mut().filter(|column| !column.is_generated);
         for (column, text) in columns.zip(cells) {
@@ -170,7 +171,7 @@ impl<R: BufRead> Reader<R> {
     }
 }
 
-/// The rows of an `INSERT`, from behind its columns.
+/// Parses the rows of an `INSERT`, starting after its column list.
 fn inserted(mut statement: Cursor<'_>) -> Option<VecDeque<Cells>> {
     statement.eat("OVERRIDING SYSTEM VALUE");
     let mut rows = VecDeque::new();

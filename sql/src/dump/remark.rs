@@ -1,6 +1,6 @@
-//! What an import does not carry over as it is.
+//! Remarks about what an import omits or changes.
 
-/// One thing of the source that is left out or changed.
+/// One source object that is omitted or changed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct Remark {
     /// What it is, in the singular: `view`, `column type`.

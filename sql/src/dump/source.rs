@@ -1,6 +1,6 @@
 //! The tables of the source database, as the statements of its dump declare them.
 //!
-//! Invariant: a statement that declares something either shows in the tables or leaves a [`Remark`].
+//! Invariant: every declaration is either reflected in the tables or produces a [`Remark`].
 
 use super::remark::Remark;
 use super::tokens::{Cursor, Name};
@@ -35,7 +35,7 @@ pub struct Source {
     pub(super) enums: BTreeMap<Name, Vec<String>>,
     /// Each as a column that has the domain's type and constraints.
     domains: BTreeMap<Name, Column>,
-    /// The next number of each sequence; `None` if it does not rise by one.
+    /// The next value of each sequence; `None` if its increment is not 1.
     pub(super) sequences: BTreeMap<Name, Option<i64>>,
     pub(super) remarks: Vec<Remark>,
 }
@@ -69,10 +69,10 @@ pub(super) struct Column {
     pub(super) not_null: bool,
     pub(super) default: Option<String>,
     pub(super) sequence: Option<Name>,
-    /// A dump has no values of it.
+    /// A dump contains no values for it.
     pub(super) is_generated: bool,
     pub(super) comment: Option<String>,
-    /// The beginning of the first value that its scalar does not hold.
+    /// The start of the first value that does not fit its scalar type.
     pub(super) misfit: Option<String>,
     pub(super) has_json_null: bool,
 }
@@ -102,7 +102,7 @@ impl Table {
         self.columns.iter_mut().find(|column| column.name == name)
     }
 
-    /// The place of a column's cell in a row.
+    /// The index of a column's cell in a row.
     pub(super) fn cell(&self, name: &str) -> Option<usize> {
         self.stored().position(|column| column.name == name)
     }
@@ -114,12 +114,12 @@ impl Table {
 }
 
 impl Source {
-    /// The place of a table in [`Source::tables`].
+    /// The index of a table in [`Source::tables`].
     pub fn find(&self, name: &Name) -> Option<usize> {
         self.places.get(name).copied()
     }
 
-    /// The table that holds a partition's rows here; of any other table, itself.
+    /// The table that receives a partition's rows; for any other table, itself.
     pub fn root(&self, mut table: usize) -> usize {
         while let Some(parent) = self.tables[table].parent {
             table = parent;
@@ -127,7 +127,7 @@ impl Source {
         table
     }
 
-    /// Takes in a statement other than `COPY` and `INSERT`. `None` if it is not as pg_dump writes it.
+    /// Processes a statement other than `COPY` and `INSERT`. Returns `None` if it is not in pg_dump's format.
     pub(super) fn declare(&mut self, mut statement: Cursor<'_>) -> Option<()> {
         if statement.eat("CREATE") {
             while ADJECTIVES.iter().any(|adjective| statement.eat(adjective)) {}
@@ -239,7 +239,7 @@ impl Source {
         }
     }
 
-    /// Reads a type and the clauses behind it.
+    /// Reads a type and the clauses after it.
     fn column(&self, name: String, mut definition: Cursor<'_>) -> Option<Column> {
         let declared = definition.until(&CLAUSES);
         let (element, is_array) = declared.strip_suffix("[]").map_or((declared, false), |element| (element, true));
@@ -309,7 +309,7 @@ impl Source {
     fn index(&mut self, name: String, is_unique: bool, mut statement: Cursor<'_>) -> Option<()> {
         statement.eat("ON");
         statement.eat("ONLY");
-        // That of a materialized view goes with it.
+        // The index of a materialized view is omitted along with the view.
         let Some(at) = self.find(&statement.name()?) else { return Some(()) };
         let is_ordinary = statement.eat("USING btree") || statement.eat("USING hash");
         if is_ordinary && !statement.has("WHERE") {

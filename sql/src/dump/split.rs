@@ -1,6 +1,6 @@
 //! Splits a plain dump into statements and the rows of its `COPY` blocks, holding one of them at a time.
 //!
-//! Invariant: the end is reported only behind the comment with which pg_dump ends, so a dump that was cut is an error.
+//! Invariant: the end is reported only after pg_dump's final comment, so a truncated dump is an error.
 
 use super::tokens::{Cursor, dollar_tag, is_word};
 use super::{Error, NOT_UTF8};
@@ -22,7 +22,7 @@ pub(super) enum Item {
     Row(Vec<u8>),
 }
 
-/// What the next byte is a part of.
+/// The lexical context of the next byte.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Within {
     Code,
@@ -145,7 +145,7 @@ impl<R: BufRead> Splitter<R> {
         }
     }
 
-    /// Whether a line between statements is a comment or a command of psql. Notes those that begin and end a dump.
+    /// Whether a line between statements is a comment or a psql command. Records those that start and end a dump.
     fn is_aside(&mut self) -> Result<bool, Error> {
         match self.line.trim_ascii() {
             BEGINS if self.has_begun && !self.is_complete => return Err(Error::Cut { line: self.lines }),
@@ -179,7 +179,7 @@ impl<R: BufRead> Splitter<R> {
 }
 
 impl Statement {
-    /// Takes the bytes of a line up to the statement's end. Returns how many, and whether it has ended.
+    /// Consumes a line up to the statement's end. Returns the number of bytes, and whether the statement has ended.
     fn take(&mut self, line: &[u8]) -> (usize, bool) {
         let mut at = 0;
         while at < line.len() {

@@ -1,7 +1,7 @@
-//! The tokens of a statement without comments. What stands in parentheses or brackets is one token.
+//! Tokenizes a statement without comments. A group in parentheses or brackets is one token.
 //!
-//! The readers of dumps pick out the clauses that they know. A parser would refuse a whole table for one clause that it
-//! does not know.
+//! Dump readers pick out the clauses that they know. A full parser would reject a whole table because of one unknown
+//! clause.
 
 use vivarium_catalog::copy_escape::unescape;
 
@@ -31,7 +31,7 @@ impl<'s> Cursor<'s> {
         Cursor { rest: text.trim_ascii() }
     }
 
-    /// What has not been read.
+    /// The unread text.
     pub(super) fn rest(self) -> &'s str {
         self.rest
     }
@@ -57,7 +57,7 @@ impl<'s> Cursor<'s> {
         (length > 0).then_some(token)
     }
 
-    /// Takes these keywords or signs, which spaces separate, if all of them come next.
+    /// Consumes these space-separated keywords or symbols, if all of them come next.
     pub(super) fn eat(&mut self, words: &str) -> bool {
         let mut ahead = *self;
         let found = words.split(' ').all(|word| {
@@ -76,7 +76,7 @@ impl<'s> Cursor<'s> {
         self.eat(words)
     }
 
-    /// Takes everything up to and with these keywords, if they come anywhere.
+    /// Consumes everything up to and including these keywords, if they occur.
     pub(super) fn seek(&mut self, words: &str) -> bool {
         let mut ahead = *self;
         ahead.until(&[words]);
@@ -87,12 +87,12 @@ impl<'s> Cursor<'s> {
         found
     }
 
-    /// Whether these keywords come anywhere.
+    /// Whether these keywords occur anywhere.
     pub(super) fn has(mut self, words: &str) -> bool {
         self.seek(words)
     }
 
-    /// Takes the text before the first of these keywords, or all.
+    /// Consumes the text before the first of these keywords, or all of it.
     pub(super) fn until(&mut self, ends: &[&str]) -> &'s str {
         let start = self.rest;
         while !ends.iter().any(|end| self.sees(end)) && self.token().is_some() {}
@@ -132,7 +132,7 @@ impl<'s> Cursor<'s> {
         Some(text)
     }
 
-    /// Takes parentheses and returns the parts that commas separate in them.
+    /// Consumes a parenthesised list and returns its comma-separated parts.
     pub(super) fn list(&mut self) -> Option<Vec<Cursor<'s>>> {
         let token = self.rest.starts_with('(').then(|| self.token())??;
         let mut inner = Cursor::new(token[1..].strip_suffix(')')?);
@@ -144,13 +144,13 @@ impl<'s> Cursor<'s> {
         Some(parts)
     }
 
-    /// Takes a list of nothing but identifiers.
+    /// Consumes a list that contains only identifiers.
     pub(super) fn identifiers(&mut self) -> Option<Vec<String>> {
         self.list()?.into_iter().map(|mut part| part.identifier().filter(|_| part.is_empty())).collect()
     }
 }
 
-/// Whether a byte may stand in a keyword, an unquoted name or a number.
+/// Whether a byte may occur in a keyword, an unquoted name or a number.
 pub(super) fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..)
 }
@@ -161,7 +161,7 @@ pub(super) fn dollar_tag(rest: &[u8]) -> Option<&[u8]> {
     (rest.get(length + 1) == Some(&b'$') && !rest[1].is_ascii_digit()).then(|| &rest[..length + 2])
 }
 
-/// The length of the word, constant or sign that `rest` begins with. One without an end takes all.
+/// The length of the word, constant or symbol at the start of `rest`. An unterminated one extends to the end.
 fn atom(rest: &[u8]) -> usize {
     match rest {
         [b'E' | b'e', b'\'', ..] => 1 + quoted(&rest[1..], Some(b'\\')),

@@ -1,6 +1,6 @@
-//! Declares the source's tables as collections, through the DDL that the SQL port takes, one constraint at a time.
+//! Declares the source's tables as collections, using the SQL port's DDL, one constraint at a time.
 //!
-//! Invariant: every table is declared so that its rows fit. What is left out or changed for that has a [`Remark`].
+//! Invariant: every table is declared so that its rows fit. Anything omitted or changed for that gets a [`Remark`].
 
 use super::excerpt;
 use super::order::local_names;
@@ -19,7 +19,7 @@ const DIGITS_MAX: i32 = 28;
 /// A schema for a source.
 #[derive(Clone, Debug)]
 pub struct Translation {
-    /// The schema that was there, with the source's tables, and the remarks as comments.
+    /// The existing schema plus the source's tables, with the remarks as comments.
     pub sdl: String,
     /// By kind and name.
     pub remarks: Vec<Remark>,
@@ -28,13 +28,13 @@ pub struct Translation {
 /// What is known about timestamps without a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timestamps {
-    /// Nothing. They are taken as UTC, and SQL shows them as they were.
+    /// Nothing. They are treated as UTC, and SQL shows them unchanged.
     Unzoned,
     /// The user has named their zone, so they become instants.
     Zoned,
 }
 
-/// How much of a table one attempt declares. An attempt that the SDL cannot express is followed by a plainer one.
+/// How much of a table one attempt declares. If the SDL cannot express an attempt, a simpler one follows.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Detail {
     WithoutKey,
@@ -46,7 +46,7 @@ enum Detail {
 struct Translator<'s> {
     source: &'s Source,
     timestamps: Timestamps,
-    /// The tables in their order, with their names here.
+    /// The tables in write order, with their destination names.
     tables: Vec<(usize, String)>,
     enums: BTreeMap<Name, String>,
     draft: Draft,
@@ -58,7 +58,7 @@ struct Translator<'s> {
 /// Adds the source's tables to a schema that has none of them.
 ///
 /// # Errors
-/// A sentence, when a table cannot be declared at all.
+/// A message, if a table cannot be declared at all.
 pub fn translate(source: &Source, catalog: &Catalog, timestamps: Timestamps) -> Result<Translation, String> {
     let columns = || source.tables.iter().flat_map(|table| &table.columns);
     let is_used = |name: &Name| columns().any(|column| column.sequence.as_ref() == Some(name));
@@ -99,7 +99,8 @@ impl Translator<'_> {
                 self.enums.remove(&name);
             }
         }
-        // Foreign keys follow the order of the tables, so that a key that is made of references is complete when it is referred to.
+        // Foreign keys follow the table order, so a key that consists of references is complete before it is
+        // referenced.
         let (links, records): (Vec<usize>, Vec<usize>) =
             (0..self.tables.len()).partition(|place| self.source.is_links(self.tables[*place].0));
         records.iter().try_for_each(|place| self.create(*place))?;
@@ -217,7 +218,7 @@ impl Translator<'_> {
         Ok(format!("FOREIGN KEY ({columns}) REFERENCES {target} ({target_columns}) ON DELETE {on_delete}"))
     }
 
-    /// Of a circle of references one is written after its record, so it cannot be required.
+    /// One reference of a cycle is written after its record, so it cannot be required.
     fn is_required(&self, place: usize, column: &Column) -> bool {
         let table = self.table(place);
         let is_circular = |key: &ForeignKey| {
@@ -228,7 +229,7 @@ impl Translator<'_> {
         column.not_null && (!is_relaxed || table.key.contains(&column.name))
     }
 
-    /// The first number of a column that takes those of a sequence. The imported keys move it further if they are beyond.
+    /// The start value of a column that uses a sequence. Larger imported keys advance it.
     fn start(&self, place: usize, column: &Column) -> Option<i32> {
         let next = (*self.source.sequences.get(column.sequence.as_ref()?)?)?;
         let is_reference = self.table(place).foreign_keys.iter().any(|key| key.columns.contains(&column.name));
@@ -282,7 +283,7 @@ impl Translator<'_> {
         }
     }
 
-    /// Applies a statement, or remarks why not.
+    /// Applies a statement, or records a remark with the reason it failed.
     fn attempt(&mut self, kind: &str, object: impl ToString, statement: &str) -> bool {
         self.apply(statement).map_err(|reason| self.remark(kind, object, format!("left out: {reason}"))).is_ok()
     }
@@ -309,7 +310,7 @@ impl Translator<'_> {
         &self.source.tables[self.tables[place].0]
     }
 
-    /// The place in the order of the table that a foreign key refers to.
+    /// The position, in write order, of the table that a foreign key refers to.
     fn target(&self, key: &ForeignKey) -> Option<usize> {
         let target = self.source.target(key)?;
         self.tables.iter().position(|(at, _)| *at == target)

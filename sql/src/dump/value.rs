@@ -1,4 +1,4 @@
-//! Converts PostgreSQL's text of a value to the JSON that the importer takes. Nothing is rounded or cut.
+//! Converts PostgreSQL's text form of a value to the importer's JSON. Nothing is rounded or truncated.
 
 use crate::tables::{input_json, value::to_input};
 use serde_json::Value as Json;
@@ -6,7 +6,7 @@ use vivarium_schema::catalog::Scalar;
 use vivarium_schema::{Input, scalar};
 use vivarium_sql_engine::{Session, TimeZone, Type, Value};
 
-/// What the scalar `JSON` takes.
+/// The maximum depth that the scalar `JSON` accepts.
 const JSON_DEPTH_MAX: usize = 64;
 const JSON_VALUES_MAX: usize = 200_000;
 
@@ -23,13 +23,13 @@ impl Session for Zone {
     }
 }
 
-/// Whether some values of the type have no equal in the scalar that it becomes.
+/// Whether some values of the type cannot be represented in the scalar that it maps to.
 pub(super) fn may_misfit(ty: Type) -> bool {
     use Type::{Bool, Bpchar, Bytea, Int2, Int4, Int8, Text, Time, Uuid, Varchar};
     !matches!(ty, Bool | Int2 | Int4 | Int8 | Text | Varchar | Bpchar | Bytea | Uuid | Time)
 }
 
-/// Returns `None` for a value that no scalar holds, and for a text that is no value of the type.
+/// Returns `None` for a value that no scalar can represent, and for a text that is invalid for the type.
 pub(super) fn convert(text: &str, ty: Type, zone: &Zone) -> Option<Json> {
     match ty {
         Type::Text | Type::Varchar | Type::Bpchar | Type::Time => Some(text.into()),

@@ -1,4 +1,4 @@
-//! What the server decides for a connection: TLS, who needs no key, rate limits and admission. It decides as for HTTP.
+//! The server's policy for a connection: TLS, keyless access, rate limits and admission. It is the same as for HTTP.
 
 use super::Socket;
 use std::io::{self, Read, Write};
@@ -23,7 +23,7 @@ pub struct Client {
     pub is_private: bool,
 }
 
-/// The server's side of one connection. It is a trait because the server's crate lies above this one. Calls may block.
+/// The server's side of one connection. A trait, because the server crate depends on this one. Calls may block.
 pub trait Guard: Send + Sync {
     /// Where the connection comes from.
     fn client(&self) -> Client;
@@ -49,7 +49,7 @@ pub trait Guard: Send + Sync {
     /// Logs and counts a failed sign-in. Returns `UNAUTHENTICATED`, or `RATE_LIMITED` after too many.
     fn reject(&self, database: &str, reason: &str) -> Failure;
 
-    /// Notes the caller of all statements that follow, and returns the session to run them in.
+    /// Records the caller of all following statements, and returns the session to run them in.
     fn sign_in(&self, database: (&str, &Database), session: Session, identity: &Identity) -> Session;
 
     /// Counts a statement against the rate limits, and waits for its turn.
@@ -58,15 +58,15 @@ pub trait Guard: Send + Sync {
     /// `RATE_LIMITED`; `UNAVAILABLE` when a queue is full; `UNAUTHENTICATED` if the session has no key and needs one now.
     fn admit(&self, wait_max: Duration) -> Result<Permit, Failure>;
 
-    /// Waits for one of the slots of long queries.
+    /// Waits for a long-query slot.
     ///
     /// # Errors
-    /// `UNAVAILABLE` when the queue is full, or `wait_max` passes in it.
+    /// `UNAVAILABLE` if the queue is full, or after waiting for `wait_max`.
     fn admit_long(&self, wait_max: Duration) -> Result<Permit, Failure>;
 
     /// Counts a statement that has ended.
     fn executed(&self, elapsed: Duration);
 
-    /// Counts an error by its SQLSTATE, and logs a refusal.
+    /// Counts an error by its SQLSTATE, and logs a denied access.
     fn failed(&self, code: &'static str);
 }

@@ -1,13 +1,13 @@
-//! The messages of the protocol: the fields of a client's, and the encoding of the server's.
+//! Protocol messages: decoding the client's, and encoding the server's.
 
 use vivarium_sql_engine::{Column, Error, Object, Result, Session, Type, Value};
 
 /// The capacity that the output keeps after it has been sent.
 const KEPT_BYTES_MAX: usize = 256 << 10;
-/// The most bytes of an error's text, which may quote what a client has sent.
+/// The maximum size of an error's text, which may quote client input.
 const REPORT_BYTES_MAX: usize = 8 << 10;
 
-/// The most bytes of a row: one shared value may stand in every column.
+/// The maximum size of a row: one shared value may appear in every column.
 pub(crate) const ROW_BYTES_MAX: usize = 256 << 20;
 
 /// A message of a client.
@@ -39,7 +39,7 @@ pub(crate) enum Severity {
     Notice,
 }
 
-/// Whole messages for a client.
+/// Complete, encoded messages for a client.
 #[derive(Default)]
 pub(crate) struct Output(Vec<u8>);
 
@@ -60,13 +60,13 @@ impl<'a> Fields<'a> {
         Ok(i32::from_be_bytes(self.bytes(4)?.try_into().expect("four bytes were taken")))
     }
 
-    /// A text that ends with a zero.
+    /// A NUL-terminated string.
     pub fn text(&mut self) -> Result<&'a str> {
         let length = self.0.iter().position(|byte| *byte == 0).ok_or_else(malformed)?;
         utf8(&self.bytes(length + 1)?[..length])
     }
 
-    /// Bytes after their length, which is -1 for null.
+    /// Length-prefixed bytes; a length of -1 is null.
     pub fn value(&mut self) -> Result<Option<&'a [u8]>> {
         match self.int()? {
             -1 => Ok(None),
@@ -111,13 +111,13 @@ impl Output {
         self.0.len()
     }
 
-    /// Takes back what was added since the output had this length.
+    /// Discards everything after this length.
     pub fn truncate(&mut self, length: usize) {
         self.0.truncate(length);
         self.0.shrink_to(KEPT_BYTES_MAX);
     }
 
-    /// The answer to a request for encryption, which is no message.
+    /// The single-byte reply to an encryption request, which is not framed as a message.
     pub fn byte(&mut self, byte: u8) {
         self.0.push(byte);
     }
@@ -214,7 +214,7 @@ impl Output {
         self.message(tag, &[&[0], &count(columns), &vec![0; 2 * columns]]);
     }
 
-    /// Returns where the length stands.
+    /// Returns the offset of the length field.
     fn begin(&mut self, tag: u8) -> usize {
         self.0.extend([tag, 0, 0, 0, 0]);
         self.0.len() - 4
@@ -225,7 +225,7 @@ impl Output {
         self.0[start..start + 4].copy_from_slice(&length);
     }
 
-    /// A zero would end the text early and begin another field, so it is replaced.
+    /// A NUL would end the string early and start another field, so it is replaced.
     fn text(&mut self, text: &str) {
         self.0.extend(text.bytes().map(|byte| if byte == 0 { b'?' } else { byte }));
         self.0.push(0);

@@ -29,18 +29,18 @@ use wire::{Fault, Wire};
 /// How long the last message of a connection may take to send.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
 
-/// The bounds of the port.
+/// The limits of the port.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Sessions that are signed in at once.
+    /// The maximum number of concurrent signed-in sessions.
     pub sessions_max: usize,
     /// Bytes of one message of a client.
     pub message_bytes_max: usize,
     /// How long a client may take to sign in, or to send the rest of a message.
     pub arrival_max: Duration,
-    /// How long a session may be silent outside a transaction.
+    /// How long a session may be idle outside a transaction.
     pub idle_max: Duration,
-    /// How long it may be silent in one.
+    /// How long it may be idle inside a transaction.
     pub idle_in_transaction_max: Duration,
     /// How long a transaction may last.
     pub transaction_max: Duration,
@@ -56,13 +56,13 @@ pub struct Port {
     stopping: AtomicBool,
 }
 
-/// The part of a connection that other threads reach.
+/// The part of a connection that other threads can access.
 pub(crate) struct Backend {
-    /// With `secret`, what a cancel request names.
+    /// Together with `secret`, identifies the connection in a cancel request.
     pub id: u32,
     pub secret: u32,
     pub cancelled: AtomicBool,
-    /// It waits for its client outside a transaction, so a stop may end it at once.
+    /// It is waiting for its client outside a transaction, so shutdown may close it immediately.
     pub is_idle: AtomicBool,
     is_signed_in: AtomicBool,
     socket: Socket,
@@ -96,7 +96,7 @@ impl Port {
         };
         guard.failed(error.code);
         wire.output.report(Severity::Fatal, &error);
-        // The connection closes whether or not the client takes the message.
+        // The connection closes whether or not the client reads the message.
         let _ = wire.flush(runtime::now() + FAREWELL_MAX);
     }
 
@@ -114,7 +114,7 @@ impl Port {
         self.backends().values().filter(|each| each.is_idle.load(SeqCst)).for_each(|each| each.socket.stop_reading());
     }
 
-    /// Cancels all statements, and lets no session read another.
+    /// Cancels all statements, and stops sessions from reading further ones.
     pub fn abort(&self) {
         for backend in self.backends().values() {
             backend.cancelled.store(true, SeqCst);
@@ -175,7 +175,7 @@ pub(crate) fn shutting_down() -> Error {
     Error::new("57P01", "terminating connection because the server is stopping")
 }
 
-/// Locks a mutex. A panic ends the connection that held it, and leaves shared maps whole.
+/// Locks a mutex, ignoring poison. A panic ends only its own connection, and leaves shared maps consistent.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

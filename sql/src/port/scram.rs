@@ -12,7 +12,7 @@ const SASL: u32 = 10;
 const SASL_CONTINUE: u32 = 11;
 const SASL_FINAL: u32 = 12;
 
-/// Runs the exchange. Returns the token that the client has proved to have, if any.
+/// Runs the exchange. Returns the token that the client has proved it holds, if any.
 pub(super) fn exchange(
     wire: &mut Wire,
     challenge: &Challenge,
@@ -28,7 +28,7 @@ pub(super) fn exchange(
         return Err(violation(format!("the only mechanism is {MECHANISM}")));
     }
     let first = utf8(fields.value()?.ok_or_else(malformed)?)?;
-    // `y` is a client that could bind the channel, and has seen that this server does not offer to.
+    // `y` means that the client supports channel binding but has seen that this server does not offer it.
     let (header, first) = first.split_at_checked(3).ok_or_else(malformed)?;
     let client_nonce = first.split(',').nth(1).and_then(|part| part.strip_prefix("r="));
     let client_nonce = client_nonce.filter(|_| ["n,,", "y,,"].contains(&header)).ok_or_else(malformed)?;

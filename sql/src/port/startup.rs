@@ -115,7 +115,7 @@ impl Startup {
     }
 }
 
-/// The settings in `-c name=value --name=value`. A backslash keeps the next character, such as a space.
+/// Parses `-c name=value --name=value`. A backslash escapes the next character, such as a space.
 fn options_of(options: &str) -> Result<Vec<(String, String)>, Error> {
     let (mut words, mut characters) = (vec![String::new()], options.chars());
     while let Some(character) = characters.next() {
@@ -147,7 +147,7 @@ impl SignIn<'_> {
         let handle = &self.port.handle;
         let databases = self.guard.databases().map_err(of_failure)?;
         let found = handle.block_on(databases.get(&startup.database)).map_err(of_abort)?;
-        // The sign-in to a database that does not exist looks like any other.
+        // Signing in to a database that does not exist must look like any other sign-in.
         let database = found.as_ref().unwrap_or(databases.main());
         let session = self.authenticate(database, &startup)?;
         let identity = match handle.block_on(database.identify(&session, Consistency::Stale)) {
@@ -170,7 +170,7 @@ impl SignIn<'_> {
         }
     }
 
-    /// A client that needs no key is asked for one only if it names one, so that rules can be tried in development.
+    /// A client that needs no key is authenticated only if it names one, so that rules can be tried in development.
     fn authenticate(&mut self, database: &Database, startup: &Startup) -> Result<Session, Fault> {
         // A throttled address costs the leader nothing, and can still sign in with a key that this node knows.
         let consistency = if self.guard.is_throttled() { Consistency::Stale } else { Consistency::Strong };

@@ -1,6 +1,6 @@
 //! The bytes of one connection: framing, buffering and deadlines.
 //!
-//! Invariant: memory for a message is taken as its bytes arrive, never for the length that it claims.
+//! Invariant: memory for a message is allocated as its bytes arrive, never from its declared length.
 
 use super::message::{Message, Output};
 use super::{Options, Stream, lock};
@@ -11,15 +11,15 @@ use std::time::Duration;
 use vivarium_sql_engine::Error;
 use vivarium_storage::runtime::{self, Instant};
 
-/// Bytes that are read at once.
+/// The size of one read.
 const READ_BYTES: usize = 16 << 10;
 /// The longest message before sign-in, as in PostgreSQL.
 const STARTUP_BYTES_MAX: usize = 10_000;
 
-/// Why a message was not answered as asked.
+/// Why processing a message failed.
 #[derive(Debug)]
 pub(crate) enum Fault {
-    /// The statement failed, and the session goes on.
+    /// The statement failed, and the session continues.
     Failed(Error),
     /// The session ends with this error.
     Fatal(Error),
@@ -44,7 +44,7 @@ pub(crate) struct Wire {
     socket: Socket,
     stream: Box<dyn Stream>,
     input: Box<[u8]>,
-    /// The part of `input` that has been received and not taken.
+    /// The part of `input` that has been received but not consumed.
     unread: std::ops::Range<usize>,
     arrival_max: Duration,
     message_bytes_max: usize,
@@ -55,7 +55,7 @@ impl Socket {
         Socket(Arc::new((stream, Mutex::new(runtime::now()))))
     }
 
-    /// Makes its reads, the one under way included, find the end of the stream.
+    /// Makes all reads, including one in progress, return end of stream.
     pub(super) fn stop_reading(&self) {
         // It fails only if the client has gone already.
         let _ = self.0.0.shutdown(Shutdown::Read);
@@ -104,7 +104,7 @@ impl Wire {
 
     /// Continues in TLS.
     pub(super) fn encrypt(&mut self, start: impl FnOnce(Socket) -> io::Result<Box<dyn Stream>>) -> Result<(), Fault> {
-        // Someone on the way could have put these bytes there, to have them pass for encrypted.
+        // A man in the middle could have injected these bytes to pass them off as encrypted.
         if !self.unread.is_empty() {
             return Err(violation("received unencrypted data after the request for TLS"));
         }
@@ -128,7 +128,7 @@ impl Wire {
         }
     }
 
-    /// Reads the next message; `None` if it has not begun at `deadline`.
+    /// Reads the next message; `None` if none has started by `deadline`.
     pub(crate) fn read(&mut self, deadline: Instant) -> Result<Option<Message>, Fault> {
         if self.unread.is_empty() {
             self.socket.set_deadline(deadline);

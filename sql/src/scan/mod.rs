@@ -21,9 +21,9 @@ use vivarium_sql_engine::{Error, Result};
 use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::{self, Instant};
 
-/// Schemas that are kept, of all databases and roles together.
+/// The number of cached schemas, across all databases and roles.
 const CACHED_MAX: usize = 64;
-/// How long the size of a table is remembered. Finding it out takes longer than a lookup by key.
+/// How long a table's size is cached. Computing it takes longer than a lookup by key.
 const SIZE_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// What one role sees of one version of a database's schema.
@@ -33,12 +33,12 @@ pub(crate) struct Schema {
     sizes: Mutex<BTreeMap<CollectionId, (Instant, u64)>>,
 }
 
-/// The schemas that were used last.
+/// The most recently used schemas.
 #[derive(Default)]
 pub(crate) struct SchemaCache(Mutex<VecDeque<Arc<Schema>>>);
 
 impl SchemaCache {
-    /// The schema of a transaction's caller. Plans hold for as long as it is the same `Arc`.
+    /// The schema of a transaction's caller. Plans stay valid as long as it is the same `Arc`.
     pub fn of(&self, transaction: &Interactive) -> Arc<Schema> {
         let catalog = transaction.catalog();
         let mut cached = lock(&self.0);
@@ -59,7 +59,7 @@ impl SchemaCache {
 }
 
 impl Schema {
-    /// The table of a collection or of links, by the parts of its name.
+    /// Finds a collection's table or a link table by the parts of its name.
     pub fn table(&self, name: &[impl AsRef<str>]) -> Result<&Table> {
         let parts: Vec<&str> = name.iter().map(AsRef::as_ref).collect();
         let found = match parts[..] {

@@ -1,6 +1,6 @@
-//! Turns what the engine wants of a table into queries of the database.
+//! Translates the engine's scan request into database queries.
 //!
-//! Invariant: the queries find every row that meets the filter. They get a limit only if they find no other.
+//! Invariant: the queries return every row that matches the filter. They get a limit only if they return no other row.
 
 use crate::tables::{Column, Content, IndexKind, Start, Table};
 use vivarium_schema::catalog::FieldKind;
@@ -13,25 +13,25 @@ use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored};
 
-/// The keys that one query looks up. With more, the planner would read the whole collection.
+/// The maximum number of keys per query. With more, the planner would scan the whole collection.
 const KEYS_MAX: usize = 2_000;
 
 /// The queries of one scan, which have no record in common.
 pub(super) struct Pushdown {
     pub queries: Vec<Query>,
-    /// Whether there is one query, and it asks for the scan's order.
+    /// Whether there is a single query, and it requests the scan's order.
     pub has_order: bool,
 }
 
 struct Translator<'a> {
     catalog: &'a Catalog,
     table: &'a Table,
-    /// No part of the filter has been left out or widened.
+    /// No part of the filter has been dropped or widened.
     is_exact: bool,
 }
 
 pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> Pushdown {
-    // The query of a table of links finds the records at one end, and each of them has any number of rows.
+    // A link table's query finds the records at one end, and each of them has any number of rows.
     let mut translator = Translator { catalog, table, is_exact: table.links.is_none() };
     let conjuncts = match &scan.filter {
         Some(Filter::And(filters)) => filters.as_slice(),
@@ -70,7 +70,7 @@ fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
 }
 
 impl Translator<'_> {
-    /// A criterion that every row of the filter meets; `None` for all rows.
+    /// A criterion that matches every row that the filter does; `None` matches all rows.
     fn criterion(&mut self, filter: &Filter) -> Option<Criterion> {
         let criterion = match filter {
             Filter::And(filters) => {
@@ -158,7 +158,7 @@ impl Translator<'_> {
     }
 }
 
-/// A text that is no id of the collection equals none.
+/// A text that is not an id of the collection matches no record.
 fn of_id(collection: CollectionId, filter: &Filter) -> Option<Criterion> {
     let ids = |values: &[Value]| values.iter().filter_map(|value| document_id(collection, value)).collect();
     Some(match filter {

@@ -19,7 +19,7 @@ pub(crate) struct TableScan {
     parts: VecDeque<interactive::Scan>,
 }
 
-/// What a row is made of: a record, and in a table of links the id at the other end.
+/// The origin of a row: a record and, in a link table, the id at the other end.
 type Origin<'r> = (&'r Record, Option<DocumentId>);
 
 impl TableScan {
@@ -92,7 +92,7 @@ impl TableSource {
         Ok(rows)
     }
 
-    /// Appends a column that begins with an id. A record that the caller does not see makes it null.
+    /// Appends a column that is resolved from an id. It is null if the record is hidden from the caller.
     fn append_reference(&self, rows: &mut [Row], column: &Column, mut ids: Vec<Option<DocumentId>>) -> Result<()> {
         for (at, step) in column.steps.iter().enumerate() {
             let records = self.records(step.collection, &ids)?;

@@ -17,7 +17,7 @@ use vivarium_sql_engine::{
 pub(crate) struct TableSource {
     pub context: Arc<Context>,
     pub schema: Arc<Schema>,
-    /// `None` once it has ended: rows of a held cursor still need the schema to be written.
+    /// `None` once it has ended. The handle outlives it, because formatting a held cursor's rows needs the schema.
     transaction: Arc<Mutex<Option<Interactive>>>,
     now: i64,
 }
@@ -38,7 +38,7 @@ impl TableSource {
         self.with(|transaction| self.context.wait(call(transaction)))
     }
 
-    /// Takes the transaction from all handles, to commit or to drop it.
+    /// Removes the transaction from all handles, to commit or drop it.
     pub fn end(&self) -> Option<Interactive> {
         lock(&self.transaction).take()
     }
@@ -123,7 +123,7 @@ impl Source for TableSource {
         self.context.call(name, arguments)?.map_or_else(|| self.system().call(name, arguments), Ok)
     }
 
-    /// The catalogs' functions that return rows list objects of which there are none.
+    /// The catalogs' set-returning functions list kinds of objects that do not exist here.
     fn call_rows(&self, _: &str, _: &[Value]) -> Result<Vec<Row>> {
         Ok(Vec::new())
     }

@@ -1,4 +1,4 @@
-//! What a running statement needs of its session: the settings, the deadline, and a way to wait for the database.
+//! The session state that a running statement needs: settings, deadline, and a way to wait for the database.
 
 use super::settings::Settings;
 use super::sqlstate::{of_abort, of_failure, timed_out};
@@ -15,7 +15,7 @@ use vivarium_schema::{Abort, Database};
 use vivarium_sql_engine::{Error, Result, Session, TimeZone};
 use vivarium_storage::runtime::{self, Instant};
 
-/// After this a statement needs one of the slots of long queries, which bound the memory of all together.
+/// After this long a statement needs a long-query slot. These slots bound the total memory of all statements.
 const SHORT_MAX: Duration = Duration::from_millis(100);
 
 /// Shared by a session and the scans of its statements.
@@ -32,12 +32,12 @@ pub(crate) struct Context {
     pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,
 }
 
-/// The time and the admission of the current statement.
+/// The deadline and admission state of the current statement.
 pub(super) struct Turn {
     began: Instant,
     began_micros: i64,
     deadline: Instant,
-    /// `None` once it has a slot of long queries.
+    /// `None` once it has a long-query slot.
     long_at: Option<Instant>,
     permit: Option<Permit>,
     cost: u64,
@@ -77,7 +77,7 @@ impl Context {
         cached.get_or_insert_with(new).1.clone()
     }
 
-    /// Counts rows that a scan has found against the database's quota of cost.
+    /// Charges scanned rows against the database's cost quota.
     pub fn charge(&self, rows: usize) -> Result<()> {
         let mut turn = lock(&self.turn);
         turn.cost += rows as u64;
@@ -90,12 +90,12 @@ impl Context {
         }
     }
 
-    /// The most bytes of rows that a session holds for its client.
+    /// The maximum size of the rows that a session buffers for its client.
     pub fn held_bytes_max(&self) -> usize {
         self.database.limits().answer_bytes_max
     }
 
-    /// Fails once the statement is cancelled or late. A statement that has become long waits here for its slot.
+    /// Fails once the statement is cancelled or has timed out. A long-running statement waits here for its slot.
     pub fn check(&self) -> Result<()> {
         if !self.is_due() {
             return Ok(());

@@ -162,7 +162,7 @@ impl Session<'_> {
                 _ => return Err(violation(format!("unexpected message type {tag} during COPY from stdin"))),
             }
         }
-        // If nothing else has happened in the transaction, it can begin anew, and with it a replay.
+        // If nothing else has happened in the transaction, it can restart, which also starts a replay.
         if self.transaction.is_blank() {
             self.commit()?;
         }

@@ -16,7 +16,7 @@ use vivarium_sql_engine::{self as engine, Error, Execution, MEMORY_BYTES_MAX, Re
 use vivarium_storage::runtime;
 
 impl Session<'_> {
-    /// Runs a statement up to its first row. `None` if a later step answers it.
+    /// Runs a statement up to its first row. Returns `None` if a later step produces its result.
     pub(super) fn execute(&mut self, statement: &Rc<Statement>, parameters: Row) -> Result<Option<Outcome>, Fault> {
         self.refuse_if_failed(statement)?;
         self.enter();
@@ -72,13 +72,13 @@ impl Session<'_> {
         self.context.guard.executed(self.context.elapsed());
     }
 
-    /// Prepares for further rows of a portal that has begun.
+    /// Prepares to read further rows of a portal that has started.
     pub(super) fn continue_portal(&mut self, is_running: bool) -> Result<()> {
         if self.transaction.block == Block::Failed {
             return Err(failed_block());
         }
         self.enter();
-        // Applying DDL would end the snapshot that the portal reads, so that waits.
+        // Applying DDL would end the snapshot that the portal reads, so it is postponed.
         let pending = self.transaction.schema_change.take();
         let resumed = if is_running { self.snapshot_to_run(Mode::ReadWrite).map(drop) } else { Ok(()) };
         self.transaction.schema_change = pending;

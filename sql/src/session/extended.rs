@@ -12,7 +12,7 @@ use vivarium_sql_engine::{Error, Result, Row, Type, Value, parse};
 impl Session<'_> {
     pub(super) fn parse(&mut self, mut fields: Fields<'_>) -> Result<()> {
         let (name, text, count) = (fields.text()?, fields.text()?, fields.count()?);
-        // A type that is not known here is read as that of the parameter's place.
+        // A parameter of an unrecognised type gets its type from its context.
         let declared = |_| Ok(Type::from_oid(fields.int()?.cast_unsigned()).unwrap_or(Type::Unknown));
         let declared = (0..count).map(declared).collect::<Result<_>>()?;
         fields.end()?;
@@ -136,7 +136,7 @@ impl Session<'_> {
     pub(super) fn close(&mut self, mut fields: Fields<'_>) -> Result<()> {
         match (fields.byte()?, fields.text()?) {
             (b'S', name) => self.statements.close(name),
-            // Closing what does not exist is no error.
+            // Closing something that does not exist is not an error.
             (b'P', name) => drop(self.portals.take(name)),
             _ => return Err(Error::new("08P01", "invalid kind of CLOSE message")),
         }

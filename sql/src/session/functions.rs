@@ -1,4 +1,4 @@
-//! The functions that ask about the session, or change it.
+//! The functions that read or change session state.
 
 use super::Context;
 use super::settings::{SERVER_VERSION, Scope};
@@ -9,7 +9,7 @@ use vivarium_storage::runtime;
 /// How soon `pg_sleep` notices that it is cancelled.
 const SLEEP_STEP: Duration = Duration::from_millis(10);
 
-/// The overloads of a function of the session; none if it is not one.
+/// The overloads of a session function; empty for any other name.
 pub(crate) fn signatures(name: &str) -> Vec<Signature> {
     let (overloads, returns): (&[&[Type]], Type) = match name {
         "version" => (&[&[]], Type::Text),
@@ -22,7 +22,7 @@ pub(crate) fn signatures(name: &str) -> Vec<Signature> {
         "clock_timestamp" | "statement_timestamp" => (&[&[]], Type::TimestampTz),
         "pg_is_in_recovery" => (&[&[]], Type::Bool),
         "pg_sleep" => (&[&[Type::Float8]], Type::Void),
-        // Pools call it when they take a connection back. A session holds no locks.
+        // Connection pools call it when a connection is returned. A session holds no locks.
         "pg_advisory_unlock_all" => (&[&[]], Type::Void),
         _ => return Vec::new(),
     };
@@ -33,7 +33,7 @@ pub(crate) fn signatures(name: &str) -> Vec<Signature> {
 }
 
 impl Context {
-    /// Calls a function of the session; `None` if it is not one.
+    /// Calls a session function; `None` for any other name.
     pub fn call(&self, name: &str, arguments: &[Value]) -> Result<Option<Value>> {
         let is_true = |value: Option<&Value>| matches!(value, Some(Value::Bool(true)));
         Ok(Some(match (name, arguments) {

@@ -1,6 +1,6 @@
-//! One session: it takes a client's messages in turn, and keeps its statements, portals, settings and transaction.
+//! One session: processes a client's messages in order, and owns its statements, portals, settings and transaction.
 //!
-//! Invariant: a transaction outside a block runs again after a conflict only while the client has seen nothing of it.
+//! Invariant: an implicit transaction is retried after a conflict only if none of its output has been sent.
 
 mod context;
 mod copy;
@@ -37,24 +37,24 @@ use transaction::{Block, Transaction};
 use vivarium_sql_engine::{Error, parse};
 use vivarium_storage::runtime::{self, Instant};
 
-/// Output that is sent without waiting for the end of the statement.
+/// Output of this size is sent without waiting for the end of the statement.
 const SENT_BYTES_MIN: usize = 64 << 10;
 
 /// A session whose caller has signed in.
 pub(crate) struct Session<'w> {
     wire: &'w mut Wire,
     context: Arc<Context>,
-    /// What each transaction confirms anew.
+    /// The credential, which each transaction verifies again.
     credential: vivarium_schema::Session,
     statements: Statements,
     portals: Portals,
     transaction: Transaction,
-    /// What is to be done before the next message is read.
+    /// The steps to perform before reading the next message.
     steps: VecDeque<Step>,
     replay: Option<Replay>,
-    /// After an error, all is skipped up to the next `Sync` or the end of the simple query.
+    /// After an error, everything is skipped up to the next `Sync` or the end of the simple query.
     is_skipping: bool,
-    /// The values of [`REPORTED`] that the client knows.
+    /// The values of [`REPORTED`] that were last sent to the client.
     reported: [Option<String>; REPORTED.len()],
 }
 
@@ -103,7 +103,7 @@ impl<'w> Session<'w> {
         })
     }
 
-    /// Serves the client until it leaves. An open transaction is then rolled back.
+    /// Serves the client until it disconnects. An open transaction is then rolled back.
     pub fn run(mut self) -> Result<(), Fault> {
         let Backend { id, secret, .. } = *self.context.backend;
         self.report_settings();
@@ -215,12 +215,12 @@ impl<'w> Session<'w> {
             Fault::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
         })?;
         context.backend.is_idle.store(false, SeqCst);
-        // A cancel request that came while nothing ran is not meant for what follows.
+        // A cancel request that arrived while the session was idle does not apply to later statements.
         context.backend.cancelled.store(false, SeqCst);
         Ok(message)
     }
 
-    /// Until when the client may be silent, with the error and the setting that say so.
+    /// The idle deadline, with the SQLSTATE and the setting to report when it passes.
     fn idle_limit(&self) -> (Instant, &'static str, &'static str) {
         let (options, now) = (&self.context.port.options, runtime::now());
         let Some(began) = self.transaction.began else { return (now + options.idle_max, "57P05", "sql.idle_ms_max") };
@@ -245,7 +245,7 @@ impl<'w> Session<'w> {
         *lock(&self.context.turn) = Turn::new(port, deadline);
     }
 
-    /// Reports an error. A block is failed from now on, and any other transaction is rolled back.
+    /// Reports an error. A transaction block enters the failed state; an implicit transaction is rolled back.
     fn fail(&mut self, error: Error) -> Result<(), Fault> {
         if error.code == sqlstate::REVOKED {
             return Err(Fault::Fatal(error));
@@ -292,7 +292,7 @@ impl<'w> Session<'w> {
         }
     }
 
-    /// Sends the output, which no replay can take back then.
+    /// Sends the output. After that, the transaction can no longer be replayed.
     fn send(&mut self) -> Result<(), Fault> {
         self.replay = None;
         let wait_max = self.context.port.options.arrival_max;

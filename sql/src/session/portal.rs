@@ -1,6 +1,6 @@
-//! Portals and cursors, which share their names. Their rows are computed as the client asks for them.
+//! Portals and cursors, which share one namespace. Their rows are computed as the client fetches them.
 //!
-//! Invariant: a portal's rows are those of the moment when it was opened: before a write, all portals compute theirs.
+//! Invariant: a portal returns the rows as of when it was opened: before a write, all portals materialize their rows.
 
 use super::statement::Statement;
 use super::transaction::check_name;
@@ -12,19 +12,19 @@ use vivarium_sql_engine::{Column, Error, Result, Row, Rows, Value};
 
 /// Open portals of one session.
 const PORTALS_MAX: usize = 100;
-/// Those of them that are in the middle of their query, each of which may hold a statement's memory.
+/// The maximum number of portals with an unfinished query. Each may hold a statement's full memory.
 const RUNNING_MAX: usize = 4;
 
-/// What a statement answers.
+/// The result of a statement.
 #[derive(Default)]
 pub(super) struct Outcome {
     pub tag: Tag,
     columns: Option<Rc<[Column]>>,
-    /// Needed to write the names of objects.
+    /// Needed to format object names.
     pub source: Option<TableSource>,
     held: VecDeque<Row>,
     held_bytes: usize,
-    /// The rows after those that are held.
+    /// The remaining rows, after the buffered ones.
     rest: Option<Rows>,
     /// Why the rest cannot be computed.
     failure: Option<Error>,
@@ -36,7 +36,7 @@ pub(super) enum Tag {
     #[default]
     Empty,
     Fixed(String),
-    /// The number of rows follows it.
+    /// A tag that is followed by the number of rows.
     Counted(&'static str),
 }
 
@@ -115,7 +115,7 @@ impl Outcome {
         Ok(taken)
     }
 
-    /// Computes all its rows.
+    /// Materializes all its rows.
     fn hold(&mut self, bytes_max: usize) -> Result<()> {
         while self.is_running()
             && let Some(row) = self.compute()?
@@ -175,7 +175,7 @@ impl Portals {
         self.open.get_mut(name).ok_or_else(|| missing(name))
     }
 
-    /// Whether it outlives its transaction, so that no rollback undoes a use of it.
+    /// Whether it outlives its transaction, so that a rollback does not undo a fetch from it.
     pub fn is_held(&self, name: &str) -> bool {
         self.open.get(name).is_some_and(|portal| portal.lifetime == Lifetime::Session)
     }
@@ -185,7 +185,7 @@ impl Portals {
         if !name.is_empty() && self.open.contains_key(name) {
             return Err(Error::new("42P03", format!("cursor \"{name}\" already exists")));
         }
-        // The unnamed portal is always there for the statement that closes another.
+        // The unnamed portal is always available, so that a statement can close another one.
         if !name.is_empty() && self.open.len() >= PORTALS_MAX {
             return Err(Error::new("54000", format!("a session has at most {PORTALS_MAX} open cursors")));
         }
@@ -194,7 +194,7 @@ impl Portals {
         Ok(())
     }
 
-    /// Takes a portal out while it runs.
+    /// Removes a portal from the map while it runs.
     pub fn take(&mut self, name: &str) -> Result<Portal> {
         self.open.remove(name).ok_or_else(|| missing(name))
     }

@@ -1,6 +1,6 @@
-//! Runs a transaction outside a block again when it conflicts: its output is taken back, and its steps are repeated.
+//! Retries an implicit transaction after a conflict: discards its output and repeats its steps.
 //!
-//! Invariant: a replay exists only while all that its steps did can be undone. Sending output ends it.
+//! Invariant: a replay exists only while all effects of its steps can be undone. Sending output ends it.
 
 use super::settings::Settings;
 use super::sqlstate::CONFLICT;
@@ -23,7 +23,7 @@ pub(super) struct Replay {
 }
 
 impl Session<'_> {
-    /// Notes a step that is about to be performed, and begins a replay if it is the first of a transaction.
+    /// Records a step that is about to be performed, and starts a replay if it is the first of a transaction.
     pub(super) fn record(&mut self, step: &Step) {
         let bytes = match step {
             // The statements that it is parsed into are recorded instead.
@@ -52,7 +52,7 @@ impl Session<'_> {
         }
     }
 
-    /// Prepares another attempt, if this error is a conflict and there can be one.
+    /// Prepares a retry, if this error is a conflict and a retry is possible.
     pub(super) fn replay_after(&mut self, error: &Error) -> bool {
         let is_possible = |replay: &Replay| error.code == CONFLICT && runtime::now() < replay.deadline;
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };

@@ -17,7 +17,7 @@ use vivarium_storage::runtime;
 #[derive(Clone)]
 pub(super) struct SchemaChange {
     draft: Rc<Draft>,
-    /// The version of the schema that they were made to.
+    /// The schema version that the edits are based on.
     version: u32,
 }
 
@@ -53,7 +53,7 @@ impl Session<'_> {
         Ok(outcome.tag)
     }
 
-    /// Applies the draft, if there is one. The transaction goes on in a new snapshot.
+    /// Applies the draft, if there is one. The transaction continues in a new snapshot.
     pub(super) fn apply_schema_change(&mut self) -> Result<()> {
         let Some(SchemaChange { draft, mut version }) = self.transaction.schema_change.take() else { return Ok(()) };
         let (steps, context) = (draft.finish()?, self.context.clone());

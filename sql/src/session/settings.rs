@@ -1,6 +1,6 @@
 //! The settings of a session: `SET`, `SHOW`, and the startup message.
 //!
-//! Invariant: a value that would change how values are read or written is honoured or refused, never ignored.
+//! Invariant: a value that would change how values are parsed or formatted is honoured or rejected, never ignored.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use vivarium_sql_engine::{Error, Result, TimeZone, time_zone};
 
 /// The release of PostgreSQL whose protocol and catalogs clients may assume.
 pub(crate) const SERVER_VERSION: &str = concat!("15.0 (Vivarium ", env!("CARGO_PKG_VERSION"), ")");
-/// The settings of which a client is told at the start, and when they change.
+/// The settings that are reported to the client at startup and when they change.
 pub(super) const REPORTED: [&str; 13] = [
     "application_name",
     "client_encoding",
@@ -25,21 +25,21 @@ pub(super) const REPORTED: [&str; 13] = [
     "standard_conforming_strings",
     "TimeZone",
 ];
-/// Settings that a session may have set, those that applications name themselves included.
+/// The maximum number of settings in a session, including custom ones.
 const VALUES_MAX: usize = 200;
 /// Bytes of a setting's name and value.
 const BYTES_MAX: usize = 8 << 10;
 
-/// Which values a setting takes.
+/// The values that a setting accepts.
 #[derive(Clone, Copy)]
 enum Kind {
     /// None: the server sets it.
     Fixed,
-    /// Any. Nothing depends on it that a client could notice.
+    /// Any value. It has no effect that a client could observe.
     Free,
     /// These spellings of its default.
     Only(&'static [&'static str]),
-    /// Any isolation level, for which it gets the strictest.
+    /// Any isolation level. The strictest is always used.
     Isolation,
     Boolean,
     Millis,
@@ -89,7 +89,7 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("xmloption", "content", Kind::Free),
 ];
 
-/// How long a value holds.
+/// How long a value stays in effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     Session,
@@ -110,7 +110,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// The defaults, then what the startup message gives.
+    /// The defaults, overridden by the startup message.
     pub(super) fn new(user: &str, is_admin: bool, given: &[(String, String)]) -> Result<Settings> {
         let empty = Values::default();
         let mut settings =
@@ -194,7 +194,7 @@ impl Settings {
         self.given("transaction_read_only") == Some("on")
     }
 
-    /// Sets that for the current transaction.
+    /// Sets whether the current transaction is read-only.
     pub(super) fn set_access_mode(&mut self, is_read_only: bool) {
         Arc::make_mut(&mut self.local).insert("transaction_read_only".to_owned(), on_off(is_read_only).to_owned());
     }
@@ -234,7 +234,7 @@ impl Kind {
             (Kind::Encoding, value) => match value.replace(|letter: char| !letter.is_ascii_alphanumeric(), "").as_str()
             {
                 "utf8" | "unicode" => default.to_owned(),
-                // What psql asks for in the C locale: no conversion.
+                // psql requests this in the C locale: no conversion.
                 "sqlascii" => "SQL_ASCII".to_owned(),
                 _ => return Err(only()),
             },
@@ -254,7 +254,7 @@ impl Kind {
     }
 }
 
-/// The POSIX name of a fixed offset. A number or an interval counts eastwards, and such a name westwards.
+/// The POSIX name of a fixed offset. A number or an interval is positive east of Greenwich, a POSIX name west.
 fn zone_east(minutes: i64) -> String {
     let (east, west) = if minutes < 0 { ('-', '+') } else { ('+', '-') };
     match (minutes.abs() / 60, minutes.abs() % 60) {

@@ -1,4 +1,4 @@
-//! The SQLSTATE of each failure of the database.
+//! Maps database errors to SQLSTATEs.
 
 use vivarium_consensus::Error as NodeError;
 use vivarium_schema::database::Error as SchemaError;
@@ -36,11 +36,11 @@ pub(crate) fn of_failure(failure: Failure) -> Error {
     let code = match failure.code {
         Code::UniqueViolation => UNIQUE_VIOLATION,
         Code::ReferenceViolation => "23503",
-        // A write names a record to refer to; without a place in the input, it is the database that is gone.
+        // With an input path, a referenced record is missing; without one, the database itself is gone.
         Code::NotFound if has("inputPath") => "23503",
         Code::NotFound => "3D000",
         Code::CheckViolation => "23514",
-        // The writer has one code for all bad input, and says this of a missing value alone.
+        // The writer has one code for all bad input, and uses this wording only for a missing value.
         Code::BadUserInput if failure.message.contains(" is required") => "23502",
         Code::BadUserInput => "22P02",
         Code::Unauthenticated => REVOKED,

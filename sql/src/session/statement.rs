@@ -12,13 +12,13 @@ use std::rc::Rc;
 use std::sync::{Arc, Weak};
 use vivarium_sql_engine::{Binder, Column, Error, Query, Result, TEXT_BYTES_MAX, Type};
 
-/// Named statements of one session. Drivers keep up to some hundred.
+/// The maximum number of named statements in a session. Drivers cache up to a few hundred.
 const PREPARED_MAX: usize = 1_000;
-/// Bytes of their texts together. Trees and plans take a hundred times as much.
+/// The maximum total size of their texts. Trees and plans take a hundred times as much.
 const PREPARED_BYTES_MAX: usize = TEXT_BYTES_MAX / 8;
 /// Columns of a result, as in PostgreSQL.
 const COLUMNS_MAX: usize = 1_664;
-/// Parameters that a `Bind` can give.
+/// The maximum number of parameters in a `Bind`.
 const PARAMETERS_MAX: usize = u16::MAX as usize;
 
 /// A parsed statement.
@@ -31,7 +31,7 @@ pub(super) struct Statement {
     bytes: usize,
     /// The types of its parameters.
     pub parameters: Vec<Type>,
-    /// What its client was told of its result.
+    /// The result columns that were described to the client.
     described: Option<Vec<Column>>,
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
 }
@@ -91,7 +91,7 @@ impl Statement {
         )
     }
 
-    /// Plans it, and settles the types of its parameters and its result.
+    /// Plans it, and determines the types of its parameters and its result.
     pub fn prepare(&mut self, source: &TableSource) -> Result<()> {
         let (plan, parameters) = self.bind(source)?;
         (self.parameters, self.described) = (parameters, plan.columns());

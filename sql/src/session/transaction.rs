@@ -1,6 +1,6 @@
 //! The transaction of a session: a block, or the statements up to the next `Sync`. Its snapshot is taken at its first use.
 //!
-//! Invariant: while there is a snapshot, it has one savepoint for each of the block's.
+//! Invariant: while there is a snapshot, it has one savepoint for each savepoint of the block.
 
 use super::Session;
 use super::schema_change::SchemaChange;
@@ -36,7 +36,7 @@ pub(super) struct Transaction {
     pub has_written: bool,
     /// DDL that has not been applied yet.
     pub schema_change: Option<SchemaChange>,
-    /// How often DDL has been applied, which no rollback undoes.
+    /// How many times DDL has been applied. A rollback does not undo it.
     pub schema_changes: usize,
     snapshot: Option<TableSource>,
     /// A statement has run in the snapshot, and was not only planned in it.
@@ -55,7 +55,7 @@ struct Savepoint {
 }
 
 impl Transaction {
-    /// Whether it is no block, and has neither read nor written.
+    /// Whether the transaction is implicit, and has neither read nor written.
     pub fn is_blank(&self) -> bool {
         self.block == Block::None && !self.is_snapshot_used && self.schema_change.is_none()
     }
@@ -77,7 +77,7 @@ impl Transaction {
         self.snapshot.take()?.end()
     }
 
-    /// Drops the DDL that savepoints would return to, once that has been applied.
+    /// Drops the drafts saved in savepoints, once the DDL has been applied.
     pub fn forget_drafts(&mut self) {
         self.savepoints.iter_mut().for_each(|savepoint| savepoint.schema_change = None);
     }
@@ -129,7 +129,7 @@ impl Session<'_> {
         Ok(self.transaction.snapshot.insert(TableSource::new(self.context.clone(), open)).clone())
     }
 
-    /// The snapshot, to run a statement in. The caller is confirmed, and the statement takes its slots.
+    /// The snapshot, to run a statement in. The caller is verified, and the statement acquires its slots.
     pub(super) fn snapshot_to_run(&mut self, mode: Mode) -> Result<TableSource> {
         self.apply_schema_change()?;
         self.context.admit()?;
@@ -250,7 +250,7 @@ impl Session<'_> {
     }
 }
 
-/// Whether these modes make a transaction read-only, if they say. Every isolation level is serializable.
+/// Whether these modes make a transaction read-only, if they specify it. Every isolation level is serializable.
 pub(super) fn access_mode(modes: &[TransactionMode]) -> Option<bool> {
     modes.iter().rev().find_map(|mode| match mode {
         TransactionMode::AccessMode(mode) => Some(*mode == TransactionAccessMode::ReadOnly),

@@ -56,7 +56,7 @@ impl Session<'_> {
                 "DEALLOCATE"
             }
             Syntax::Discard { object_type: ast::DiscardObject::ALL } => self.discard_all().map(|()| "DISCARD ALL")?,
-            // There is nothing to discard, to stop listening to, or to do by hand that the store does not do by itself.
+            // These are no-ops: there is nothing to discard or unlisten, and the store does its own maintenance.
             Syntax::Discard { .. } => "DISCARD",
             Syntax::UNLISTEN { .. } => "UNLISTEN",
             Syntax::Analyze(_) => "ANALYZE",
@@ -89,7 +89,7 @@ impl Session<'_> {
         if parameters.len() != statement.parameters.len() {
             return Err(Error::syntax(format!("wrong number of parameters for prepared statement \"{name}\"")));
         }
-        // One that executed itself would never end.
+        // A statement that executed itself would never end.
         if !statement.is_planned() {
             return Err(Error::syntax("only a query or a write can be executed"));
         }

@@ -1,4 +1,4 @@
-//! Derives the tables: first all of the whole catalog, with their names, and then a role's part of them.
+//! Derives the tables: first all tables and names of the complete catalog, then the part that a role can see.
 
 use super::names::{self, Scope, Wanted};
 use super::{
@@ -99,7 +99,7 @@ impl Sketch {
         self.table.columns.push(column);
     }
 
-    /// Adds the columns of fields that lie inside the embedded values of `outer`.
+    /// Adds the columns of the fields inside the embedded values of `outer`.
     fn add_fields<'c>(&mut self, catalog: &'c Catalog, fields: &'c [Field], outer: &mut Vec<&'c Field>) {
         for field in fields.iter().filter(|field| !field.hidden) {
             outer.push(field);
@@ -363,7 +363,7 @@ fn restricted(visible: &Catalog, mut table: Table) -> Option<Table> {
     Some(table)
 }
 
-/// Turns a table of links round if the role can only read the other side.
+/// Reverses a link table if the role can only read the other side.
 fn choose_side(visible: &Catalog, table: &mut Table) -> Option<()> {
     let links = table.links?;
     let is_readable = |collection, field| {
@@ -382,7 +382,7 @@ fn choose_side(visible: &Catalog, table: &mut Table) -> Option<()> {
     Some(())
 }
 
-/// The fields on a column's way, as the role has them; `None` if it leads through a collection that the role lacks.
+/// The fields on a column's path, as the role sees them; `None` if it passes through a collection hidden from the role.
 fn fields_along<'c>(visible: &'c Catalog, collection: &'c Collection, column: &Column) -> Option<Vec<&'c Field>> {
     let path = if let Start::Field(path) = &column.start { &path[..] } else { &[] };
     let own = (1..=path.len()).map(|length| collection.field_at(visible, &path[..length]));

@@ -1,4 +1,4 @@
-//! `@check` as a condition of SQL. Both take a comparison with null as satisfied.
+//! `@check` as an SQL condition. Both treat a comparison with null as satisfied.
 
 use super::names::{self, Scope, literal, quote};
 use super::{Check, Column, Start, Table, value};
@@ -65,12 +65,12 @@ fn is_implied(column: &Column, check: &catalog::Check) -> bool {
 struct Printer<'a> {
     catalog: &'a Catalog,
     table: &'a Table,
-    /// Those that the condition has named so far.
+    /// The columns that the condition has referenced so far.
     columns: Vec<usize>,
 }
 
 impl Printer<'_> {
-    /// A `Where` of the record, or of the embedded value at `path`. `None` if SQL has no form for some part.
+    /// A `Where` of the record, or of the embedded value at `path`. `None` if SQL cannot express some part.
     fn predicate(&mut self, path: &[String], input: &Input) -> Option<Condition> {
         let Input::Object(members) = input else { return None };
         let parts = members.iter().map(|(name, value)| match (name.as_str(), value) {
@@ -132,7 +132,7 @@ impl Printer<'_> {
     }
 }
 
-/// The regular expression of texts with so many characters.
+/// The regular expression for texts whose length is within these bounds.
 pub(crate) fn length_pattern(least: u32, most: Option<u32>) -> String {
     format!("(?s)^.{{{least},{}}}$", most.map(|most| most.to_string()).unwrap_or_default())
 }

@@ -1,7 +1,7 @@
 //! Collections as tables: the one mapping that the SQL port, its catalogs, DDL and imports share.
 //!
-//! Invariant: a name depends on the whole catalog only, so it is the same for every role. Where two derived names are
-//! equal, the later one gets a number; nothing is left out for its name.
+//! Invariant: a name depends only on the complete catalog, so it is the same for every role. If two derived names
+//! clash, the later one gets a number; nothing is omitted because of its name.
 
 mod build;
 pub(crate) mod condition;
@@ -33,9 +33,9 @@ pub struct Tables {
 pub struct Table {
     /// Its name in SQL.
     pub name: String,
-    /// The collection of the records; of links, the one that has the field [`Links::field`].
+    /// The collection of the records; for a link table, the one that has the field [`Links::field`].
     pub collection: CollectionId,
-    /// Set for a table of links.
+    /// Set for a link table.
     pub links: Option<Links>,
     /// What the role may do with the collection. It may always list it.
     pub operations: Operations,
@@ -47,7 +47,7 @@ pub struct Table {
     pub id_column: Option<usize>,
     /// The primary key first, if there is one. Only indexes that are ready, and whose columns the role can filter by.
     pub indexes: Vec<Index>,
-    /// One for each reference, and for each end of links.
+    /// One for each reference, and for each end of a link table.
     pub foreign_keys: Vec<ForeignKey>,
     /// The `@check`s that SQL can express, and that no column's type implies.
     pub checks: Vec<Check>,
@@ -64,7 +64,7 @@ pub struct Links {
     pub id: IndexId,
 }
 
-/// A column. Its stored value is found by taking [`Column::start`], and then each of [`Column::steps`].
+/// A column. Its stored value is found by starting at [`Column::start`] and following [`Column::steps`].
 #[derive(Clone, Debug)]
 pub struct Column {
     /// Its name and type.
@@ -73,29 +73,29 @@ pub struct Column {
     pub nullable: bool,
     /// The SDL's description.
     pub description: Option<String>,
-    /// Where its value, or the first id on the way to it, is in a row.
+    /// Where a row holds its value, or the first id on the path to it.
     pub start: Start,
     /// The lookups of a foreign key that shows a key and not an id. Empty for all other columns.
     pub steps: Vec<Step>,
-    /// What the stored value at the end is.
+    /// The kind of stored value at the end of the path.
     pub content: Content,
     /// The GraphQL names from the record down to the value, as a `Where` nests them: `["address", "city"]`,
     /// `["author", "userId"]`, `["id"]`. In a table of links they begin at the record of the column's end.
     pub filter_path: Vec<String>,
-    /// Whether a `Where` may test the value, and finds equal what SQL finds equal.
+    /// Whether a `Where` can test the value, with the same equality as SQL.
     pub is_queryable: bool,
-    /// Whether, besides, `lt`, `gt` and an order by it agree with SQL's.
+    /// Whether `lt`, `gt` and ordering also agree with SQL.
     pub is_ordered: bool,
-    /// An SQL expression that an `INSERT` must evaluate if it leaves the column out. The writer knows nothing of it.
+    /// An SQL expression that an `INSERT` must evaluate if it omits the column. The writer does not know about it.
     pub insert_default: Option<String>,
     /// What the writer fills in.
     pub filled: Filled,
 }
 
-/// Where in a row a column begins.
+/// The start of a column's path in a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// The record's id; of a link, that of the record of [`Table::collection`].
+    /// The record's id; for a link, the id of the record in [`Table::collection`].
     Id,
     /// The id at a link's other end.
     Linked,
@@ -103,7 +103,7 @@ pub enum Start {
     Field(Vec<FieldId>),
 }
 
-/// Fetches the record whose id is at hand, and takes one of its fields. Null stays null.
+/// Fetches the record with the current id, and reads one of its fields. Null stays null.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
     /// The record's collection.
@@ -121,14 +121,14 @@ pub enum Content {
     Value(Box<Field>),
 }
 
-/// How the writer fills a column that a new row leaves out.
+/// How the writer fills a column that a new row omits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Filled {
     /// With null.
     Not,
     /// With a new id.
     Id,
-    /// With the next number, from this one.
+    /// With the next number of a sequence that starts at this value.
     Numbered(i64),
     /// With the value of this SQL expression.
     Default(String),
@@ -156,9 +156,9 @@ pub enum IndexKind {
     Primary,
     /// A unique constraint.
     Unique,
-    /// Nothing; it was declared.
+    /// Nothing: an explicitly declared index.
     Plain,
-    /// Nothing; a relation has it by itself.
+    /// Nothing: the implicit index of a relation.
     Relation,
 }
 
@@ -173,7 +173,7 @@ pub struct ForeignKey {
     pub target: CollectionId,
     /// Its table, which [`Tables::table`] finds unless the role cannot list it.
     pub target_table: String,
-    /// The column there for each column here. Together they are unique.
+    /// The referenced column for each referencing column. Together they are unique.
     pub target_columns: Vec<String>,
     /// What becomes of a row when its target is deleted.
     pub on_delete: OnDelete,
@@ -250,14 +250,14 @@ impl Table {
         self.foreign_keys.iter().find(|key| key.columns.contains(&column))
     }
 
-    /// The names of columns, quoted where they need it, with commas between them.
+    /// The comma-separated names of columns, quoted where necessary.
     pub fn column_list(&self, columns: &[usize]) -> String {
         names::list(columns.iter().map(|at| &self.columns[*at].sql.name))
     }
 }
 
 impl ForeignKey {
-    /// Its definition, as `pg_get_constraintdef` gives it.
+    /// Its definition, as `pg_get_constraintdef` returns it.
     pub fn definition(&self, table: &Table) -> String {
         let on_delete = match self.on_delete {
             OnDelete::Restrict => "",

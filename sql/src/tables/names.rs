@@ -1,4 +1,4 @@
-//! Names in SQL: how they are derived, kept apart and quoted.
+//! SQL names: how they are derived, made unique and quoted.
 
 use super::IndexKind;
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ pub(crate) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     Vec::from_iter(names.into_iter().map(|name| quote(name))).join(", ")
 }
 
-/// What PostgreSQL calls a constraint or an index that was given no name: `posts_author_id_fkey`.
+/// PostgreSQL's default name for a constraint or an index: `posts_author_id_fkey`.
 pub(crate) fn constraint<'a>(table: &'a str, columns: impl IntoIterator<Item = &'a str>, suffix: &'a str) -> String {
     Vec::from_iter([table].into_iter().chain(columns).chain([suffix])).join("_")
 }
@@ -51,7 +51,7 @@ pub(crate) struct Scope(BTreeSet<String>);
 #[derive(Clone, Debug)]
 pub(super) struct Wanted {
     pub(super) name: String,
-    /// The SDL spells it out.
+    /// The SDL specifies it explicitly.
     pub(super) is_given: bool,
 }
 
@@ -62,17 +62,18 @@ impl Wanted {
 }
 
 impl Scope {
-    /// Takes a name, or else the first free one of `name_2`, `name_3` and so on.
+    /// Reserves a name, or else the first free one of `name_2`, `name_3` and so on.
     pub(crate) fn take(&mut self, name: &str) -> String {
         self.take_numbered(name, (2..).map(|number| format!("{name}_{number}")))
     }
 
-    /// Takes a name, or else `name1`, `name2` and so on, as PostgreSQL numbers checks.
+    /// Reserves a name, or else `name1`, `name2` and so on, as PostgreSQL numbers checks.
     pub(crate) fn take_check(&mut self, name: &str) -> String {
         self.take_numbered(name, (1..).map(|number| format!("{name}{number}")))
     }
 
-    /// Makes names unique. Given ones choose first, then derived ones in their order; only those that lost are numbered.
+    /// Makes names unique. Explicit names take precedence, then derived ones in order; only those that clash are
+    /// numbered.
     pub(super) fn assign(&mut self, wanted: &[Wanted]) -> Vec<String> {
         let mut names = vec![None; wanted.len()];
         for is_given in [true, false] {

@@ -1,6 +1,6 @@
-//! Stored values as values of SQL, and values of SQL as inputs of the writer.
+//! Converts stored values to SQL values, and SQL values to inputs of the writer.
 //!
-//! Invariant: nothing is rounded or cut on the way in. What a field cannot hold is refused.
+//! Invariant: input is never rounded or truncated. A value that a field cannot hold is rejected.
 
 use super::names::literal;
 use super::{Column, Content, Filled};
@@ -40,10 +40,12 @@ impl Column {
         }
     }
 
-    /// A value of the column's type as a write or a filter takes it. Of a foreign key, it is the value of the target's field.
+    /// Converts a value of the column's type for a write or a filter. For a foreign key, it is the target field's
+    /// value.
     ///
     /// # Errors
-    /// Class 22 for what no field holds: NaN, infinities, years beyond 9999, months in an interval, an unknown label.
+    /// Class 22 for values that no field can hold: NaN, infinities, years beyond 9999, months in an interval, unknown
+    /// labels.
     pub fn to_input(&self, catalog: &Catalog, value: &Value) -> Result<Input> {
         let (Some(id), Value::Text(text)) = (self.enum_type(), value) else {
             return match value {
@@ -77,7 +79,7 @@ impl Column {
         }
     }
 
-    /// An operand of a `@check` or a `@default` as a literal of SQL. Of a list, an element can be given too.
+    /// An operand of a `@check` or a `@default` as an SQL literal. For a list, a single element is accepted too.
     pub(super) fn literal(&self, catalog: &Catalog, input: &Input) -> Option<String> {
         let Content::Value(field) = &self.content else { return None };
         let value = self.input_to_sql(catalog, field, input)?;
@@ -144,7 +146,7 @@ impl Column {
     }
 }
 
-/// A value of a type that is no array as an input.
+/// Converts a non-array value to an input.
 pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
     let text = |scalar, stored| match stored_json(scalar, stored) {
         Json::String(text) => Input::String(text),
@@ -218,7 +220,7 @@ pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Ty
     }
 }
 
-/// Whether stored values are equal as in SQL, and whether they also sort so.
+/// Whether stored values have SQL's equality, and whether they also have its order.
 pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     let Content::Value(field) = content else { return (true, false) };
     match (sql_type(content).0, field.kind) {
@@ -230,7 +232,7 @@ pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     }
 }
 
-/// The filter of a `@check` with which GraphQL's writes keep to a type of SQL.
+/// The `@check` filter that keeps GraphQL writes within the range of an SQL type.
 pub(crate) fn type_check(ty: Type, modifier: i32) -> Option<Input> {
     let regex = |pattern: String| vec![("regex".to_owned(), Input::String(pattern))];
     Some(Input::Object(match ty {
@@ -284,7 +286,7 @@ fn json_value(ty: Type, json: Json) -> Result<Value> {
     if ty == Type::Json { Ok(json.to_string().into()) } else { Value::jsonb(json) }
 }
 
-/// A value as GraphQL gives it, without the members that the role cannot read.
+/// A value as GraphQL returns it, without the members that the role cannot read.
 fn field_json(catalog: &Catalog, field: &Field, stored: ValueRef<'_>) -> Json {
     match (field.kind, stored) {
         (FieldKind::Scalar(Scalar::Json), _) => stored_json(Scalar::Json, stored),
@@ -324,7 +326,7 @@ fn json_input(json: &Json) -> Input {
     }
 }
 
-/// An input as a request's variables or an import's rows write it.
+/// An input as JSON, in the form of request variables or imported rows.
 pub fn input_json(input: &Input) -> Json {
     match input {
         Input::Null | Input::Coerced(_) => Json::Null,

@@ -10,7 +10,7 @@ use vivarium_sql_engine::{
 };
 
 impl Write {
-    /// Binds a statement; `None` if it is no `INSERT`, `UPDATE` or `DELETE`.
+    /// Binds a statement; `None` if it is not an `INSERT`, `UPDATE` or `DELETE`.
     pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Option<Write>> {
         let (table, action, scope, returning) = match statement {
             Statement::Insert(insert) => {
@@ -53,7 +53,7 @@ impl Write {
 }
 
 impl Insert {
-    /// An insert of rows that come from elsewhere, as those of `COPY` do.
+    /// An insert of externally supplied rows, such as those of `COPY`.
     pub fn of_table(table: &Table, binder: &mut Binder<'_>) -> Result<Insert> {
         let mut defaults = Vec::new();
         for (at, column) in table.columns.iter().enumerate() {

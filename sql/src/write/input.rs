@@ -15,7 +15,7 @@ use vivarium_storage::{CollectionId, DocumentId, FieldId};
 /// For each foreign key of a table, the records that the values of its columns lead to.
 pub(super) struct Referenced(Vec<BTreeMap<Row, DocumentId>>);
 
-/// The input of each field that a row gives, by its path.
+/// The input for each field that a row sets, by path.
 type Leaves<'t> = BTreeMap<&'t [FieldId], Input>;
 type Members = Vec<(String, Input)>;
 
@@ -26,7 +26,7 @@ impl Referenced {
     }
 }
 
-/// The values that a row gives the columns of a foreign key; `None` if it leaves all out or makes all null.
+/// A row's values for the columns of a foreign key; `None` if all are omitted or null.
 pub(super) fn key_of(foreign_key: &ForeignKey, cells: &Cells) -> Option<Row> {
     let key: Row = foreign_key.columns.iter().map(|at| cells[*at].clone().unwrap_or_default()).collect();
     key.iter().any(|value| !value.is_null()).then_some(key)
@@ -56,7 +56,8 @@ impl Target<'_> {
         Ok(Input::Object(members))
     }
 
-    /// The edit that gives the row `before` these cells. Embedded values are merged, so that members without a column stay.
+    /// The edit that applies these cells to the row `before`. Embedded values are merged, so members without a column
+    /// are kept.
     pub fn edit(&self, before: &[Value], cells: &Cells, referenced: &Referenced) -> Result<Edit<'static>> {
         if self.table.id_column.is_some_and(|at| cells[at].as_ref().is_some_and(|id| *id != before[at])) {
             return Err(Error::unsupported("changing the id of a record")
@@ -73,7 +74,7 @@ impl Target<'_> {
         Ok(Edit { merge, ..Edit::of(Input::Object(data)) })
     }
 
-    /// The error for a row that refers to nothing.
+    /// The error for a row with a dangling reference.
     pub fn dangling(&self, foreign_key: &ForeignKey, key: &[Value]) -> Error {
         let text = |(at, value): (&usize, &Value)| match value {
             Value::Null => "null".to_owned(),
@@ -154,7 +155,8 @@ impl Target<'_> {
         Ok(leaves)
     }
 
-    /// The members that a row gives the record, or the embedded value at `outer`. `after` is the whole row of an update.
+    /// The members that a row sets in the record, or in the embedded value at `outer`. `after` is an update's complete
+    /// row.
     fn members(
         &self,
         fields: &[Field],
@@ -198,7 +200,7 @@ impl Target<'_> {
         !field.required
             && match after {
                 None => leaves.iter().all(|(leaf, input)| !leaf.starts_with(path) || *input == Input::Null),
-                // A value that rules mask reads as null, and is not.
+                // A value that rules mask reads as null, although it may not be.
                 Some(after) => {
                     let mut columns = self.table.columns.iter().zip(after).filter(|(column, _)| is_inside(column));
                     columns.all(|(column, value)| {

@@ -12,7 +12,7 @@ use vivarium_schema::database::interactive::Inserted;
 use vivarium_sql_engine::{Error, Execution, Expression, Query, Result, Row, Value};
 use vivarium_storage::{DocumentId, IndexId};
 
-/// Rows whose inputs are built at once.
+/// The number of rows whose inputs are built in one batch.
 const BATCH: usize = 1_000;
 
 /// A bound `INSERT` or `COPY FROM`.
@@ -31,7 +31,7 @@ pub(super) enum Rows {
     Query(Query),
 }
 
-/// What becomes of a row whose key is taken. A key is a unique index, or `None` for the id.
+/// What to do with a row whose key already exists. A key is a unique index, or `None` for the id.
 pub(super) enum OnConflict {
     SkipAny,
     Skip(Option<IndexId>),
@@ -42,7 +42,7 @@ pub(super) enum OnConflict {
 pub(super) struct Upsert {
     pub assignments: Assignments,
     pub condition: Option<Expression>,
-    /// What `excluded` has in each column that the row leaves out.
+    /// The value of `excluded` in each column that the row omits.
     pub defaults: Vec<Option<Expression>>,
 }
 
@@ -167,7 +167,7 @@ impl Target<'_> {
         Error::new("42501", format!("permission denied to change this row of table {}", self.table.name))
     }
 
-    /// Creates a record for each row. A row may refer to an earlier one; if the reference may be null, to any.
+    /// Creates a record for each row. A row may refer to an earlier one or, if the reference is nullable, to any row.
     fn create(&self, mut rows: Vec<Cells>) -> Result<Vec<DocumentId>> {
         let (mut ids, mut later) = (Vec::with_capacity(rows.len()), Vec::new());
         let mut size = BATCH;
@@ -180,7 +180,7 @@ impl Target<'_> {
                     && key_of(key, cells).is_some_and(|key| referenced.get(*at, &key).is_none())
             };
             let keys = || self.table.foreign_keys.iter().enumerate();
-            // All earlier rows exist, so what the first one lacks can only come later.
+            // All earlier rows exist, so the first row's missing targets can only be later rows.
             let mut postponed = vec![None; self.table.columns.len()];
             let open: Vec<_> = keys().filter(|key| is_open(&batch[0], key)).flat_map(|(_, key)| &key.columns).collect();
             for at in open.into_iter().filter(|at| self.table.columns[**at].nullable) {

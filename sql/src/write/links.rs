@@ -1,4 +1,4 @@
-//! Writes a table of links. A row is a `connect` or a `disconnect` in an update of the record at its first end.
+//! Writes a link table. A row is a `connect` or a `disconnect` in an update of the record at its first end.
 
 use super::Cells;
 use super::input::{key_input, key_of, object};

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use target::Target;
 use vivarium_sql_engine::{Column, Error, Execution, Expression, MEMORY_BYTES_MAX, Query, Result, Row, Value};
 
-/// The value that a statement gives each column of a row; `None` where it gives none.
+/// The value that a statement sets in each column of a row; `None` where it sets none.
 pub(crate) type Cells = Vec<Option<Value>>;
 
 /// A bound statement that writes one table.
@@ -42,7 +42,7 @@ struct Assignments(Vec<(usize, Option<Expression>)>);
 /// What a statement has done.
 pub(crate) struct Written {
     pub tag: String,
-    /// Those of `RETURNING`.
+    /// The rows of `RETURNING`.
     pub rows: Vec<Row>,
 }
 
@@ -137,7 +137,7 @@ impl Assignments {
 }
 
 impl Memory {
-    /// Fails with 53200 beyond a statement's memory.
+    /// Fails with 53200 above a statement's memory limit.
     pub fn add<'v>(&mut self, values: impl IntoIterator<Item = &'v Value>) -> Result<()> {
         self.add_bytes(size_of::<Row>() + values.into_iter().map(Value::size).sum::<usize>())
     }
@@ -158,7 +158,7 @@ impl Memory {
     }
 }
 
-/// The rows that a statement meets. Of those that a join repeats, the first counts.
+/// The rows that a statement matches. If a join repeats a row, the first occurrence is used.
 fn matching(table: &Table, execution: &Execution, query: &Query) -> Result<Vec<Row>> {
     let key = table.id_column.map_or(0..table.columns.len(), |id| id..id + 1);
     let (mut seen, mut memory, mut rows) = (BTreeSet::new(), Memory::default(), Vec::new());

@@ -9,7 +9,7 @@ use vivarium_schema::{Abort, Code, Failure};
 use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, Value};
 use vivarium_storage::DocumentId;
 
-/// Records that are read back at once.
+/// The number of records that are read back in one batch.
 const READ_AT_ONCE: usize = 1_000;
 
 /// A table in a transaction.
@@ -39,7 +39,7 @@ impl Target<'_> {
         Ok(rows)
     }
 
-    /// Gives each row its cells. Returns the records that rules let the caller change, in the order of the rows.
+    /// Updates each row with its cells. Returns the records that rules let the caller change, in row order.
     pub fn update(&self, rows: &[Row], changes: &[Cells]) -> Result<Vec<DocumentId>> {
         let mut changes = changes.to_vec();
         for (row, cells) in rows.iter().zip(&mut changes) {
@@ -76,7 +76,7 @@ impl Target<'_> {
         Ok(rows)
     }
 
-    /// Refuses a null in a required column, by the column's name. `is_null` says that of a column that a row leaves out.
+    /// Rejects a null in a required column, naming the column. `is_null` tells whether an omitted column would be null.
     pub fn check_nulls(&self, cells: &Cells, is_null: impl Fn(&Filled) -> bool) -> Result<()> {
         for (column, cell) in self.table.columns.iter().zip(cells) {
             let is_required = match &column.start {
@@ -95,7 +95,7 @@ impl Target<'_> {
         Ok(())
     }
 
-    /// Refuses to make a key null while a foreign key shows it, which would become null too.
+    /// Refuses to set a key to null while a foreign key references it, because that would become null too.
     fn check_referrers(&self, row: &[Value], cells: &Cells) -> Result<()> {
         if !cells.iter().flatten().any(Value::is_null) {
             return Ok(());
@@ -134,7 +134,8 @@ impl Target<'_> {
         })
     }
 
-    /// Words a violation as PostgreSQL does, because clients read its messages. The database's own message is the detail.
+    /// Phrases a violation as PostgreSQL does, because clients parse its messages. The database's message is the
+    /// detail.
     fn violation(&self, failure: Failure) -> Error {
         let constraint =
             failure.extra.iter().find(|(name, _)| *name == "constraint").and_then(|(_, name)| name.as_str());

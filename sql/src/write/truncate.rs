@@ -1,4 +1,4 @@
-//! `TRUNCATE`: a `DELETE` of all rows of each table, those that refer to others first.
+//! `TRUNCATE`: a `DELETE` of all rows of each table, referencing tables first.
 
 use super::Memory;
 use super::target::Target;

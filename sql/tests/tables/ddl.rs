@@ -1,4 +1,5 @@
-//! DDL to SDL and back. Each case of `ddl.txt` has a title (`##`), the SDL before it (`<`), statements (`>`), and what they give.
+//! DDL to SDL and back. Each case of `ddl.txt` has a title (`##`), the initial SDL (`<`), statements (`>`), and
+//! results.
 
 use super::{assert_golden, declare, read};
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! Sequences of DDL in any order. A draft keeps its own index of names beside the text; here the two must never part.
+//! Sequences of DDL in any order. A draft keeps an index of names beside the text; the two must never diverge.
 
 use super::declare;
 use vivarium_schema::sdl;

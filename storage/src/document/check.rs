@@ -10,7 +10,7 @@ use rust_decimal::Decimal;
 type Checked<T> = std::result::Result<T, &'static str>;
 
 /// # Errors
-/// [`Error::Corrupt`] with what was found.
+/// [`Error::Corrupt`], describing the damage.
 pub(super) fn document(bytes: &[u8]) -> Result<()> {
     structure(bytes).map_err(|reason| Error::corrupt("document", reason))
 }

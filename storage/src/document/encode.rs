@@ -1,4 +1,4 @@
-//! Values to the bytes of a document.
+//! Encodes values as a document.
 //!
 //! A container is written in place and its table filled in after its values: nothing is copied twice.
 
@@ -6,10 +6,10 @@ use super::*;
 use crate::value::present;
 use rust_decimal::Decimal;
 
-/// One row of a table: the id of a field and where its value ends.
+/// The size of an offset table row: a field id and the end offset of its value.
 pub(super) const ROW_BYTES: usize = 5;
 
-/// Appends a table and the values behind it, and returns how many fields there are.
+/// Appends an offset table followed by the values, and returns the number of fields.
 pub(super) fn fields(record: &[(FieldId, Value)], depth: usize, out: &mut Vec<u8>) -> Result<u16> {
     assert!(record.is_sorted_by(|a, b| a.0 < b.0), "the fields of a record ascend");
     let count = present(record).count();
@@ -91,7 +91,7 @@ fn push_long(tag: u8, bytes: &[u8], out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-/// The narrowest of four widths: most integers are small.
+/// Uses the narrowest of four widths, since most integers are small.
 fn push_int(int: i64, out: &mut Vec<u8>) {
     if let Ok(int) = i8::try_from(int) {
         push_tagged(TAG_INT, &int.to_le_bytes(), out);
@@ -104,7 +104,7 @@ fn push_int(int: i64, out: &mut Vec<u8>) {
     }
 }
 
-/// Scale and sign, then as many words of the mantissa as it needs, of which it has three.
+/// Appends scale and sign, then only the needed words of the three-word mantissa.
 fn push_decimal(decimal: Decimal, out: &mut Vec<u8>) {
     let mantissa = decimal.mantissa();
     let scale = u8::try_from(decimal.scale()).expect("a scale is at most 28");
@@ -122,7 +122,7 @@ fn deeper(depth: usize) -> Result<usize> {
     Ok(depth + 1)
 }
 
-/// A length or an offset, which has 24 bits.
+/// Encodes a length or an offset in 24 bits.
 fn length(length: usize) -> Result<[u8; 3]> {
     match u32::try_from(length) {
         Ok(length) if (length as usize) < DOCUMENT_BYTES_MAX => {

@@ -1,7 +1,7 @@
-//! Documents: fields by id behind a table of offsets, so that one field is read without the others.
+//! Documents: fields by id, with an offset table so that one field can be read without decoding the others.
 //!
-//! `[format][0][count u16][schema u32][created u64] [id u16, end u24]* [value]* [crc32c u32]`, all
-//! little-endian. Bytes are checked once, when they are opened; reading trusts them after that.
+//! `[format][0][count u16][schema u32][created u64] [id u16, end u24]* [value]* [crc32c u32]`, all little-endian. Bytes
+//! are validated once, on opening; later reads trust them.
 
 mod check;
 mod encode;
@@ -15,10 +15,10 @@ use view::Table;
 
 pub use view::{ListRef, MapRef, RecordRef};
 
-/// The longest document. Offsets have 24 bits.
+/// The maximum document size. Offsets have 24 bits.
 pub const DOCUMENT_BYTES_MAX: usize = 16 << 20;
 
-/// The format that is written. Never reused.
+/// The current format number. Numbers are never reused.
 const FORMAT: u8 = 1;
 const HEADER_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 4;
@@ -40,10 +40,10 @@ const TAG_LIST: u8 = 0x0D;
 const TAG_RECORD: u8 = 0x0E;
 const TAG_MAP: u8 = 0x0F;
 
-/// The bit of a decimal's scale byte that says negative.
+/// The sign bit in a decimal's scale byte.
 const DECIMAL_NEGATIVE: u8 = 0x80;
 
-/// A document in its stored bytes. One that exists has been checked.
+/// A validated document in its stored encoding.
 #[derive(Clone, Copy, Debug)]
 pub struct Document<'a> {
     bytes: &'a [u8],
@@ -53,13 +53,13 @@ impl<'a> Document<'a> {
     /// Verifies the checksum and structure of stored bytes, so that later reads cannot fail.
     ///
     /// # Errors
-    /// [`crate::Error::Corrupt`] when they are not what was written.
+    /// [`crate::Error::Corrupt`] if the checksum or the structure is invalid.
     pub fn open(bytes: &'a [u8]) -> Result<Document<'a>> {
         check::document(bytes)?;
         Ok(Document { bytes })
     }
-    /// Looks at bytes that [`Document::open`] or [`DocumentBuilder::finish`] has already vouched for.
-    /// Reading from other bytes may panic.
+    /// Wraps bytes already validated by [`Document::open`] or produced by [`DocumentBuilder::finish`]. Reading from
+    /// other bytes may panic.
     #[inline]
     pub fn trusted(bytes: &'a [u8]) -> Document<'a> {
         Document { bytes }
@@ -77,7 +77,7 @@ impl<'a> Document<'a> {
     pub fn iter(&self) -> impl Iterator<Item = (FieldId, ValueRef<'a>)> + use<'a> {
         self.table().iter()
     }
-    /// The version at which it was created; `None` when that is the version of its own cell.
+    /// The version at which it was created; `None` if that equals its cell's version.
     pub fn created(&self) -> Option<Version> {
         let created = self.bytes[8..].first_chunk().expect("a checked document has a header");
         Some(Version(u64::from_le_bytes(*created))).filter(|created| created.0 != 0)
@@ -106,11 +106,11 @@ impl DocumentBuilder {
     pub fn new() -> DocumentBuilder {
         DocumentBuilder::default()
     }
-    /// A document with the fields of another, to change some of them.
+    /// Starts from the fields of an existing document.
     pub fn from_document(document: Document<'_>) -> DocumentBuilder {
         DocumentBuilder { fields: document.iter().map(|(field, value)| (field, value.to_value())).collect() }
     }
-    /// Sets a field, over an earlier value. Null removes it.
+    /// Sets a field, replacing any earlier value. Null removes it.
     pub fn set(&mut self, field: FieldId, value: Value) {
         let position = match self.fields.last() {
             Some((last, _)) if *last >= field => self.fields.binary_search_by_key(&field, |(id, _)| *id),

@@ -137,7 +137,7 @@ proptest! {
     }
 }
 
-/// Fields in an order that has nothing to do with their ids.
+/// Fields in an order unrelated to their ids.
 trait Shuffled: Strategy<Value = BTreeMap<u16, Value>> + Sized {
     fn prop_shuffle_pairs(self) -> impl Strategy<Value = Vec<(u16, Value)>> {
         self.prop_map(|fields| fields.into_iter().collect::<Vec<_>>()).prop_shuffle()
@@ -199,7 +199,7 @@ fn depth_is_bounded_on_both_sides() {
     let deepest = finish(nested(DEPTH_MAX)).unwrap();
     assert!(Document::open(&deepest).is_ok());
     assert_snapshot!(finish(nested(DEPTH_MAX + 1)).unwrap_err(), @"value is nested deeper than 64 levels");
-    // One list more around the deepest value, by hand.
+    // Wrap the deepest allowed value in one more list, by hand.
     let length = |bytes: usize| [bytes as u8, (bytes >> 8) as u8, (bytes >> 16) as u8];
     let end = deepest.len() - CHECKSUM_BYTES;
     let inner = &deepest[HEADER_BYTES + encode::ROW_BYTES..end];

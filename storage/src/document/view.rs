@@ -1,7 +1,7 @@
-//! Reading from the bytes of a document that has been checked: no copies, no allocation, no errors.
+//! Reads from a validated document without copies, allocation or errors.
 //!
-//! Strings are verified once more where they are read: this crate has no unsafe code, and the
-//! standard library's check takes a few nanoseconds for the strings that documents are made of.
+//! UTF-8 is validated again on each read: this crate has no unsafe code, and the standard library's check takes a few
+//! nanoseconds for typical strings.
 
 use super::encode::ROW_BYTES;
 use super::*;
@@ -15,7 +15,7 @@ const ROWS_NEAR: usize = 4;
 /// Why reading cannot fail.
 const CHECKED: &str = "a document is checked before it is read";
 
-/// Fields by id: rows of id and end, and the values behind them.
+/// Fields by id: rows of id and end offset, followed by the values.
 #[derive(Clone, Copy)]
 pub(super) struct Table<'a> {
     rows: &'a [[u8; ROW_BYTES]],
@@ -38,8 +38,8 @@ impl<'a> Table<'a> {
         (0..self.rows.len()).map(move |position| (self.id(position), self.value(position)))
     }
 
-    /// Ids ascend, so a field stands at most as far from the first row as its id from the first id:
-    /// exactly there while no field in between is absent, and a little before it when few are.
+    /// Ids ascend, so a field's row number is at most its id minus the first id: exactly that if no earlier field is
+    /// absent, and slightly less if few are.
     #[inline]
     fn position(&self, field: FieldId) -> Option<usize> {
         let last = self.rows.len().checked_sub(1)?;
@@ -78,7 +78,7 @@ pub(super) fn end(row: &[u8; ROW_BYTES]) -> usize {
     u32::from_le_bytes([row[2], row[3], row[4], 0]) as usize
 }
 
-/// A value that fills `bytes`.
+/// Decodes a value that spans all of `bytes`.
 #[inline]
 fn value(bytes: &[u8]) -> ValueRef<'_> {
     let (tag, body) = bytes.split_first().expect(CHECKED);
@@ -130,7 +130,7 @@ fn array<const N: usize>(bytes: &[u8]) -> [u8; N] {
     bytes.try_into().expect(CHECKED)
 }
 
-/// Takes a length off the front.
+/// Consumes a length from the front of `bytes`.
 #[inline]
 fn take_length(bytes: &mut &[u8]) -> usize {
     let (length, rest) = bytes.split_first_chunk::<3>().expect(CHECKED);
@@ -138,7 +138,7 @@ fn take_length(bytes: &mut &[u8]) -> usize {
     u32::from_le_bytes([length[0], length[1], length[2], 0]) as usize
 }
 
-/// Takes a length-prefixed value off the front.
+/// Consumes a length-prefixed value from the front of `bytes`.
 #[inline]
 fn take_length_prefixed<'a>(bytes: &mut &'a [u8]) -> &'a [u8] {
     let length = take_length(bytes);
@@ -168,11 +168,11 @@ pub struct MapRef<'a> {
 impl<'a> ListRef<'a> {
     pub(crate) const EMPTY: ListRef<'static> = ListRef { bytes: &[0, 0, 0] };
 
-    /// How many elements there are.
+    /// The number of elements.
     pub fn len(&self) -> usize {
         take_length(&mut { self.bytes })
     }
-    /// True when there is none.
+    /// True if there are no elements.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -1,7 +1,7 @@
 //! The newest cells of one space, in memory.
 //!
-//! A cell in here is the newest one of its key, or of a commit that is being published: it is right for every
-//! snapshot at or after its version. A reader may add one only while no later apply has begun.
+//! A cached cell is the newest of its key, or belongs to a commit that is being published, so it is valid for every
+//! snapshot at or after its version. A reader may add one only if no later apply has begun.
 
 use super::Cell;
 use super::fjall::Bytes;
@@ -14,9 +14,9 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Separate locks, so that readers on different cores rarely contend.
 const SHARDS: usize = 16;
-/// What an entry costs beside its key and its value.
+/// The overhead of an entry beyond its key and value.
 const ENTRY_BYTES: usize = 120;
-/// A guess at what a cell takes, to size the tables of the cache.
+/// The estimated size of a cell, used to size the cache's hash tables.
 const CELL_BYTES: u64 = 512;
 
 type Shard = unsync::Cache<CachedKey, Cell, CellWeighter, KeyHash>;
@@ -63,7 +63,7 @@ pub(super) struct CellCache {
     misses: AtomicU64,
 }
 
-/// The same in every process, unlike the standard one. Keys are short: no state to set up, one pass.
+/// Deterministic across processes, unlike the standard hasher. Single-pass and without setup, since keys are short.
 type KeyHash = BuildHasherDefault<KeyHasher>;
 
 #[derive(Default)]
@@ -132,7 +132,7 @@ impl CellCache {
         }
         owned
     }
-    /// Begins apply number `apply`: from now on readers of earlier snapshots add nothing.
+    /// Begins apply number `apply`. Readers of earlier snapshots can no longer add cells.
     pub fn begin(&self, apply: u64) {
         self.applying.store(apply, Ordering::SeqCst);
     }

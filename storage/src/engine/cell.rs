@@ -1,4 +1,4 @@
-//! The bytes of cells and of history rows.
+//! The encoding of cells and history rows.
 //!
 //! Newest: `key -> [version][value]`. History: `escaped key, 0x00 0x00, [end version] -> [start version][value]`, a
 //! row for the versions from start up to, not including, end. History keys sort as (key, end) do.
@@ -16,19 +16,19 @@ const VERSION: usize = 8;
 pub struct Cell {
     /// The commit that wrote it.
     pub version: Version,
-    /// What was written. Shares memory with the store: cheap to clone.
+    /// The value. Shares memory with the store, so it is cheap to clone.
     pub value: Bytes,
 }
 
 impl Cell {
-    /// A cell whose value lies inside its encoded row, so that the cache and the memtable share one copy.
+    /// A cell whose value is a slice of its encoded row, so that the cache and the memtable share one copy.
     pub(super) fn for_write(version: Version, value: &[u8]) -> Cell {
         Cell { version, value: Bytes::with_prefix(&version.0.to_be_bytes(), value) }
     }
-    /// Reads a row of a table.
+    /// Decodes a table row.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] when it is shorter than its version.
+    /// [`Error::Corrupt`] if the row is too short to hold a version.
     pub(super) fn decode(row: &Bytes) -> Result<Cell> {
         let version = row.first_chunk::<VERSION>().ok_or_else(|| corrupt("cell", "shorter than its version"))?;
         Ok(Cell { version: Version(u64::from_be_bytes(*version)), value: row.skip(VERSION) })
@@ -37,9 +37,9 @@ impl Cell {
 
 /// The key of the history row that ended at `end`.
 ///
-/// A zero byte is written as 0x00 0xFF and the key is closed by 0x00 0x00. Where one key is a prefix of another, the
-/// shorter goes on with 0x00 0x00 and the longer with 0x00 0xFF or a greater byte: so keys keep their order, whatever
-/// their lengths, and all rows of one key stand together, in the order of their ends.
+/// A zero byte is escaped as 0x00 0xFF, and the key is terminated by 0x00 0x00. If one key is a prefix of another, the
+/// shorter continues with 0x00 0x00 and the longer with 0x00 0xFF or a greater byte. Keys therefore keep their order
+/// regardless of length, and all rows of one key are adjacent, sorted by end version.
 pub(super) fn history_key(key: &[u8], end: Version) -> Vec<u8> {
     let mut out = Vec::with_capacity(2 * key.len() + 2 + VERSION);
     escape(key, &mut out);
@@ -96,8 +96,8 @@ pub(super) fn split_past_key(row: &[u8]) -> Result<(Space, Vec<u8>, Version)> {
     split_history_key(&row[1..]).map(|(key, end)| (space, key, end))
 }
 
-/// The history rows of all keys of a range. No row of a key outside lies between, because the escaped start and end,
-/// not closed, sort before every row of their own key and after every row of a smaller one.
+/// The bounds of the history rows of a key range. They exclude all other keys, because an escaped but unterminated
+/// bound sorts before every row of its own key and after every row of a smaller one.
 pub(super) fn history_range(range: &KeyRange) -> (Vec<u8>, Vec<u8>) {
     let (mut start, mut end) = (Vec::new(), Vec::new());
     escape(&range.start, &mut start);

@@ -40,14 +40,14 @@ pub struct Change {
 pub struct CommitChanges {
     /// The commit.
     pub version: Version,
-    /// In the order of the commit's writes, which a transaction sorts by id.
+    /// In write order; a transaction sorts its writes by id.
     pub changes: Vec<Change>,
 }
 
 /// Consecutive commits of a collection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangePage {
-    /// Whole commits, oldest first.
+    /// Complete commits, oldest first.
     pub commits: Vec<CommitChanges>,
     /// The version up to which the page is complete; the next page begins after it.
     pub through: Version,
@@ -96,7 +96,7 @@ impl Snapshot {
             return Ok(found);
         }
         let commit = |version, kind| CommitChanges { version, changes: vec![Change { id, kind }] };
-        // The start of the cell that was seen last. It was an update if the cell before it ends there.
+        // The start version of the last cell seen. It was an update if the preceding cell ends at that version.
         let mut start = self.get(Space::Document, key, through)?.map(|cell| cell.version);
         for row in self.ended_between(Space::Document, key, oldest, through).rev().take(limit) {
             let (row_key, row) = row?;
@@ -120,7 +120,7 @@ impl Snapshot {
 pub(super) struct ChangeRows(Vec<(RowKey, Vec<u8>)>);
 
 impl ChangeRows {
-    /// Notes a write in [`Space::Document`]. Keys of another length than a document's are ignored.
+    /// Records a write in [`Space::Document`]. Keys that do not have a document key's length are ignored.
     pub fn record(&mut self, key: &[u8], old: Option<&Cell>, new: Option<&Cell>) {
         let Some((collection, id)) = key.split_at_checked(8).filter(|(_, id)| id.len() == 16) else { return };
         let kind = match (old, new) {
@@ -143,7 +143,7 @@ impl ChangeRows {
     }
 }
 
-/// The collection whose change rows have this key, if any has.
+/// The collection of a change row key; `None` for other keys.
 pub(super) fn change_row_collection(space: Space, key: &[u8]) -> Option<CollectionId> {
     match (space, key.as_chunks()) {
         (Space::Index, ([_, [0, 0, 0, 0], collection], [])) => Some(CollectionId(u32::from_be_bytes(*collection))),

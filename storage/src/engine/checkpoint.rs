@@ -1,7 +1,7 @@
-//! A store as a stream of chunks: what a Raft snapshot sends and what a backup keeps.
+//! A store as a stream of chunks, the format of Raft snapshots and backups.
 //!
-//! A stream restores to exactly the cells and the history that the snapshot saw, or not at all: every chunk carries a
-//! checksum chained to the one before, and the last says how many rows there were.
+//! A stream restores exactly the cells and history of its snapshot, or fails: every chunk has a checksum chained to the
+//! previous one, and the last chunk holds the row count.
 
 use super::cell::{history_end, split_past_key};
 use super::chunks::{Chunk, Chunks, HEADER, KIND_BEGIN, KIND_END, KIND_ROWS, Row, TableRows, chunk_crc};
@@ -19,13 +19,13 @@ use std::sync::Arc;
 
 /// Bytes of rows after which a chunk is closed.
 const CHUNK_BYTES: usize = 256 << 10;
-/// Bytes of rows that are written to a table at once: they are in memory until then.
+/// Bytes of rows that are buffered in memory before they are written to a table.
 const WRITE_BYTES: usize = 8 << 20;
 
-/// The chunks of a snapshot, in order. Joined they are a file; [`Store::restore`] takes them one by one.
+/// The chunks of a snapshot, in order. Concatenated, they form a file; [`Store::restore`] consumes them one by one.
 pub struct Export {
     snapshot: Arc<Snapshot>,
-    /// The oldest version that can be read of what is exported.
+    /// The oldest readable version of the export.
     watermark: Version,
     next: Next,
     rows: Option<Rows>,
@@ -50,7 +50,7 @@ enum Next {
 }
 
 impl Snapshot {
-    /// The shards that this snapshot holds, with the history that may still be read, as chunks.
+    /// Exports this snapshot's shards and their readable history as chunks.
     pub fn export(self: Arc<Snapshot>) -> Export {
         Export {
             watermark: self.watermark(),
@@ -71,7 +71,7 @@ impl Snapshot {
         let watermark = self.watermark().max(self.version());
         Export { watermark, ..self.export() }
     }
-    /// True if a read can reach this row of a history table, in a store with that watermark.
+    /// True if this history row is readable in a store with the given watermark.
     pub(super) fn needs_history(&self, table: Table, row_key: &[u8], watermark: Version) -> Result<bool> {
         if table != Table::Past {
             return Ok(history_end(row_key).is_none_or(|end| end > watermark));
@@ -102,23 +102,23 @@ impl Export {
         assert!(self.watermark >= self.snapshot.version(), "a filtered export has no history");
         Export { filter: Some(Box::new(keep)), ..self }
     }
-    /// Leaves out all shards but `wanted`. The restored store holds those of them that the snapshot holds.
+    /// Restricts the export to the `wanted` shards. The restored store holds those of them that the snapshot holds.
     ///
     /// # Panics
-    /// If a chunk was taken already.
+    /// If a chunk was already produced.
     pub fn only_shards(self, wanted: ShardSet) -> Export {
         assert!(self.number == 0, "the shards are chosen before the export begins");
         let shards = self.shards & wanted;
         Export { shards, has_named_shards: shards == ShardSet::ALL, ..self }
     }
-    /// True when the last chunk was given out.
+    /// True once the last chunk has been returned.
     pub fn is_over(&self) -> bool {
         matches!(self.next, Next::Nothing)
     }
     /// Makes it an export of all shards, whose rows the caller supplies, and returns its snapshot.
     ///
     /// # Panics
-    /// If a chunk was taken already, or the export includes recent history.
+    /// If a chunk was already produced, or the export includes recent history.
     pub(super) fn claim_all_shards(&mut self) -> Arc<Snapshot> {
         assert!(self.number == 0 && self.watermark >= self.snapshot.version(), "it is new, and has no history");
         (self.shards, self.has_named_shards) = (ShardSet::ALL, true);
@@ -134,7 +134,7 @@ impl Export {
             (self.rows, self.next) = (None, if nth + 1 < Table::ALL.len() { Next::Table(nth + 1) } else { Next::End });
         }
     }
-    /// The chunk with those of `rows` that it includes, if there are any.
+    /// Builds a chunk of those `rows` that the export includes; `None` if there are none.
     pub(super) fn chunk_of(&mut self, table: Table, rows: &[(Vec<u8>, Vec<u8>)]) -> Result<Option<Vec<u8>>> {
         let mut body = vec![table.tag()];
         for (key, value) in rows {
@@ -152,7 +152,7 @@ impl Export {
         }
         Ok(None)
     }
-    /// Makes the next chunk, or moves on to the next table.
+    /// Builds the next chunk, or advances to the next table.
     pub(super) fn step(&mut self) -> Result<Option<Vec<u8>>> {
         match self.next {
             Next::Begin => {
@@ -181,7 +181,7 @@ impl Export {
             Next::Nothing => Ok(None),
         }
     }
-    /// The table's tag and as many of its next rows as a chunk takes.
+    /// The table's tag and as many of its next rows as fit into a chunk.
     fn rows(&mut self, table: Table) -> Result<Vec<u8>> {
         let snapshot = &self.snapshot;
         let mut rows = self.rows.take().unwrap_or_else(|| snapshot.engine.tables.all(&snapshot.view, table));
@@ -189,7 +189,7 @@ impl Export {
         let enough = if buggify("buggify: a chunk of a checkpoint is tiny") { body.len() + 1 } else { CHUNK_BYTES };
         while body.len() < enough {
             let row = rows.next().transpose()?;
-            // The row belongs in `meta`, which is the first table, at its place in the order of keys.
+            // The row belongs in `meta`, the first table, in key order.
             if !self.has_named_shards && row.as_ref().is_none_or(|(key, _)| **key >= *KEY_HOLDINGS) {
                 self.has_named_shards = true;
                 self.push_row(&mut body, KEY_HOLDINGS, &Holdings::only(self.shards).encode());
@@ -216,7 +216,7 @@ impl Export {
         body.extend_from_slice(value);
         self.count += 1;
     }
-    /// Expired history is left out whether or not it was compacted, so that the stream depends on the log alone.
+    /// Expired history is omitted whether or not it was compacted, so that the stream depends only on the log.
     fn includes(&self, table: Table, key: &[u8], value: &[u8]) -> Result<bool> {
         let keeps = |space, key: &[u8]| self.filter.as_ref().is_none_or(|keep| keep(space, key));
         Ok(match Space::of_newest(table) {
@@ -263,11 +263,11 @@ pub struct Restore {
 }
 
 impl Store {
-    /// Makes a store in `dir`, which must not exist, from the chunks of [`Snapshot::export`]. Whatever fails,
-    /// `dir` does not exist afterwards, or holds all.
+    /// Creates a store in `dir`, which must not exist, from the chunks of [`Snapshot::export`]. After any failure,
+    /// `dir` is either absent or complete.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] for a chunk that is damaged, missing or out of order; whatever `chunks` yields; [`Error::Io`].
+    /// [`Error::Corrupt`] for a chunk that is damaged, missing or out of order; errors from `chunks`; [`Error::Io`].
     pub fn restore(
         dir: &Path,
         options: StoreOptions,
@@ -280,7 +280,7 @@ impl Store {
         restore.finish()?;
         Store::open(dir, options)
     }
-    /// Begins to make a store in `dir`, which must not exist, from chunks that come one by one.
+    /// Starts an incremental restore into `dir`, which must not exist.
     ///
     /// # Errors
     /// [`Error::Foreign`] when `dir` exists; [`Error::Io`].
@@ -302,7 +302,7 @@ impl Store {
 }
 
 impl Restore {
-    /// The number of the chunk that comes next.
+    /// The number of the next expected chunk.
     pub fn next_number(&self) -> u32 {
         self.chunks.next_number()
     }
@@ -310,20 +310,20 @@ impl Restore {
     pub fn position(&self) -> Option<Position> {
         self.chunks.position()
     }
-    /// True when the last chunk is there.
+    /// True once the last chunk has been added.
     pub fn is_complete(&self) -> bool {
         self.chunks.is_complete()
     }
     /// Adds the next chunk.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] for a chunk that is damaged or not the next one: nothing has changed, and the right one may
-    /// follow. All others are final.
+    /// [`Error::Corrupt`] for a damaged or out-of-order chunk: nothing has changed, and the caller may retry with the
+    /// correct one. All other errors are final.
     pub fn take(&mut self, chunk: &[u8]) -> Result<()> {
         match self.chunks.take(chunk)? {
             Chunk::Begin { watermark, .. } => self.watermark = watermark,
             Chunk::Rows(TableRows { table, mut rows }) => {
-                // A planted bug: half of a range of keys is forgotten.
+                // A planted bug: half of a key range is dropped.
                 if mutant("raft-05") && table != Table::Meta {
                     rows.truncate(rows.len() / 2);
                 }
@@ -341,7 +341,7 @@ impl Restore {
         }
         Ok(())
     }
-    /// Makes the store durable and moves it into place. Returns where in the log it is.
+    /// Syncs the store and moves it into place. Returns its log position.
     ///
     /// # Errors
     /// [`Error::Corrupt`] when chunks are missing at the end; [`Error::Io`].
@@ -405,7 +405,7 @@ mod tests {
             let store = open(dir.path());
             applied(&store, seed, 60);
             let chunks = export(&store);
-            // Whether history has been dropped by a compaction does not show.
+            // The export does not depend on whether compaction has dropped history.
             store.persist().unwrap();
             store.maintain().unwrap();
             assert_eq!(export(&store), chunks);
@@ -434,7 +434,7 @@ mod tests {
         let (_dir, copy) = restore(&newest);
         let copy = copy.unwrap();
         assert_eq!((copy.position(), copy.snapshot().watermark()), (store.position(), store.position().version));
-        // Cells of the last version, behind the line of position and watermark.
+        // The cells of the last version, after the line with position and watermark.
         let last = |store: &Store| -> Vec<String> {
             let begins = format!("{} ", store.position().version.0);
             all(store).into_iter().skip(1).filter(|row| row.starts_with(&begins)).collect()

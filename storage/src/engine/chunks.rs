@@ -8,7 +8,7 @@ use super::{Position, Space};
 use crate::{Error, Result, Version};
 use std::path::{Path, PathBuf};
 
-/// The longest chunk that is read: one row may exceed the usual length by the longest document.
+/// The maximum accepted chunk size: the last row may exceed the usual size by one maximum-size document.
 const CHUNK_BYTES_MAX: usize = 32 << 20;
 /// `[bytes u32][crc32c u32][number u32][kind u8]`
 pub(super) const HEADER: usize = 13;
@@ -20,9 +20,9 @@ const VERSION: usize = 8;
 
 pub(super) type Row = (Vec<u8>, Vec<u8>);
 
-/// The chunks of an [`super::Export`], checked one after the other.
+/// Validates the chunks of an [`super::Export`] in sequence.
 pub struct Chunks {
-    /// Where they come from, for errors.
+    /// The source path, for error messages.
     place: PathBuf,
     number: u32,
     chain: u32,
@@ -34,7 +34,7 @@ pub struct Chunks {
 
 /// A decoded chunk.
 pub enum Chunk {
-    /// The first one.
+    /// The first chunk.
     Begin {
         /// The stream's log position.
         position: Position,
@@ -43,7 +43,7 @@ pub enum Chunk {
     },
     /// Rows of one table.
     Rows(TableRows),
-    /// The last one: nothing is missing.
+    /// The last chunk: the stream is complete.
     End,
 }
 
@@ -65,11 +65,11 @@ impl TableRows {
 }
 
 impl Chunks {
-    /// Before the first chunk. `place` is named when one is damaged.
+    /// A decoder at the start of a stream. Errors name `place`.
     pub fn new(place: &Path) -> Chunks {
         Chunks { place: place.into(), number: 0, chain: 0, count: 0, position: None, ended: false, last_key: None }
     }
-    /// The number of the chunk that comes next.
+    /// The number of the next expected chunk.
     pub fn next_number(&self) -> u32 {
         self.number
     }
@@ -77,15 +77,15 @@ impl Chunks {
     pub fn position(&self) -> Option<Position> {
         self.position
     }
-    /// True when the last chunk is there.
+    /// True once the last chunk has been accepted.
     pub fn is_complete(&self) -> bool {
         self.ended
     }
-    /// Takes the next chunk.
+    /// Validates and decodes the next chunk.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] for a chunk that is damaged or not the next one: nothing has changed, and the right one may
-    /// follow. [`Error::Foreign`] for a stream of another release.
+    /// [`Error::Corrupt`] for a damaged or out-of-order chunk: nothing has changed, and the caller may retry with the
+    /// correct one. [`Error::Foreign`] for a stream of another release.
     pub fn take(&mut self, chunk: &[u8]) -> Result<Chunk> {
         let taken = self.check(chunk)?;
         match &taken {
@@ -164,7 +164,7 @@ pub(super) fn chunk_crc(previous: u32, chunk: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c_append(previous, &chunk[..4]), &chunk[8..])
 }
 
-/// The first row's key and value, and what follows it.
+/// The first row's key and value, and the remaining bytes.
 fn split_row(rows: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
     let header = rows.get(..6)?;
     let key_bytes = u16::from_le_bytes([header[0], header[1]]) as usize;

@@ -9,10 +9,10 @@ use crate::{CollectionId, DatabaseId, key};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// What the keys of a collection's documents begin with.
+/// The key prefix of a collection's documents.
 type Prefix = [u8; 8];
 
-/// By how much each collection has grown since the store was opened: as of one snapshot, ascending by prefix.
+/// The change in each collection's count between opening the store and one snapshot, sorted by prefix.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CountDeltas(Arc<Vec<(Prefix, i64)>>);
 
@@ -24,7 +24,7 @@ impl CountDeltas {
     /// Accounts for one document write. Keys too short for a document are ignored.
     pub fn record(&mut self, key: &[u8], was_there: bool, is_there: bool) {
         let Some(prefix) = key.first_chunk::<8>().filter(|_| was_there != is_there) else { return };
-        // A planted bug: what is removed still counts.
+        // A planted bug: deleted documents are still counted.
         if was_there && mutant("count-01") {
             return;
         }
@@ -42,7 +42,7 @@ impl CountDeltas {
 }
 
 impl Snapshot {
-    /// A collection's document count at this snapshot, if known. A store that lacks shards knows none.
+    /// A collection's document count at this snapshot, if known. Always `None` in a store that lacks shards.
     pub fn known_count(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
         if !self.holdings.is_complete() {
             return None;

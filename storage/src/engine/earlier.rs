@@ -10,7 +10,7 @@ use crate::runtime::sometimes;
 use crate::{KeyRange, Result, Version, key};
 use std::iter::Peekable;
 
-/// History rows of one key after which seeking is cheaper than reading on.
+/// The number of history rows of one key after which seeking is cheaper than iterating.
 const RUN_MAX: usize = 32;
 
 /// A key that a scan passes, with its cell if this row is the visible one.
@@ -56,7 +56,7 @@ impl<'a> HistoryRows<'a> {
         Ok((self.run.key.clone(), cell))
     }
 
-    /// Seeks past a key with a long history. Returns the only row of it that may be visible, unless that was passed.
+    /// Seeks past a key with a long history. Returns its only possibly visible row, unless the scan is already past it.
     fn skip_run(&mut self, key: &[u8]) -> Result<Option<Bytes>> {
         sometimes("a scan seeks past a long history");
         match self.rows.reverse {

@@ -20,13 +20,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 const ROTATIONS_MAX: u64 = 900;
 /// Bounds the journal replay at startup to about a second.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
-/// Files that fjall wants to keep open at least.
+/// The minimum number of open files that fjall requires.
 const FILES_MIN: usize = 10;
-/// Memtables' worth of history that may gather before it is worth sweeping.
+/// How much history, in memtables, accumulates before a sweep is worthwhile.
 const SWEEP_MEMTABLES_MIN: u64 = 8;
-/// How far the watermark may move before a history table is swept, whatever its size: one day.
+/// How far the watermark may move before a history table is swept, regardless of its size: one day.
 const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
-/// Runs in the first level after which everything is merged, when there are no workers.
+/// The number of first-level runs that triggers a full merge when there are no workers.
 const RUNS_MAX: usize = 4;
 
 /// Bytes that share memory with the store's own buffers.
@@ -184,7 +184,7 @@ pub(super) struct View(fjall::Snapshot);
 /// Writes that become visible together.
 pub(super) struct Batch(OwnedWriteBatch);
 
-/// Rows of a range, from both ends.
+/// A double-ended iterator over the rows of a range.
 pub(super) struct Rows {
     rows: fjall::Iter,
     corruption: CorruptionFlag,
@@ -254,7 +254,7 @@ impl Tables {
     }
     pub fn get(&self, view: &View, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
         let found = view.0.get(self.keyspace(table), key);
-        // A planted bug: a row that cannot be read is taken for absent.
+        // A planted bug: an unreadable row is treated as absent.
         if found.is_err() && mutant("disk-09") {
             return Ok(None);
         }
@@ -334,16 +334,16 @@ impl Tables {
         }
         Ok(())
     }
-    /// Flushes and compacts what is due, on the caller's thread. Only for tables without workers.
+    /// Runs due flushes and compactions on the caller's thread. Only for tables without workers.
     pub fn maintain(&self) -> Result<()> {
         if self.options.workers > 0 {
             return Ok(());
         }
         for keyspace in &self.keyspaces {
             let full = keyspace.tree.active_memtable().size() >= self.options.memtable_bytes;
-            // Every rotation queues a message that no worker takes; the queue blocks when it is full.
+            // Every rotation queues a message that no worker consumes; the queue blocks when it is full.
             if full && self.rotations.fetch_add(1, Ordering::Relaxed) < ROTATIONS_MAX {
-                // A table must never hold what the journal may lose.
+                // Sync first: a table must never hold writes that the journal may lose.
                 self.persist()?;
                 keyspace.rotate_memtable().map_err(|error| self.translate(error))?;
             }
@@ -360,7 +360,8 @@ impl Tables {
         }
         self.sweep()
     }
-    /// Adds rows whose keys ascend, all greater than those before. They become visible, and durable, all at once.
+    /// Ingests rows with ascending keys, all greater than the existing ones. They become visible and durable
+    /// atomically.
     pub fn fill(&self, table: Table, rows: &mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>) -> Result<()> {
         let translate = |error| self.translate(error);
         let mut ingestion = self.keyspace(table).start_ingestion().map_err(translate)?;
@@ -385,7 +386,7 @@ impl Rows {
         let (key, value) = guard.into_inner().map_err(|error| self.translate(error))?;
         Ok((key.into(), value.into()))
     }
-    /// The key of the next row. Its value is not touched.
+    /// The key of the next row, without reading its value.
     pub fn next_key(&mut self) -> Option<Result<Bytes>> {
         let key = self.rows.next()?.key();
         Some(key.map(Bytes::from).map_err(|error| self.translate(error)))
@@ -412,8 +413,8 @@ impl DoubleEndedIterator for Rows {
     }
 }
 
-/// Drops history rows that ended at or before a version. Each key ends with that version, so an older value that
-/// dropping it uncovers has expired too.
+/// Drops history rows that ended at or before a version. Each key ends with that version, so any older value uncovered
+/// by dropping a row has also expired.
 struct ExpiredHistory {
     table: Table,
     droppable: Arc<Mutex<Droppable>>,
@@ -459,11 +460,12 @@ impl CompactionFilter for ExpiredHistoryFilter {
 }
 
 fn keyspace_options(table: Table, options: &TableOptions) -> KeyspaceCreateOptions {
-    // Memtables are rotated at the size that is set; where an earlier release opens the folder, this bounds them.
+    // This release rotates memtables itself, at the configured size. This limit bounds them if an earlier release opens
+    // the folder.
     let memtable_bytes = if options.workers == 0 { u64::MAX } else { options.memtable_bytes.max(JOURNAL_BYTES_MAX) };
     let keyspace = KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes);
     match table {
-        // Read by exact key more than by range: a hash index within blocks spares the binary search.
+        // Mostly point reads: a hash index within blocks avoids the binary search.
         Table::Document | Table::KeyValue | Table::Meta => {
             keyspace.data_block_hash_ratio_policy(HashRatioPolicy::all(0.75))
         }

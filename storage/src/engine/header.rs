@@ -55,7 +55,7 @@ impl Header {
             Some(row) => decode_version(&row).ok_or_else(|| corrupt(dir, "watermark"))?,
             None => Version::default(),
         };
-        // A release without change rows advances the position and leaves the coverage behind.
+        // A release without change rows advances the position and does not update the coverage.
         let newest = position.version.0.to_be_bytes();
         let covered = row(KEY_CHANGE_COVERAGE)?.and_then(|row| decode_version(row.strip_suffix(&newest)?));
         Ok(Header { format, position, watermark, changes_since: covered.unwrap_or(position.version) })

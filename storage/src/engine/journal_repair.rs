@@ -10,23 +10,23 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
-/// Bytes that are read at once. Preallocated space behind the last batch is all zeros: one such chunk ends it.
+/// The read size. Preallocated space after the last batch is zero-filled, so an all-zero chunk ends the journal.
 const CHUNK: usize = 1 << 20;
 const TRAILER: &[u8; 4] = b"FJL\x03";
 
-/// What the journals hold.
+/// The result of repairing the journals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Journal {
     /// The sequence number of the last intact batch.
     pub last_sequence: Option<u64>,
-    /// Bytes that were cut off the newest journal.
+    /// Bytes truncated from the newest journal.
     pub cut_bytes: u64,
 }
 
 /// Truncates the newest journal in `dir` after its longest intact prefix of batches, and rewrites that prefix.
 ///
 /// # Errors
-/// [`Error::Corrupt`] when an older journal, which was synced whole, is damaged.
+/// [`Error::Corrupt`] if an older, fully synced journal is damaged.
 pub(super) fn repair(dir: &Path) -> Result<Journal> {
     let journals = journals(dir)?;
     let mut report = Journal::default();
@@ -69,9 +69,9 @@ fn journals(dir: &Path) -> Result<Vec<PathBuf>> {
 }
 
 struct JournalScan {
-    /// Where the last whole batch ends.
+    /// The end of the last complete batch.
     end: usize,
-    /// Where the last byte that is not zero ends, or `end`.
+    /// The end of the last nonzero byte, or `end`.
     data_end: usize,
     last_sequence: Option<u64>,
 }
@@ -90,7 +90,7 @@ fn scan(bytes: &[u8]) -> JournalScan {
     JournalScan { end, data_end, last_sequence }
 }
 
-/// A journal up to its first chunk of nothing but zeros.
+/// Reads a journal up to its first all-zero chunk.
 fn read_data(path: &Path) -> Result<Vec<u8>> {
     let mut file = File::open(path).map_err(io("open", path))?;
     let mut bytes = Vec::new();
@@ -107,8 +107,8 @@ fn read_data(path: &Path) -> Result<Vec<u8>> {
     }
 }
 
-/// Writes the whole batches of a journal to a new file in its place. After a failed fsync the page cache shows bytes
-/// that the disk never got, and that no later fsync writes; a process that starts again would build upon them.
+/// Replaces a journal with a new file of its complete batches. After a failed fsync, the page cache holds bytes that
+/// never reached the disk and that no later fsync writes; a restarted process would otherwise rely on them.
 fn rewrite(path: &Path, bytes: &[u8], found: &JournalScan) -> Result<()> {
     let len = path.metadata().map_err(io("read", path))?.len();
     let fresh = path.with_extension("new");
@@ -122,8 +122,8 @@ fn rewrite(path: &Path, bytes: &[u8], found: &JournalScan) -> Result<()> {
     sync_parent(path)
 }
 
-/// The end and the number of the batch at an offset, if it is whole:
-/// `[1][items u32][sequence u64] ([2]... | [4][keyspace u64])* [3][xxh3 u64]["FJL" 3]`.
+/// The end offset and sequence number of the batch at `start`, if it is complete: `[1][items u32][sequence u64] ([2]...
+/// | [4][keyspace u64])* [3][xxh3 u64]["FJL" 3]`.
 fn batch(bytes: &[u8], start: usize) -> Option<(usize, u64)> {
     let header = bytes.get(start..start + 13)?;
     if header[0] != 1 {
@@ -207,7 +207,7 @@ mod tests {
             let mut bytes = [first.clone(), second[..torn].to_vec()].concat();
             bytes.resize(4096, 0);
             let (report, lengths) = run(&[("0.jnl", bytes)]);
-            // A batch ends with a byte that is not zero, so that no torn one is whole.
+            // A batch ends with a nonzero byte, so a torn one never looks complete.
             assert_eq!(report.unwrap().last_sequence, Some(1), "torn at {torn}");
             assert_eq!(lengths, [first.len() as u64]);
         }
@@ -245,7 +245,7 @@ mod tests {
         for bit in 0..batch.len() * 8 {
             let mut damaged = batch.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            // fjall's checksum leaves the number of the batch out.
+            // fjall's checksum does not cover the sequence number.
             if !(5..13).contains(&(bit / 8)) {
                 assert_eq!(super::batch(&damaged, 0), None, "bit {bit}");
             }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// A table's trailer: magic, format, checksum type, checksum, offset and length of the table of contents.
 const TABLE_TRAILER_BYTES: u64 = 38;
 const TABLE_MAGIC: &[u8; 4] = b"SFA!";
-/// Magic and number of sections, with which its contents begin.
+/// The header of the table of contents: magic and section count.
 const CONTENTS_HEADER_BYTES: u64 = 8;
 /// A section's offset, length and name length.
 const SECTION_BYTES_MIN: u64 = 18;
@@ -21,7 +21,7 @@ const LISTED_BYTES: usize = 33;
 /// without them.
 ///
 /// # Errors
-/// Those of reading folders and of fsync.
+/// I/O errors from listing or syncing folders.
 pub(super) fn sync_folders(dir: &Path) -> Result<Vec<PathBuf>> {
     if !dir.exists() {
         return Ok(Vec::new());
@@ -60,7 +60,7 @@ fn keyspaces(dir: &Path) -> Result<Vec<PathBuf>> {
 /// [`Error::Corrupt`].
 pub(super) fn check(keyspaces: &[PathBuf]) -> Result<()> {
     for keyspace in keyspaces {
-        // A keyspace without one was never finished; fjall makes it anew.
+        // A keyspace without `current` was never finished; fjall recreates it.
         if keyspace.join("current").exists() {
             check_tables(keyspace, &listed(keyspace)?)?;
         }

@@ -1,4 +1,4 @@
-//! The store: the newest version of every cell and the earlier ones that are still kept.
+//! The store: the newest version of every cell, and the retained earlier versions.
 //!
 //! Invariant: the store is at one exact [`Position`] of the log; a snapshot sees all of it and nothing later.
 
@@ -46,12 +46,12 @@ pub use snapshot::{ScanRows, Snapshot};
 pub use store::Store;
 pub use verify::{TableVerification, Verification};
 
-/// Where keys of [`Space::Meta`] begin; what sorts before is the store's own.
+/// The first caller key of [`Space::Meta`]; lower keys are internal to the store.
 const META_INTERNAL_END: &[u8] = &[1];
-/// What the key of a catalog begins with.
+/// The first byte of a catalog key.
 const CATALOG: u8 = 1;
 
-/// What a key belongs to. Newest versions live in one keyspace, earlier ones in another beside it.
+/// A key space. Its newest versions are in one fjall keyspace, and its history in another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Space {
     /// Catalog, sequences, idempotency outcomes: `meta`. No history.
@@ -115,7 +115,7 @@ pub struct Mutation {
 /// One log entry as the store applies it.
 #[derive(Clone, Debug)]
 pub struct Apply<'a> {
-    /// Where the entry stands. `version` repeats the earlier one when the entry wrote nothing.
+    /// The entry's position. `version` repeats the previous one if the entry wrote nothing.
     pub position: Position,
     /// Its writes; each key at most once.
     pub mutations: &'a [Mutation],
@@ -130,7 +130,7 @@ pub struct StoreOptions {
     pub cache_bytes: u64,
     /// Bytes a memtable may hold before it is flushed.
     pub memtable_bytes: u64,
-    /// Files of tables that stay open between reads.
+    /// The maximum number of table files kept open between reads.
     pub files_max: usize,
 }
 
@@ -147,7 +147,7 @@ pub struct Usage {
     pub disk_bytes: u64,
     /// The part of `disk_bytes` in fjall's journals, which opening the store replays.
     pub journal_bytes: u64,
-    /// Documents kept, approximately.
+    /// The approximate number of stored documents.
     pub documents: u64,
     /// Documents, index entries and pairs that commits have written or deleted here since opening.
     pub written_rows: u64,
@@ -157,14 +157,14 @@ pub struct Usage {
     pub cache_misses: u64,
 }
 
-/// Which way a scan runs, and how far.
+/// The range, direction and limit of a scan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scan {
-    /// The keys to look at.
+    /// The keys to scan.
     pub range: KeyRange,
-    /// From the end backwards.
+    /// Scan in descending key order.
     pub reverse: bool,
-    /// The most rows to return.
+    /// The maximum number of rows to return.
     pub limit: usize,
 }
 

@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub(super) struct PendingWrites<'a> {
     before: &'a Snapshot,
     change_rows: ChangeRows,
-    /// The last write of each key. A batch takes a key only once.
+    /// The last write of each key. A batch may contain each key only once.
     pub newest: BTreeMap<(Space, &'a [u8]), Option<Cell>>,
     pub batch: Batch,
     pub count_deltas: CountDeltas,
@@ -117,7 +117,7 @@ impl<'a> PendingWrites<'a> {
         }
     }
 
-    /// Keeps a cell of [`Cell::for_write`] that ended at `end`.
+    /// Writes the history row of a [`Cell::for_write`] cell that ended at `end`.
     fn put_history(&mut self, space: Space, key: &[u8], cell: &Cell, end: Version) {
         let (tables, history) = (&self.before.engine.tables, space.history().expect("the space has history"));
         let row_key = history_key(key, end);

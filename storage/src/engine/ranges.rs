@@ -1,6 +1,6 @@
-//! Many scans of one space on as few iterators as possible: the children of many parents, level by level.
+//! Runs many scans of one space on as few iterators as possible, as when fetching the children of many parents.
 //!
-//! To begin an iterator costs as much as some 20 rows. So between two ranges a few rows are skipped instead.
+//! Creating an iterator costs as much as about 20 rows, so short gaps between ranges are skipped row by row.
 
 use super::fjall::{Bytes, Rows};
 use super::snapshot::Snapshot;
@@ -43,7 +43,7 @@ impl Snapshot {
     }
 }
 
-/// The order in which scans of one direction can be walked through: `None` when ranges overlap.
+/// The order in which to visit scans of one direction; `None` if ranges overlap.
 fn disjoint(scans: &[Scan]) -> Option<Vec<usize>> {
     let reverse = scans[0].reverse;
     let mut order: Vec<usize> = (0..scans.len()).filter(|nth| !scans[*nth].range.is_empty()).collect();
@@ -68,7 +68,7 @@ struct RangeCursor<'a> {
     rows: Option<Rows>,
     /// A row that was read ahead and belongs to no range yet.
     lookahead: Option<(Bytes, Bytes)>,
-    /// Nothing lies between here and the end of the last range.
+    /// No rows remain before the end of the last range.
     finished: bool,
     /// Rows that may be skipped to reach the next range.
     skip_budget: usize,

@@ -77,7 +77,7 @@ impl Retained {
         Ok(retained)
     }
 
-    /// Follows a write to [`Space::Meta`], if it is one of a retention cell.
+    /// Applies a write to [`Space::Meta`] if its key is that of a retention cell.
     pub fn update(self: &mut Arc<Retained>, key: &[u8], old: Option<&Cell>, new: Option<&Cell>) -> Result<()> {
         let Some((database, number)) = key.strip_prefix(&[RETENTION_PREFIX]).and_then(numbers) else { return Ok(()) };
         let (groups, collection) = (&mut Arc::make_mut(self).0, CollectionId(number));

@@ -1,4 +1,4 @@
-//! A view of the store at one position, and of every version before it that is still kept.
+//! A view of the store at one position, including all retained earlier versions.
 
 use super::cache::CellCache;
 use super::cell::{Cell, history_key, past_key};
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// What snapshots and the applier share.
+/// The state shared by snapshots and the applier.
 pub(super) struct Engine {
     pub tables: Tables,
     pub documents: CellCache,
@@ -27,7 +27,7 @@ pub(super) struct Engine {
     pub closed: watch::Sender<()>,
 }
 
-/// The rows of a scan: keys and cells, read as it goes.
+/// A lazy iterator over the keys and cells of a scan.
 pub type ScanRows<'a> = Box<dyn Iterator<Item = Result<(Bytes, Cell)>> + Send + 'a>;
 
 /// A view of the store at one version. Reads never block writes.
@@ -48,7 +48,7 @@ impl Snapshot {
     pub fn version(&self) -> Version {
         self.header.position.version
     }
-    /// The place in the log that it is at.
+    /// Its log position.
     pub fn position(&self) -> Position {
         self.header.position
     }
@@ -56,7 +56,7 @@ impl Snapshot {
     pub fn catalog_version(&self, database: DatabaseId) -> Version {
         self.catalogs.get(&database).copied().unwrap_or_default()
     }
-    /// How many documents all shards have, approximately: what was removed counts until it is merged away.
+    /// The approximate number of documents in all shards. Deleted documents count until they are compacted.
     pub fn documents(&self) -> u64 {
         self.engine.tables.approximate_rows(Table::Document) * Shard::COUNT as u64
             / self.holdings.held.len().max(1) as u64
@@ -84,8 +84,8 @@ impl Snapshot {
         let watermark = self.watermark();
         self.retained.oldest(group, watermark).map_or(watermark, |oldest| oldest.min(watermark))
     }
-    /// The cells of `keys` as of version `at`, in the order of `keys`. Spaces without history answer with their
-    /// newest cells. Documents have passed [`Document::open`].
+    /// The cells of `keys` as of version `at`, in the order of `keys`. Spaces without history return their newest
+    /// cells. Documents have passed [`Document::open`].
     ///
     /// # Errors
     /// [`Error::HistoryGone`] when `at` is below [`Snapshot::oldest_readable`]; [`Error::Corrupt`].
@@ -96,7 +96,7 @@ impl Snapshot {
         }
         Ok(cells)
     }
-    /// Rows of a range as of version `at`, in key order (or reversed). The iterator reads as it goes.
+    /// Rows of a range as of version `at`, in key order (or reversed). The iterator is lazy.
     ///
     /// # Errors
     /// As [`Snapshot::get_many`], on opening or from any item.
@@ -203,7 +203,7 @@ impl Snapshot {
         self.engine.tables.get(&self.view, table, key)?.map(|row| Cell::decode(&row)).transpose()
     }
     fn newest_document(&self, key: &[u8], at: Version) -> Result<Option<Cell>> {
-        // A cell of a later version is of no use here: this snapshot's own is in the tables.
+        // Ignore a cached cell of a later version: this snapshot's cell is in the tables.
         if let Some(cell) = self.engine.documents.get(key).filter(|cell| cell.version <= at) {
             return Ok(Some(cell));
         }
@@ -244,7 +244,7 @@ impl Snapshot {
     }
 }
 
-/// Rows from the start forwards or from the end backwards.
+/// Iterates over rows in ascending or descending order.
 pub(super) struct DirectedIter {
     pub rows: Rows,
     pub reverse: bool,

@@ -47,7 +47,7 @@ struct Size {
     documents: u64,
 }
 
-/// The thread that drops old history where there are workers.
+/// The thread that drops old history, in a store with workers.
 #[cfg(not(madsim))]
 struct HistoryGc {
     wake: Option<SyncSender<()>>,
@@ -78,7 +78,7 @@ impl Store {
         let catalogs = catalogs(&tables, &view)?;
         let holdings = Arc::new(Holdings::load(&tables, &view).map_err(|error| error.within(dir))?);
         let skipped = SkippedWrites::new(header.position.index);
-        // What was read from the journal of a killed process may not have reached the disk.
+        // The journal of a killed process may have been read from the page cache, and not be durable yet.
         tables.persist()?;
         tables.allow_dropping(header.watermark, retained.clone());
         let size = Size::of(&tables);
@@ -130,7 +130,7 @@ impl Store {
     pub fn damaged(&self) -> impl Future<Output = Option<String>> + Send + use<> {
         self.inner.engine.tables.corruption.wait()
     }
-    /// The position that is applied.
+    /// The applied position.
     pub fn position(&self) -> Position {
         self.snapshot().position()
     }
@@ -139,10 +139,10 @@ impl Store {
     /// skipped. Then publishes a new [`Store::snapshot`].
     ///
     /// # Errors
-    /// Fatal ones only: the process stops.
+    /// Only fatal errors: the process must stop.
     ///
     /// # Panics
-    /// When a commit is not later than what it overwrites, or a key of [`Space::Meta`] begins with 0.
+    /// If a commit is not newer than a cell that it overwrites, or a key of [`Space::Meta`] begins with 0.
     pub fn apply(&self, entries: &[Apply<'_>]) -> Result<()> {
         let mut applier = self.applier();
         if let Some(reason) = &applier.stopped {
@@ -169,7 +169,7 @@ impl Store {
         }
         pending.finish(position.version);
         let PendingWrites { mut batch, newest, count_deltas, catalogs, retained, format, replaced_pairs, .. } = pending;
-        // A planted bug: the position goes ahead of the cells, which may find the disk full.
+        // A planted bug: the position is written before the cells, whose write may fail on a full disk.
         if mutant("disk-05") {
             put_position(&engine.tables, position, before.watermark())?;
         }
@@ -220,7 +220,7 @@ impl Store {
         }
         Ok(prepared)
     }
-    /// A view of everything that is applied. Costs a pointer.
+    /// A view of all applied entries. Only clones a pointer.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         self.published().clone()
     }
@@ -229,10 +229,10 @@ impl Store {
         // Each holds the engine, and so does the store itself.
         Arc::strong_count(&self.inner.engine) - 1
     }
-    /// Makes all that is applied durable, and returns the position that is.
+    /// Syncs applied entries and returns the durable position.
     ///
     /// # Errors
-    /// Fatal ones only.
+    /// Only fatal errors.
     pub fn persist(&self) -> Result<Position> {
         let (header, retained) = {
             let applier = self.applier();
@@ -244,7 +244,7 @@ impl Store {
         };
         let engine = &self.inner.engine;
         engine.tables.persist().inspect_err(|error| self.applier().stopped = Some(error.to_string()))?;
-        // Only now: history that is dropped must not be asked for again after a crash.
+        // Only after the sync: a crash must not restore a watermark that allows reads of dropped history.
         engine.tables.allow_dropping(header.watermark, retained);
         #[cfg(not(madsim))]
         if let Some(history_gc) = &self.inner.history_gc {
@@ -252,17 +252,17 @@ impl Store {
         }
         Ok(header.position)
     }
-    /// With 0 workers: flushes and compacts what is due, deterministically.
+    /// With 0 workers: runs due flushes and compactions, deterministically.
     ///
     /// # Errors
-    /// Fatal ones only.
+    /// Only fatal errors.
     pub fn maintain(&self) -> Result<()> {
         let mut applier = self.applier();
         self.inner.engine.tables.maintain().inspect_err(|error| applier.stopped = Some(error.to_string()))
     }
-    /// Allows versions that ended at or before `version` to be dropped, and refuses reads below it.
-    /// Called by the applier for a replicated watermark entry; takes effect, and becomes durable, with the
-    /// next apply. A lower one than before has no effect.
+    /// Allows versions that ended at or before `version` to be dropped, and refuses reads below it. Called by the
+    /// applier for a replicated watermark entry; takes effect, and becomes durable, with the next apply. Lowering the
+    /// watermark has no effect.
     pub fn set_watermark(&self, version: Version) {
         let mut applier = self.applier();
         applier.watermark_next = applier.watermark_next.max(version);
@@ -272,7 +272,7 @@ impl Store {
         let size = Size::of(&self.inner.engine.tables);
         *self.size() = size;
     }
-    /// Bytes on disk and entries as they were measured last, for status and metrics. Never waits for the disk.
+    /// The last measured disk usage and entry counts, for status and metrics. Never blocks on the disk.
     pub fn usage(&self) -> Usage {
         let engine = &self.inner.engine;
         let Size { disk_bytes, journal_bytes, documents } = *self.size();
@@ -323,7 +323,7 @@ impl HistoryGc {
         let thread = crate::runtime::thread("history", move || {
             while woken.recv().is_ok() {
                 if let Err(error) = engine.tables.sweep() {
-                    // Nothing is lost but space. If a write failed, fjall refuses the next apply.
+                    // This only wastes space. If a write failed, fjall refuses the next apply.
                     tracing::error!(%error, "old history could not be dropped");
                 }
             }
@@ -332,7 +332,7 @@ impl HistoryGc {
     }
     fn wake(&self) {
         if let Some(wake) = &self.wake {
-            // When a wake-up waits already, one is enough.
+            // One pending wake-up is enough.
             let _ = wake.try_send(());
         }
     }
@@ -365,7 +365,7 @@ impl StagedTables {
         let tables = Tables::open(&unfinished, table_options(options))?;
         Ok(StagedTables { unfinished, tables })
     }
-    /// Makes everything durable and moves it into place.
+    /// Syncs the tables and moves them into place.
     pub fn finish(self, dir: &Path) -> Result<()> {
         let StagedTables { unfinished, tables } = self;
         write_format(&tables)?;
@@ -388,7 +388,7 @@ fn table_options(options: &StoreOptions) -> TableOptions {
     }
 }
 
-/// Opens the tables in `dir`. A new folder is made beside it and moved into place when it is whole.
+/// Opens the tables in `dir`. New tables are built in a sibling folder and moved into place when complete.
 fn open_tables(dir: &Path, options: &StoreOptions) -> Result<Tables> {
     if !dir.exists() {
         StagedTables::begin(dir, options)?.finish(dir)?;

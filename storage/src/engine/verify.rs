@@ -1,6 +1,6 @@
 //! Scrubs a store: reads every row, to find corruption before a query does.
 //!
-//! Blocks of tables carry checksums, documents one of their own; everything that is read here passes both.
+//! Table blocks and documents each have a checksum; both are verified.
 
 use super::Space;
 use super::cell::{Cell, split_history_key, split_past_key};
@@ -9,7 +9,7 @@ use super::fjall::{Bytes, Table};
 use super::snapshot::Snapshot;
 use crate::{Document, Result};
 
-/// Descriptions of damage that are kept; more are only counted.
+/// The maximum number of damage descriptions; further damage is only counted.
 const EXAMPLES_MAX: usize = 20;
 
 /// The result of verifying a store.
@@ -28,9 +28,9 @@ pub struct TableVerification {
     pub rows: u64,
     /// Bytes of their keys and values.
     pub bytes: u64,
-    /// Rows and stretches of rows that could not be read or are not what was written.
+    /// Rows and row ranges that are unreadable or corrupt.
     pub damaged: u64,
-    /// What is wrong with the first of them.
+    /// Descriptions of the first few.
     pub examples: Vec<String>,
 }
 
@@ -56,7 +56,7 @@ impl Snapshot {
                     last = Some(key);
                 }
                 Err(error) => {
-                    // No iterator goes on past a damaged block: read the rest from the other end.
+                    // An iterator cannot pass a damaged block: read the rest from the other end.
                     report.damage(format!("rows after {}: {error}", describe(last.as_ref())));
                     self.verify_from_end(table, last.as_ref(), &mut report);
                     break;

@@ -17,12 +17,12 @@ const FOUNDING_FILE: &str = "founding";
 pub enum Leftovers {
     /// A path that only a node can have created.
     Node(PathBuf),
-    /// An attempt to join a cluster that has not ended.
+    /// An unfinished attempt to join a cluster.
     Joining,
 }
 
 impl DataFolder {
-    /// What a folder without an identity holds; `None` when it is as good as new.
+    /// The contents of a folder without an identity; `None` if it is effectively new.
     pub fn leftovers(&self) -> Option<Leftovers> {
         let started = self.dir.join(STARTED_FILE);
         let ran =
@@ -41,14 +41,14 @@ impl DataFolder {
     pub fn has_started(&self) -> bool {
         self.dir.join(STARTED_FILE).exists()
     }
-    /// Notes, durably, that the folder is about to get the identity of a cluster's first node.
+    /// Durably records that the folder is about to become a cluster's first node.
     ///
     /// # Errors
     /// [`crate::Error::Io`].
     pub fn begin_bootstrap(&self) -> Result<()> {
         write_atomically(&self.dir.join(FOUNDING_FILE), with_checksum("node 1\n".to_owned()).as_bytes())
     }
-    /// True when the folder's node has its identity and has not had a log yet: a start that finds none makes the first.
+    /// True if the node has an identity but never had a log, so that the next start may create one.
     pub fn awaits_first_log(&self) -> bool {
         [JOIN_ID_FILE, FOUNDING_FILE].iter().any(|file| self.dir.join(file).exists())
     }

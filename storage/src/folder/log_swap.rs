@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn an_installation_interrupted_at_any_step_completes() {
-        // After the decision, after the old log was set aside, after all.
+        // Crash after the commit point, after the old log was set aside, and after the last step.
         for steps in 0..3 {
             let dir = scratch();
             let folder = DataFolder::open(dir.path()).unwrap();

@@ -17,7 +17,7 @@ pub struct Identity {
     pub epoch: Epoch,
 }
 
-/// When a cluster was last recovered from a lost majority, in microseconds since 1970; 0 when it never was.
+/// The time of the last recovery from a lost majority, in microseconds since 1970; 0 if there was none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Epoch(pub u64);
 
@@ -56,7 +56,7 @@ impl DataFolder {
     /// The folder's identity; `None` in a new folder.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] when the file is not as it was written.
+    /// [`Error::Corrupt`] if the file is damaged.
     pub fn identity(&self) -> Result<Option<Identity>> {
         let path = self.dir.join(IDENTITY_FILE);
         if !path.exists() {
@@ -71,7 +71,7 @@ impl DataFolder {
     /// The shared secret that authenticates peers; `None` for a node that has always been standalone.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] when the file is not as it was written.
+    /// [`Error::Corrupt`] if the file is damaged.
     pub fn secret(&self) -> Result<Option<[u8; 32]>> {
         let Some(text) = self.read_checked(SECRET_FILE, "secret")? else { return Ok(None) };
         let bytes = text.strip_prefix("secret ").and_then(|rest| unhex(rest.trim_end()));
@@ -87,7 +87,7 @@ impl DataFolder {
     /// The join id, which makes joining idempotent. Created by the first call.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] when the file is not as it was written, [`Error::Io`].
+    /// [`Error::Corrupt`] if the file is damaged, [`Error::Io`].
     pub fn join_id(&self, make: impl FnOnce() -> [u8; 16]) -> Result<[u8; 16]> {
         if let Some(text) = self.read_checked(JOIN_ID_FILE, "card")? {
             let bytes = text.strip_prefix("card ").and_then(|rest| unhex(rest.trim_end()));
@@ -112,7 +112,7 @@ impl DataFolder {
     /// Raises the recovery epoch, which fences off nodes of earlier epochs.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] when the identity is not as it was written, [`Error::Io`].
+    /// [`Error::Corrupt`] if the identity file is damaged, [`Error::Io`].
     ///
     /// # Panics
     /// When the folder has no identity, or one of a later epoch.

@@ -33,7 +33,7 @@ const IDENTITY_FILE: &str = "identity";
 const SECRET_FILE: &str = "secret";
 const PEERS_FILE: &str = "peers";
 const JOIN_ID_FILE: &str = "card";
-/// What a folder may hold and still count as empty.
+/// Entries that are ignored when checking whether a folder is empty.
 const IGNORED: [&str; 5] = [LOCK_FILE, "FORMAT.new", "RESTORING.new", "lost+found", ".DS_Store"];
 
 /// A data folder that this process holds until it is dropped.
@@ -45,7 +45,7 @@ pub struct DataFolder {
 }
 
 impl DataFolder {
-    /// Opens the data folder `dir`, or makes a missing or empty folder into one.
+    /// Opens the data folder `dir`, initializing it if it is missing or empty.
     ///
     /// # Errors
     /// [`Error::Locked`] while another process holds it, [`Error::Foreign`] when it holds something else or was
@@ -104,15 +104,15 @@ impl DataFolder {
     pub fn dir(&self) -> &Path {
         &self.dir
     }
-    /// Where the [`crate::Store`] belongs.
+    /// The path of the [`crate::Store`].
     pub fn store(&self) -> PathBuf {
         self.dir.join("store")
     }
-    /// Where the [`crate::Wal`] belongs.
+    /// The path of the [`crate::Wal`].
     pub fn log(&self) -> PathBuf {
         self.dir.join("log")
     }
-    /// Where a store received from a peer waits, complete and durable, until it is installed or discarded.
+    /// The path of a complete, durable store received from a peer, until it is installed or discarded.
     pub fn incoming(&self) -> PathBuf {
         self.dir.join("incoming")
     }

@@ -14,9 +14,9 @@ pub(super) const FILE: &str = "replacement";
 /// A pending replacement of the folder's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replacement {
-    /// The number that it gives up.
+    /// The node number being retired.
     pub node: u64,
-    /// Names the attempt, so that a repetition gets the same new number.
+    /// Identifies the attempt, so that a retry gets the same new number.
     pub join_id: [u8; 16],
 }
 
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_replacement_interrupted_at_any_step_completes() {
-        // After nothing, after the log, after log and store, after the note of the start, after the new identity.
+        // Crash before any step, then after each of: the log, the store, the start marker, the new identity.
         for steps in 0..5 {
             let (dir, folder) = damaged();
             if steps > 0 {

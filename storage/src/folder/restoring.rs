@@ -8,7 +8,7 @@ use crate::disk::{io, sync_folder, sync_parent, write_atomically};
 use crate::{Error, Result};
 use std::path::Path;
 
-/// Has the text of `FORMAT`, and becomes it at the end.
+/// Has the content of `FORMAT`, and is renamed to it on completion.
 const RESTORING_FILE: &str = "RESTORING";
 /// The entries that a restore creates. Nothing else is ever deleted.
 const RESTORED_ENTRIES: [&str; 9] =
@@ -18,7 +18,7 @@ const RESTORED_ENTRIES: [&str; 9] =
 #[derive(Debug)]
 pub struct RestoreMarker {
     folder: DataFolder,
-    /// The folder itself was made too.
+    /// The restore created the folder itself.
     created: bool,
     ended: bool,
 }
@@ -29,10 +29,10 @@ pub(super) fn is_in_progress(dir: &Path) -> bool {
 }
 
 impl RestoreMarker {
-    /// Begins in `dir`, which is missing, empty, or left by an attempt that did not end.
+    /// Starts a restore in `dir`, which must be missing, empty, or left by an interrupted restore.
     ///
     /// # Errors
-    /// [`Error::Foreign`] when it holds anything else, [`Error::Locked`] while another process works in it, [`Error::Io`].
+    /// [`Error::Foreign`] when it holds anything else, [`Error::Locked`] while another process holds it, [`Error::Io`].
     pub fn begin(dir: &Path) -> Result<RestoreMarker> {
         let created = !dir.exists();
         if created {
@@ -52,7 +52,7 @@ impl RestoreMarker {
     pub fn folder(&self) -> &DataFolder {
         &self.folder
     }
-    /// Makes it a data folder. All that is in it must be durable.
+    /// Completes the restore, making it a data folder. Its contents must already be durable.
     ///
     /// # Errors
     /// [`Error::Io`].
@@ -102,7 +102,7 @@ fn refuse_foreign_entries(dir: &Path) -> Result<()> {
     Err(Error::Foreign { path: dir.into(), detail })
 }
 
-/// Deletes what an attempt made.
+/// Deletes the files of a restore attempt.
 fn clear(dir: &Path) -> Result<()> {
     for path in RESTORED_ENTRIES.map(|name| dir.join(name)) {
         let deleted = match path.symlink_metadata() {
@@ -172,7 +172,7 @@ mod tests {
         let dir = scratch.path();
         let restoring = RestoreMarker::begin(dir).unwrap();
         fill(&restoring);
-        // What a killed process leaves.
+        // Simulate the leftovers of a killed process.
         let left = restoring.folder().dir.clone();
         std::mem::forget(restoring);
         std::fs::remove_file(left.join("lock")).unwrap();

@@ -1,6 +1,6 @@
-//! A copy of a data folder that may be opened and written to while the folder itself stays as it is.
+//! A copy of a data folder that can be opened and written without changing the original.
 //!
-//! Tables and full segments of the log are never written again, so they are linked; all else is copied.
+//! Tables and full log segments are immutable, so they are linked; everything else is copied.
 
 use super::{DataFolder, LOCK_FILE};
 use crate::Result;
@@ -66,7 +66,7 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     std::fs::copy(from, to).map(drop).map_err(io("copy", from))
 }
 
-/// All that lies in a folder, by name.
+/// The entries of a folder, sorted by name.
 fn list(dir: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(dir).map_err(io("list", dir))?;
     let mut paths =

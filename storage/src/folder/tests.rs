@@ -154,10 +154,10 @@ fn an_installation_interrupted_at_any_step_completes() {
     let (old, new) = ("old", "new");
     for begun in [
         &[("store", old), ("incoming", new)][..],
-        // Left by an installation before this one.
+        // Left by an earlier installation.
         &[("store", old), ("store.replaced", "older"), ("incoming", new)],
         &[("store", old), ("removed", "older"), ("incoming", new)],
-        // The old store has left its place.
+        // The old store has been moved aside.
         &[("store.replaced", old), ("incoming", new)],
     ] {
         let (dir, folder) = folder_with(begun);
@@ -166,7 +166,7 @@ fn an_installation_interrupted_at_any_step_completes() {
         assert_eq!(names(dir.path()), ["store"], "{begun:?}");
         assert_eq!(std::fs::read_to_string(folder.store().join("word")).unwrap(), new);
     }
-    // The new one has taken it.
+    // The new store is in place.
     for begun in [&[("store", new), ("store.replaced", old)][..], &[("store", new), ("removed", old)]] {
         let (dir, folder) = folder_with(begun);
         folder.remove_leftovers().unwrap();

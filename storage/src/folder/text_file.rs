@@ -4,11 +4,11 @@ use super::DataFolder;
 use crate::disk::io;
 use crate::{Error, Result};
 
-/// The last line of a small text file: a checksum of all before it.
+/// The last line of a small text file: a checksum of the preceding lines.
 const CHECKSUM: &str = "crc32c ";
 
 impl DataFolder {
-    /// The lines of a small text file, without its checksum; `None` when it is not there.
+    /// The lines of a small text file, without its checksum; `None` if the file is missing.
     pub(super) fn read_checked(&self, file: &str, what: &'static str) -> Result<Option<String>> {
         let path = self.dir.join(file);
         if !path.exists() {

@@ -1,6 +1,6 @@
 //! Keys: bytes that sort like the values they encode, and the identities that they are built of.
 //!
-//! Numbers in a key are big-endian and of fixed width, but for the elements of a tuple.
+//! Numbers in a key are big-endian and fixed-width, except in tuple elements.
 
 mod number;
 #[cfg(test)]
@@ -14,7 +14,7 @@ use std::fmt;
 pub use tuple::{decode, encode, encode_prefix, encode_value, short_number, split};
 pub(crate) use tuple::{leading_direction, leading_uuid};
 
-/// The longest key that the store takes (fjall panics past 65,535).
+/// The maximum key length (fjall panics past 65,535).
 pub const KEY_BYTES_MAX: usize = 4096;
 
 /// The bytes of a key. They compare as the values they encode do.
@@ -97,7 +97,7 @@ impl KeyRange {
         }
         KeyRange { start: prefix.into(), end: end.into_boxed_slice() }
     }
-    /// True when `key` lies in the range.
+    /// True if `key` is in the range.
     pub fn covers(&self, key: &[u8]) -> bool {
         *self.start <= *key && *key < *self.end
     }
@@ -108,7 +108,7 @@ impl KeyRange {
         let Some(last) = prefix.iter().rposition(|byte| *byte != u8::MAX) else { return true };
         self.end.starts_with(prefix) || self.end.split_last() == Some((&(prefix[last] + 1), &prefix[..last]))
     }
-    /// True when no key can lie in the range.
+    /// True if the range contains no possible key.
     pub fn is_empty(&self) -> bool {
         self.start >= self.end
     }
@@ -156,10 +156,10 @@ pub fn index(database: DatabaseId, index: IndexId) -> Vec<u8> {
     key
 }
 
-/// The index that an entry belongs to, by its key.
+/// The index that an entry's key belongs to.
 ///
 /// # Errors
-/// [`Error::Corrupt`] when the key is too short to name one.
+/// [`Error::Corrupt`] when the key is too short to hold an index id.
 pub fn index_id(key: &[u8]) -> Result<IndexId> {
     match key {
         [_, _, _, _, a, b, c, d, ..] => Ok(IndexId(u32::from_be_bytes([*a, *b, *c, *d]))),

@@ -1,7 +1,7 @@
 //! Numbers of all types in one order: equal values have equal bytes, whatever their type.
 //!
-//! A number is a whole part in binary and a fraction in decimal. A float that is no integer stands
-//! for its shortest decimal: that keeps the order of floats and lets Float 0.1 meet Decimal 0.1.
+//! A number is a binary integer part and a decimal fraction. A non-integer float is encoded as its shortest decimal,
+//! which preserves the order of floats and makes Float 0.1 equal Decimal 0.1.
 
 use super::tuple::{Malformed, Reader};
 use crate::Value;
@@ -11,13 +11,13 @@ use std::fmt::{self, Write};
 
 /// The tag of zero. A magnitude of n bytes has the tag `ZERO + n`, negated `ZERO - n`.
 pub(super) const ZERO: u8 = 0x19;
-/// The most bytes of magnitude that the tag tells by itself.
+/// The longest magnitude, in bytes, whose length the tag itself encodes.
 const SHORT_BYTES_MAX: u8 = 8;
-/// Longer magnitudes: a byte of length stands before them.
+/// The tag of longer magnitudes, which are preceded by a length byte.
 pub(super) const LONG: u8 = ZERO + SHORT_BYTES_MAX + 1;
 pub(super) const LONG_NEGATIVE: u8 = ZERO - SHORT_BYTES_MAX - 1;
 
-/// Pairs of digits that a fraction has at most: a Decimal has 28 digits, a float 17 at odd places.
+/// The maximum digit pairs in a fraction: a Decimal has 28 digits, and a float 17, which may start mid-pair.
 const PAIRS_MAX: usize = 14;
 /// One more than the greatest mantissa of a Decimal.
 const DECIMAL_PAST: u128 = 1 << 96;
@@ -32,7 +32,7 @@ struct Number {
     places: u32,
 }
 
-/// Appends an Int. This is the hot one: keys of ids, references and enums.
+/// Appends an Int. This is the hot path: keys of ids, references and enums.
 pub(super) fn push_int(int: i64, out: &mut Vec<u8>) {
     let magnitude = int.unsigned_abs();
     if magnitude >> 63 != 0 {
@@ -64,7 +64,7 @@ pub(super) fn push_decimal(decimal: Decimal, out: &mut Vec<u8>) {
     Number::from_decimal(decimal).push(out);
 }
 
-/// Reads a number whose tag has been taken.
+/// Reads a number whose tag has been read.
 pub(super) fn read(tag: u8, reader: &mut Reader<'_>) -> Result<Value, Malformed> {
     let negative = tag < ZERO;
     let length = tag.abs_diff(ZERO);
@@ -87,13 +87,13 @@ pub(super) fn read(tag: u8, reader: &mut Reader<'_>) -> Result<Value, Malformed>
     Ok(Value::Int(if negative { -int } else { int }))
 }
 
-/// A number of few digits, behind its tag: its mantissa, and how many of the digits stand behind the point.
+/// Decodes a number with few digits, given its tag. Returns the mantissa and the number of decimal places.
 pub(super) fn short(tag: u8, mask: u8, body: &[u8]) -> Option<(i64, u32)> {
-    /// Bytes of a whole number that fits an `i64` doubled.
+    /// The maximum bytes of a doubled integer that fits an `i64`.
     const BYTES_MAX: u8 = 7;
-    /// Bytes of a whole part that fits one with eight digits behind the point.
+    /// The maximum bytes of an integer part that fits an `i64` together with eight decimal places.
     const WHOLE_BYTES_MAX: u8 = 4;
-    /// Pairs of digits, the leading ones of zeros among them.
+    /// The maximum digit pairs, including leading zero pairs.
     const PAIRS: usize = 4;
     let negative = tag < ZERO;
     let length = tag.abs_diff(ZERO);
@@ -132,7 +132,7 @@ pub(super) fn skip(tag: u8, reader: &mut Reader<'_>) -> Result<(), Malformed> {
     if reader.byte(negative)? & 1 == 0 {
         return Ok(());
     }
-    // How many pairs of digits lead with zero, the pairs, of which none is zero, and the end.
+    // Skip the count of leading zero pairs, the pairs (never a zero byte), and the terminator.
     reader.pass(1)?;
     reader.pass_through(0, negative)
 }
@@ -159,7 +159,7 @@ fn read_long(negative: bool, reader: &mut Reader<'_>) -> Result<Value, Malformed
         }
     }
     if odd {
-        // More than 16 bytes end in a zero byte, which is not odd: all bits are in `doubled`.
+        // A magnitude of more than 16 bytes ends in a zero byte and is even, so here all bits are in `doubled`.
         return read_fraction(negative, doubled >> 1, reader);
     }
     let number = Number { negative, whole: doubled, shift: zero_bits, digits: 0, places: 0 };
@@ -237,7 +237,7 @@ impl Number {
             length += 1;
         }
         let places = u32::try_from(length - 1 - exponent).expect("a float that is no integer has decimal places");
-        // At most 17 digits: with more places than that, nothing stands before the point.
+        // At most 17 digits: with more places than that, the integer part is zero.
         let one = 10u128.pow(places.min(18));
         Number { negative, whole: digits / one, shift: 0, digits: digits % one, places }
     }
@@ -270,7 +270,7 @@ impl Number {
         }
     }
 
-    /// Pairs of digits: how many lead with zero (more sort lower), each pair plus one, a zero byte.
+    /// Appends the count of leading zero pairs (more sort lower), each digit pair plus one, and a zero byte.
     fn push_fraction(&self, out: &mut Vec<u8>) {
         let odd = self.places % 2;
         let mut digits = if odd == 1 { self.digits * 10 } else { self.digits };
@@ -289,7 +289,7 @@ impl Number {
         out.push(0);
     }
 
-    /// The integer half as great. Only the doubled form of keys is halved, which is even.
+    /// Halves the integer. Only used on the doubled form in keys, which is even.
     fn halved(mut self) -> Number {
         let trailing = self.whole.trailing_zeros();
         self.whole >>= trailing;
@@ -341,7 +341,7 @@ impl Number {
     }
 }
 
-/// A short text on the stack.
+/// A short string on the stack.
 #[derive(Default)]
 struct Text {
     bytes: [u8; 32],

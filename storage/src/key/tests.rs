@@ -25,7 +25,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Two values, often with a common beginning.
+/// Two values, often with a common prefix.
 fn pair_of(value: impl Strategy<Value = Value> + Clone) -> impl Strategy<Value = (Value, Value)> {
     prop_oneof![
         3 => (value.clone(), value.clone()),
@@ -33,7 +33,7 @@ fn pair_of(value: impl Strategy<Value = Value> + Clone) -> impl Strategy<Value =
     ]
 }
 
-/// The sign, the digits before the point and those behind it, exactly.
+/// The sign and the exact digits before and after the decimal point.
 fn exact_text(number: &Value) -> (bool, String, String) {
     let text = match number {
         Value::Int(int) => int.to_string(),
@@ -143,7 +143,7 @@ proptest! {
             encode_value(first, directions[0], &mut key);
             encode_value(second, directions[1], &mut key);
             encode(ValueRef::String(third), directions[2], &mut key);
-            // Any byte may follow an element: ids do, and they begin with whatever they like.
+            // Any byte may follow an element, since an id can start with any byte.
             key.extend_from_slice(end);
             key
         }).collect();

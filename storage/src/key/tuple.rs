@@ -8,7 +8,7 @@ use crate::{Error, Result, Value, ValueRef};
 
 /// Ends a list, a record or a map. Below every tag, so that the shorter one sorts first.
 const END: u8 = 0x00;
-/// Stands before each field of a record.
+/// Precedes each field of a record.
 const FIELD: u8 = 0x01;
 const NULL: u8 = 0x02;
 const FALSE: u8 = 0x04;
@@ -24,8 +24,8 @@ const LIST: u8 = 0x50;
 const RECORD: u8 = 0x58;
 const MAP: u8 = 0x59;
 
-/// Ends a string. The bytes 0x00 and 0x01 within one are escaped, so nothing after it can be
-/// taken for more of it, whatever byte that begins with.
+/// Terminates a string. The bytes 0x00 and 0x01 within it are escaped, so no following byte can be mistaken for part of
+/// the string.
 const TEXT_END: u8 = 0x00;
 const ESCAPE: u8 = 0x01;
 
@@ -61,11 +61,11 @@ pub fn encode_prefix(prefix: &str, direction: Direction, out: &mut Vec<u8>) {
     }
 }
 
-/// Takes one element off the front of `bytes` and gives its bytes, without making a value of them.
+/// Consumes one element from the front of `bytes`, and returns its bytes without decoding them.
 ///
 /// # Errors
-/// [`Error::Corrupt`] when the bytes are no element; `bytes` is then left as it was. An element whose end is found
-/// may still be one that [`decode`] refuses.
+/// [`Error::Corrupt`] for a malformed element; `bytes` is then unchanged. [`decode`] may still reject an element that
+/// this function accepts.
 pub fn split<'k>(bytes: &mut &'k [u8], direction: Direction) -> Result<&'k [u8]> {
     let mask = match direction {
         Direction::Ascending => 0x00,
@@ -98,8 +98,8 @@ pub(crate) fn leading_uuid(bytes: &[u8]) -> Option<DocumentId> {
     Some(DocumentId(id.map(|byte| byte ^ mask)))
 }
 
-/// A number as `mantissa / 10^scale`, where both are small: what [`decode`] gives, without its cost. `None` for
-/// numbers of more digits, and for what is no number at all.
+/// A fast alternative to [`decode`] for numbers `mantissa / 10^scale` where both are small. `None` for longer numbers
+/// and for other types.
 pub fn short_number(element: &[u8], direction: Direction) -> Option<(i64, u32)> {
     let mask = match direction {
         Direction::Ascending => 0x00,
@@ -109,11 +109,11 @@ pub fn short_number(element: &[u8], direction: Direction) -> Option<(i64, u32)> 
     number::short(tag ^ mask, mask, body)
 }
 
-/// Takes one element off the front of `bytes`. Numbers come back as Int where they are integers
-/// that fit, else as Decimal where exact, else as Float.
+/// Decodes and consumes one element from the front of `bytes`. A number decodes as Int if it is an integer that fits,
+/// otherwise as Decimal if that is exact, otherwise as Float.
 ///
 /// # Errors
-/// [`Error::Corrupt`] when the bytes are no element; `bytes` is then left as it was.
+/// [`Error::Corrupt`] for a malformed element; `bytes` is then unchanged.
 pub fn decode(bytes: &mut &[u8], direction: Direction) -> Result<Value> {
     let mask = match direction {
         Direction::Ascending => 0x00,
@@ -242,7 +242,7 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// The next byte, inverted once more where `inverted` says so.
+    /// The next byte, inverted once more if `inverted`.
     pub(super) fn byte(&mut self, inverted: bool) -> std::result::Result<u8, Malformed> {
         let (first, rest) = self.rest.split_first().ok_or(Malformed("unexpected end of key"))?;
         self.rest = rest;

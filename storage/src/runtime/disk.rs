@@ -1,4 +1,4 @@
-//! Where simulation makes a disk slow. Outside simulation these calls do nothing.
+//! Simulation hooks for disk latency. Outside simulation these calls do nothing.
 //!
 //! File calls take no virtual time, so a task that would block on the disk waits here before it makes them.
 
@@ -38,7 +38,7 @@ mod simulated {
     /// How the disk of the calling node behaves.
     #[derive(Clone, Copy, Debug)]
     pub struct DiskModel {
-        /// Given how long a writer has waited, how long it sleeps before it asks again; `None` lets it write.
+        /// Maps the time that a writer has waited to its next sleep; `None` lets it write.
         pub delay: fn(DiskWriter, Duration) -> Option<Duration>,
         /// See [`buggify_small_log_queue`].
         pub queue_is_narrow: fn() -> bool,
@@ -46,7 +46,7 @@ mod simulated {
 
     static MODEL: OnceLock<DiskModel> = OnceLock::new();
 
-    /// Installs the model for the whole process. The first one stays.
+    /// Installs the model for the whole process. Later calls are ignored.
     pub fn set_disk_model(model: DiskModel) {
         MODEL.get_or_init(|| model);
     }

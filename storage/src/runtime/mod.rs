@@ -1,6 +1,6 @@
 //! The single seam for time, randomness, tasks and threads. Production and simulation differ only here.
 //!
-//! Everything above takes a [`Runtime`] as an argument; clippy refuses the calls that would go round it.
+//! Higher layers take a [`Runtime`] as an argument; clippy rejects calls that bypass it.
 
 mod disk;
 #[cfg(not(madsim))]
@@ -66,7 +66,7 @@ struct RngState {
     generator: StdRng,
     /// The millisecond of the newest document id, which may run ahead of the clock.
     millis: u64,
-    /// Tells ids of one millisecond apart.
+    /// Distinguishes ids within one millisecond.
     counter: u16,
 }
 
@@ -103,12 +103,12 @@ impl Runtime {
     /// The threads for latency-critical tasks; the caller's threads if none were set.
     ///
     /// # Panics
-    /// When there is none and the caller is outside a runtime.
+    /// If none were set and the caller is outside a runtime.
     pub fn priority_threads(&self) -> Threads {
         self.priority.clone().unwrap_or_else(Threads::here)
     }
 
-    /// The wall clock, in microseconds since 1970. It may jump; nothing correct depends on it.
+    /// The wall clock, in microseconds since 1970. It may jump; correctness does not depend on it.
     #[allow(clippy::disallowed_methods)]
     pub fn now_micros(&self) -> u64 {
         let micros = self.inner.frozen_at.unwrap_or_else(|| {
@@ -136,7 +136,7 @@ impl Runtime {
             let random = rng.generator.next_u64();
             if now_millis > rng.millis {
                 rng.millis = now_millis;
-                // The upper half stays free, so that a burst does not run ahead of the clock at once.
+                // The upper half stays free, so that a burst does not run ahead of the clock immediately.
                 rng.counter = (rng.generator.next_u64() as u16) & (COUNTER_MAX >> 1);
             } else if rng.counter < COUNTER_MAX {
                 rng.counter += 1;
@@ -178,7 +178,7 @@ pub async fn sleep(duration: Duration) {
     tokio::time::sleep(duration).await;
 }
 
-/// The future's result, when it comes in time. A future that is late is dropped.
+/// Awaits a future with a timeout, and drops it if the time runs out.
 ///
 /// # Errors
 /// [`Elapsed`] when `duration` passes first.
@@ -187,7 +187,7 @@ pub async fn timeout<F: Future>(duration: Duration, future: F) -> Result<F::Outp
     tokio::time::timeout(duration, future).await
 }
 
-/// A version as an instant: what `commit.time` prints.
+/// A version as a timestamp, as returned by `commit.time`.
 pub fn micros(version: Version) -> i64 {
     i64::try_from(version.0).unwrap_or(i64::MAX)
 }

@@ -16,7 +16,7 @@ pub enum MessageFault {
     Drop,
     /// It arrives twice.
     Duplicate,
-    /// It is sent later, behind others.
+    /// It is delayed until after later messages.
     Delay(Duration),
 }
 
@@ -45,7 +45,8 @@ mod simulated {
 
     static NETWORK: Mutex<Option<(Arc<FaultFn>, Arc<ResetFn>)>> = Mutex::new(None);
 
-    /// Asks these closures from now on: `message_fault(from, to)` for each Raft message, `reset_due(from, to)` before each write.
+    /// Installs the callbacks: `message_fault(from, to)` for each Raft message, `reset_due(from, to)` before each
+    /// write.
     pub fn set_network(
         message_fault: impl Fn(u64, u64) -> MessageFault + Send + Sync + 'static,
         reset_due: impl Fn(u64, u64) -> bool + Send + Sync + 'static,

@@ -8,7 +8,7 @@ pub use threads::offload;
 use super::BoxFuture;
 use std::time::Duration;
 
-/// Runs a request to its end. Dropping this future ends the request at its next suspension.
+/// Runs a request to completion. Dropping this future cancels the request at its next suspension.
 #[cfg(madsim)]
 pub async fn offload<T: Send + 'static>(_: Duration, request: BoxFuture<'static, T>) -> T {
     request.await
@@ -26,7 +26,8 @@ mod threads {
     use tokio::runtime::{Builder, Runtime};
     use tokio::task::JoinHandle;
 
-    /// Work after which a request counts as long. Most take less, and going to another thread costs them a tenth of their time.
+    /// The running time after which a request counts as long. Most take less, and switching threads would cost them a
+    /// tenth of their time.
     const SHORT: Duration = Duration::from_millis(1);
 
     /// Runs a request on the caller's thread while it is short, then on the pool for long requests. The request must
@@ -54,7 +55,7 @@ mod threads {
         }
     }
 
-    /// One thread a core. They live as long as the process.
+    /// One thread per core, for the lifetime of the process.
     fn threads() -> &'static Runtime {
         static THREADS: OnceLock<Runtime> = OnceLock::new();
         THREADS.get_or_init(|| {

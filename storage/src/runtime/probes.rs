@@ -62,7 +62,7 @@ mod planted {
         act(guard.get_or_insert_with(Probes::default))
     }
 
-    /// Switches planted bugs on, before the run starts.
+    /// Enables planted bugs, before the run starts.
     pub fn plant(ids: impl IntoIterator<Item = String>) {
         with(|probes| probes.planted = ids.into_iter().collect());
     }

@@ -3,7 +3,7 @@
 use std::future::Future;
 use tokio::task::JoinHandle;
 
-/// A task that ends when its handle is dropped.
+/// A task that is cancelled when its handle is dropped.
 #[derive(Debug)]
 #[must_use = "dropping the handle ends the task"]
 pub struct Task {
@@ -14,7 +14,7 @@ pub struct Task {
     thread: Option<std::thread::JoinHandle<()>>,
 }
 
-/// Starts a task. Dropping the handle ends it at its next suspension.
+/// Starts a task. Dropping the handle cancels it at its next suspension.
 #[allow(clippy::disallowed_methods)]
 pub fn spawn(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
     Task::of(name, tokio::spawn(future))
@@ -24,7 +24,7 @@ pub fn spawn(name: &'static str, future: impl Future<Output = ()> + Send + 'stat
 /// task's resources are released.
 ///
 /// # Panics
-/// When the operating system refuses the thread.
+/// If the operating system cannot create the thread.
 #[cfg(not(madsim))]
 pub fn spawn_dedicated(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
@@ -41,7 +41,7 @@ pub fn spawn_dedicated(name: &'static str, future: impl Future<Output = ()> + Se
     task
 }
 
-/// Starts a task that may wait for the disk. In simulation no call does.
+/// Starts a task that may block on the disk. In simulation no call blocks.
 #[cfg(madsim)]
 pub fn spawn_dedicated(name: &'static str, future: impl Future<Output = ()> + Send + 'static) -> Task {
     spawn(name, future)
@@ -104,7 +104,7 @@ impl Task {
         }
     }
 
-    /// Lets the task run on without an owner, until it ends or the node does.
+    /// Detaches the task, which runs until it finishes or the node stops.
     pub fn detach(mut self) {
         self.handle = None;
         #[cfg(not(madsim))]
@@ -116,20 +116,20 @@ impl Task {
         self.handle.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Waits for the end of the task. Dropping this future ends the task like dropping the handle.
+    /// Waits for the task to finish. Dropping this future cancels the task, like dropping the handle.
     ///
     /// # Panics
-    /// When the task has panicked: its owner must not go on as if the work were done.
+    /// If the task panicked: its owner must not continue as if the work were done.
     pub async fn join(self) {
         if let Err(reason) = self.finish().await {
             panic!("{reason}");
         }
     }
 
-    /// As [`Task::join`], for an owner that has something left to do when the task has panicked.
+    /// As [`Task::join`], but returns a panic as an error, so that the owner can handle it.
     ///
     /// # Errors
-    /// Why the task did not end by itself.
+    /// Why the task did not finish normally.
     pub async fn finish(mut self) -> Result<(), String> {
         match self.handle.as_mut() {
             Some(handle) => {
@@ -139,7 +139,7 @@ impl Task {
         }
     }
 
-    /// Ends the task at its next suspension, and waits until all that it held is dropped.
+    /// Cancels the task at its next suspension, and waits until its resources are dropped.
     pub async fn end(mut self) {
         if let Some(handle) = self.handle.as_mut() {
             handle.abort();
@@ -165,7 +165,7 @@ impl Drop for Task {
 /// Starts a thread, for work that blocks on the disk. Simulation has none: there the same work runs inline.
 ///
 /// # Panics
-/// When the operating system refuses the thread. A node starts its threads once, before it serves.
+/// If the operating system cannot create the thread. A node starts its threads once, before it serves.
 #[cfg(not(madsim))]
 #[allow(clippy::disallowed_methods)]
 pub fn thread(name: &'static str, body: impl FnOnce() + Send + 'static) -> std::thread::JoinHandle<()> {

@@ -47,7 +47,7 @@ fn skew_moves_one_clock_only() {
     assert_eq!(skewed.now_micros(), 0);
 }
 
-/// Counts when it is dropped.
+/// Counts its drops.
 struct Counted(Arc<AtomicU32>);
 impl Drop for Counted {
     fn drop(&mut self) {

@@ -1,7 +1,8 @@
 //! The values of documents, keys and plans, owned and borrowed.
 //!
-//! Their one order is that of the key codec; here it is computed without encoding anything. The two modules import each other: the
-//! codec encodes values, and a float is compared with a decimal through it, so that both orders agree by construction.
+//! They sort as in the key codec; this module computes that order without encoding. The two modules import each other:
+//! the codec encodes values, and a float is compared with a decimal through it, so that both orders agree by
+//! construction.
 
 #[cfg(test)]
 pub(crate) mod sample;
@@ -17,9 +18,9 @@ pub const DEPTH_MAX: usize = 64;
 
 /// One value of a field, an element of a list, or a part of a JSON document.
 ///
-/// Order and equality across types are those of the key codec ([`crate::key::encode`]):
-/// null < bool < number < string < bytes < time < uuid < list < object, with 1 = 1.0 = Decimal 1.
-/// `==` asks for the same type as well; [`Value::compare`] does not.
+/// Order and equality across types are those of the key codec ([`crate::key::encode`]): null < bool < number < string <
+/// bytes < time < uuid < list < object, with 1 = 1.0 = Decimal 1. `==` also requires the same type; [`Value::compare`]
+/// does not.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     /// No value. An absent field reads as null.
@@ -32,7 +33,7 @@ pub enum Value {
     Float(f64),
     /// Decimal, exact.
     Decimal(Decimal),
-    /// String and everything kept as one.
+    /// String, and all scalars stored as strings.
     String(String),
     /// Bytes.
     Bytes(Vec<u8>),
@@ -46,13 +47,13 @@ pub enum Value {
     Uuid(DocumentId),
     /// A list.
     List(Vec<Value>),
-    /// An embedded object, its fields in ascending order of id, nulls left out.
+    /// An embedded object, its fields in ascending order of id, without nulls.
     Record(Vec<(FieldId, Value)>),
     /// An object of a JSON field, in the order in which it was written.
     Map(Vec<(String, Value)>),
 }
 
-/// A [`Value`] that lies in the bytes of a document and is decoded where it is looked at.
+/// A [`Value`] borrowed from the bytes of a document and decoded on access.
 #[derive(Clone, Copy, Debug)]
 pub enum ValueRef<'a> {
     /// See [`Value::Null`].
@@ -150,8 +151,8 @@ impl Value {
     pub fn is_null(&self) -> bool {
         matches!(self, Value::Null)
     }
-    /// A borrowed view of a scalar; `None` for lists, records and maps, since only bytes of a
-    /// document have views of those.
+    /// A borrowed view of a scalar; `None` for lists, records and maps, which can only be borrowed from an encoded
+    /// document.
     pub fn scalar(&self) -> Option<ValueRef<'_>> {
         Some(match self {
             Value::Null => ValueRef::Null,
@@ -205,7 +206,7 @@ impl Value {
     }
 }
 
-/// The fields of a record as they are kept: without nulls, which read the same when absent.
+/// The stored fields of a record. Nulls are omitted, since an absent field reads as null.
 pub(crate) fn present(record: &[(FieldId, Value)]) -> impl Iterator<Item = (FieldId, &Value)> {
     record.iter().filter(|(_, value)| !value.is_null()).map(|(field, value)| (*field, value))
 }
@@ -251,8 +252,8 @@ fn compare_int_with_float(int: i64, float: f64) -> Ordering {
     int.cmp(&(whole as i64)).then_with(|| compare_floats(whole, float))
 }
 
-/// A float that is no integer stands for its shortest decimal, as in keys, so that 0.1 meets 0.1.
-/// No field holds both types: that this takes the way through the codec costs nothing that matters.
+/// A non-integer float compares as its shortest decimal, as in keys, so that 0.1 equals 0.1. No field holds both types,
+/// so the cost of going through the codec is irrelevant.
 fn compare_float_with_decimal(float: f64, decimal: Decimal) -> Ordering {
     let (mut a, mut b) = (Vec::with_capacity(32), Vec::with_capacity(32));
     key::encode(ValueRef::Float(float), key::Direction::Ascending, &mut a);
@@ -260,7 +261,7 @@ fn compare_float_with_decimal(float: f64, decimal: Decimal) -> Ordering {
     a.cmp(&b)
 }
 
-/// Element by element; when one ends first, it is the lesser.
+/// Lexicographic order: a prefix sorts first.
 fn in_order<A, B>(
     mut a: impl Iterator<Item = A>,
     mut b: impl Iterator<Item = B>,

@@ -1,4 +1,4 @@
-//! Values for tests: every type, with the numbers and texts where codecs go wrong.
+//! Test values of every type, including numbers and strings that are edge cases for codecs.
 
 use super::*;
 use crate::{Document, DocumentBuilder};
@@ -52,13 +52,13 @@ pub(crate) fn number() -> impl Strategy<Value = Value> {
     ]
 }
 
-/// Texts, with bytes that keys escape.
+/// Strings, including bytes that keys escape.
 pub(crate) fn text() -> impl Strategy<Value = String> {
     let awkward = string_regex("[\u{0}\u{1}\u{2}a\u{ff}\u{10ffff}]{0,4}").expect("the pattern is valid");
     prop_oneof![awkward, ".{0,12}", "[a-z]{0,3}"]
 }
 
-/// Everything that is no container.
+/// Any scalar.
 pub(crate) fn scalar() -> impl Strategy<Value = Value> {
     prop_oneof![
         1 => Just(Value::Null),
@@ -73,7 +73,7 @@ pub(crate) fn scalar() -> impl Strategy<Value = Value> {
     ]
 }
 
-/// Any value, containers in containers included.
+/// Any value, including nested containers.
 pub(crate) fn value() -> impl Strategy<Value = Value> {
     scalar().prop_recursive(4, 24, 4, |inner| {
         let fields = prop::collection::btree_map(0..40u16, inner.clone(), 0..4);
@@ -96,7 +96,7 @@ fn record(fields: BTreeMap<u16, Value>) -> Value {
     Value::Record(present.map(|(field, value)| (FieldId(field), value)).collect())
 }
 
-/// The bytes of a document with one field, from which a borrowed view can be had.
+/// Encodes a document with one field, from which a view can be borrowed.
 pub(crate) fn stored(value: &Value) -> Vec<u8> {
     let mut builder = DocumentBuilder::new();
     builder.set(FieldId(1), value.clone());
@@ -108,7 +108,7 @@ pub(crate) fn view(bytes: &[u8]) -> ValueRef<'_> {
     Document::trusted(bytes).field(FieldId(1))
 }
 
-/// What one call costs, on the best of many short runs: other work on the machine only adds.
+/// The cost of one call, as the best of many short runs, since other load on the machine only adds time.
 #[allow(clippy::disallowed_methods)]
 pub(crate) fn nanoseconds<T>(mut act: impl FnMut() -> T) -> f64 {
     const CALLS: u32 = 1000;

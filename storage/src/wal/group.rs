@@ -181,7 +181,7 @@ impl SegmentUsage {
             Kind::Checkpoint => self.purge(item.index),
             Kind::HardState => {}
         }
-        // In the order in which they are written again: a checkpoint, what was purged since, the hard state.
+        // In rewrite order: the checkpoint, any later purge, the hard state.
         let nth = match item.kind {
             Kind::Checkpoint => 0,
             Kind::PurgePrefix => 1,
@@ -208,7 +208,7 @@ impl SegmentUsage {
     pub fn first_segment(&self) -> Option<u32> {
         self.runs.front().map(|run| run.1)
     }
-    /// The latest markers that lie in segments before `segment`.
+    /// The latest markers stored in segments before `segment`.
     pub fn markers_before(&self, segment: u32) -> impl Iterator<Item = &FlatRecord> {
         self.markers.iter().flatten().filter(move |(at, _)| *at < segment).map(|(_, item)| item)
     }

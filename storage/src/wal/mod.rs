@@ -48,7 +48,7 @@ pub enum Record {
         /// Opaque to the log, which shares these bytes with its cache and its readers instead of copying them.
         payload: Bytes,
     },
-    /// The group's hard state (term, vote, commit), opaque to the log. The last one counts.
+    /// The group's hard state (term, vote, commit), opaque to the log. The last one wins.
     HardState {
         /// Opaque to the log.
         payload: Vec<u8>,
@@ -85,13 +85,13 @@ pub struct WalOptions {
     pub segments_kept: u32,
     /// Bytes of newest entries kept in memory.
     pub cache_bytes: usize,
-    /// Bytes of records that may wait for the writer before callers are to hold back, see [`Wal::backlog`].
+    /// The soft limit on bytes queued for the writer, beyond which callers must back off: see [`Wal::backlog`].
     pub queue_bytes_max: usize,
 }
 
 impl Default for WalOptions {
     fn default() -> WalOptions {
-        // The queue's bound is a second of a slow disk; the cache serves followers that are close behind.
+        // The queue holds one second of writes to a slow disk; the cache serves followers that lag slightly.
         WalOptions { segment_bytes: 64 << 20, segments_kept: 2, cache_bytes: 32 << 20, queue_bytes_max: 64 << 20 }
     }
 }
@@ -125,7 +125,7 @@ impl Backlog {
     }
 }
 
-/// Called once, from any thread, when the records are durable or can never be.
+/// Called once, from any thread, when the records are durable or the write has failed.
 pub type Completion = Box<dyn FnOnce(Result<()>) + Send>;
 
 /// The log of one node. Cheap to clone.
@@ -146,7 +146,7 @@ type WriterHandle = std::thread::JoinHandle<()>;
 type WriterHandle = (runtime::Task, Arc<Mutex<Writer>>);
 
 impl Wal {
-    /// Opens or creates the log in `dir`, cuts a torn tail, and rebuilds the positions of all entries.
+    /// Opens or creates the log in `dir`, truncates a torn tail, and rebuilds the positions of all entries.
     ///
     /// # Errors
     /// [`crate::Error::Corrupt`] for a bad record with a valid one after it.
@@ -163,21 +163,21 @@ impl Wal {
         let writing = write(writer, shared.clone(), runtime);
         Ok(Wal { inner: Arc::new(Inner { shared, writing: Mutex::new(Some(writing)) }) })
     }
-    /// True when there is a log in `dir`, whole or not.
+    /// True if `dir` contains a log, intact or not.
     ///
     /// # Errors
-    /// [`crate::Error::Foreign`] when something else lies there, [`crate::Error::Io`].
+    /// [`crate::Error::Foreign`] if it contains other files, [`crate::Error::Io`].
     pub fn exists(dir: &Path) -> Result<bool> {
         Ok(dir.exists() && !segment::list(dir)?.is_empty())
     }
     /// Reads the intact records of a group from a closed, possibly damaged log.
     ///
     /// # Errors
-    /// [`crate::Error::Newer`], [`crate::Error::Foreign`], [`crate::Error::Io`]; never that it is damaged.
+    /// [`crate::Error::Newer`], [`crate::Error::Foreign`], [`crate::Error::Io`]; damage is not an error.
     pub fn salvage(dir: &Path, group: GroupId) -> Result<Salvage> {
         Salvage::read(dir, group)
     }
-    /// Reads the files of this log anew, as the next opening will find them.
+    /// Rereads this log's files from disk, as the next open would find them.
     ///
     /// # Errors
     /// As [`Wal::salvage`].
@@ -188,13 +188,13 @@ impl Wal {
     pub fn recovered(&self, group: GroupId) -> Recovered {
         self.inner.shared.recovered(group)
     }
-    /// Queues records, in order, and calls `done` when they are durable and, if they purge, segments are deleted.
-    /// Never blocks: the writer takes all that waits, writes once, syncs once, completes all. After a failed
-    /// write, fsync or deletion every completion, this one included, gets [`crate::Error::Stopped`]. A full queue
-    /// refuses nothing, since a slow disk is no failure: see [`Wal::backlog`].
+    /// Queues records in order, and calls `done` once they are durable and any segments that they purge are deleted.
+    /// Never blocks: the writer drains the queue, writes once, syncs once and completes every append. After a failed
+    /// write, fsync or deletion, every completion, including this one, gets [`crate::Error::Stopped`]. A full queue
+    /// still accepts records, since a slow disk is not a failure: see [`Wal::backlog`].
     ///
     /// # Panics
-    /// When an entry leaves a gap, or lies in the part that is purged.
+    /// If an entry leaves a gap, or is in the purged prefix.
     pub fn append(&self, group: GroupId, records: Vec<Record>, done: Completion) {
         let items = records.into_iter().map(|record| FlatRecord::new(group, record)).collect();
         if let Err((done, error)) = self.inner.shared.queue(items, done) {
@@ -216,7 +216,7 @@ impl Wal {
     pub fn entries(&self, group: GroupId, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Bytes)>> {
         self.inner.shared.entries(group, range, bytes_max)
     }
-    /// The term of an entry, if the log has it, or of the last that was purged.
+    /// The term of an entry that is in the log or is the last one purged.
     pub fn term(&self, group: GroupId, index: u64) -> Option<u64> {
         self.inner.shared.term(group, index)
     }
@@ -232,14 +232,14 @@ impl Wal {
     pub fn fsyncs(&self) -> u64 {
         self.inner.shared.fsyncs.load(Ordering::Relaxed)
     }
-    /// Fails when a write or an fsync has failed: then only a restart tells what is on disk.
+    /// Fails after a failed write or fsync, when only a restart can determine the state on disk.
     ///
     /// # Errors
     /// [`crate::Error::Stopped`].
     pub fn check(&self) -> Result<()> {
         self.inner.shared.stopped().map_or(Ok(()), |reason| Err(crate::Error::Stopped(reason)))
     }
-    /// Stops the writer after what is queued. Later appends fail with [`crate::Error::Stopped`].
+    /// Flushes the queue and stops the writer. Later appends fail with [`crate::Error::Stopped`].
     pub fn close(&self) {
         self.inner.close();
     }
@@ -261,7 +261,7 @@ fn write(writer: Writer, shared: Arc<Shared>, runtime: &Runtime) -> WriterHandle
     let (runtime, task_writer) = (runtime.clone(), writer.clone());
     let task = runtime::spawn("log", async move {
         while shared.wait().await {
-            // What a write and an fsync take on a disk; the calls themselves take no virtual time.
+            // Simulate the latency of a write and an fsync; the calls themselves take no virtual time.
             let is_slow = buggify("buggify: the disk of the log is slow");
             let micros = 100 + runtime.random() % if is_slow { 400_000 } else { 1_900 };
             runtime::sleep(std::time::Duration::from_micros(micros)).await;
@@ -292,7 +292,7 @@ impl Inner {
     }
 }
 
-// In simulation a dropped log is a crashed one: it must leave the disk alone.
+// In simulation, dropping a log models a crash, so it must not touch the disk.
 #[cfg(not(madsim))]
 impl Drop for Inner {
     fn drop(&mut self) {

@@ -1,4 +1,4 @@
-//! The bytes of records and batches. A batch is what one write and one fsync carry.
+//! The encoding of records and batches. A batch is the unit of one write and one fsync.
 //!
 //! A batch is valid only as a whole: header, every record of the checksum chain, and zeros up to the next block.
 
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Batches begin on multiples of this, so that no write touches a sector that an earlier sync vouched for.
+/// Batches are aligned to this size, so that no write touches a sector that is already synced.
 pub(super) const BLOCK: usize = 4096;
 /// Bytes of a batch's header.
 pub(super) const BATCH_HEADER: usize = 40;
@@ -61,17 +61,17 @@ impl FlatRecord {
         };
         FlatRecord { group, kind, term, index, payload: Arc::new(payload) }
     }
-    /// True when segments may be deleted for it.
+    /// True if this record may allow segments to be deleted.
     pub fn purges(&self) -> bool {
         matches!(self.kind, Kind::PurgePrefix | Kind::Checkpoint)
     }
-    /// Bytes that it takes in a batch.
+    /// Its encoded size in a batch.
     pub fn bytes(&self) -> usize {
         RECORD_HEADER + self.payload.len()
     }
 }
 
-/// Where a record lies, and what its checksum is chained to.
+/// The location of a record, and the preceding checksum in its chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Location {
     pub segment: u32,
@@ -83,7 +83,7 @@ pub(super) struct Location {
 /// The first bytes of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchHeader {
-    /// One more than that of the batch before.
+    /// The previous batch's sequence plus one.
     pub sequence: u64,
     /// The batch that this one represents: less than `sequence` if it rewrites, and so replaces, an earlier batch.
     pub logical_sequence: u64,
@@ -106,7 +106,7 @@ impl BatchHeader {
         let crc = header_crc(log, &out[8..BATCH_HEADER]);
         out[4..8].copy_from_slice(&crc.to_le_bytes());
     }
-    /// The header at the front of `bytes`, if there is one of this log.
+    /// Decodes the header at the front of `bytes`, if it is valid for this log.
     pub fn read(log: u64, bytes: &[u8]) -> Option<BatchHeader> {
         let bytes = bytes.get(..BATCH_HEADER)?;
         if bytes[0..4] != BATCH_MAGIC || u32_at(bytes, 4) != header_crc(log, &bytes[8..]) {
@@ -126,7 +126,7 @@ impl BatchHeader {
     }
 }
 
-// The log's own random id goes into the sum, so that no payload can be mistaken for a header.
+// The checksum includes the log's random id, so that no payload can be mistaken for a header.
 fn header_crc(log: u64, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&log.to_le_bytes()), bytes)
 }
@@ -150,7 +150,7 @@ impl BatchWriter {
         self.previous = chain;
         self.chain = chain;
     }
-    /// Appends a record and returns its place within the batch: (offset, bytes, chain before it).
+    /// Appends a record and returns its location in the batch: (offset, bytes, preceding checksum).
     pub fn push(&mut self, item: &FlatRecord) -> (usize, usize, u32) {
         let start = self.buffer.len();
         let previous = self.chain;
@@ -228,7 +228,7 @@ impl DecodedRecord {
     }
 }
 
-/// Reads all records of the batch at `start`; `None` when a byte of it is not as it was written.
+/// Reads all records of the batch at `start`; `None` if any byte is damaged.
 pub(super) fn read_batch(bytes: &[u8], start: usize, header: &BatchHeader) -> Option<(Vec<DecodedRecord>, u32)> {
     let records_end = start.checked_add(BATCH_HEADER)?.checked_add(header.bytes as usize)?;
     let whole = bytes.get(..records_end)?;

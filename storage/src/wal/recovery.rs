@@ -1,7 +1,7 @@
-//! Opening a log: reads every batch, tells a torn tail from corruption, and rebuilds all positions.
+//! Opening a log: reads every batch, distinguishes a torn tail from corruption, and rebuilds all positions.
 //!
-//! A batch is written only after the one before it was synced. So a bad batch with a later one after it was
-//! acknowledged once, and is corruption; a bad batch with nothing after it is the write that a crash tore.
+//! A batch is written only after the previous one was synced. A bad batch followed by a later one was therefore
+//! acknowledged, and is corruption; a bad final batch is a write torn by a crash.
 
 use super::group::{GroupLog, SegmentUsage};
 use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Location, RECORD_HEADER, read_batch};
@@ -23,7 +23,7 @@ pub(super) struct RecoveredLog {
     /// The last segment is written to.
     pub segments: SegmentSet,
     pub log: u64,
-    /// Where the next batch goes.
+    /// The offset of the next batch.
     pub offset: u64,
     /// The next batch's sequence, logical sequence and preceding checksum.
     pub sequence: u64,
@@ -40,7 +40,7 @@ pub(super) struct UnsyncedTail {
     pub previous: u32,
 }
 
-/// Reads the log in `dir`, or makes a new one.
+/// Reads the log in `dir`, or creates a new one.
 pub(super) fn open(dir: &Path, options: &WalOptions, runtime: &Runtime) -> Result<RecoveredLog> {
     if !dir.exists() {
         std::fs::create_dir_all(dir).map_err(io("create", dir))?;
@@ -88,7 +88,7 @@ struct Reader<'a> {
     next: u64,
     chain: u32,
     offset: usize,
-    /// The newest segment was begun for a repetition of the last batch.
+    /// The newest segment was created to rewrite the last batch.
     repeating: bool,
     last: Option<UnsyncedTail>,
 }
@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
             while let Some(good) = self.valid_batch(&bytes, self.offset) {
                 self.apply_batch(&path, number, &bytes, self.offset, good)?;
             }
-            // A later batch: either it repeats the bad one, or it proves that the bad one was acknowledged.
+            // A later batch: either it rewrites the bad one, or it proves that the bad one was acknowledged.
             let Some((at, good)) = self.later_batch(&path, &bytes)? else { break };
             self.apply_batch(&path, number, &bytes, at, good)?;
         }
@@ -174,11 +174,11 @@ impl<'a> Reader<'a> {
         self.log = Some(header.log);
         Ok(())
     }
-    /// The batch at an offset, if all of it is as it was written and it follows what was read so far.
+    /// The batch at an offset, if it is intact and continues the batches read so far.
     fn valid_batch(&self, bytes: &[u8], at: usize) -> Option<ValidBatch> {
         let header = BatchHeader::read(self.log?, bytes.get(at..)?)?;
         let expected = if header.logical_sequence == self.next {
-            // Either the next batch itself or, when that one is damaged, its repetition.
+            // Either the next batch itself or, if that one is damaged, its rewrite.
             self.chain
         } else {
             self.last.as_ref().filter(|last| last.logical_sequence == header.logical_sequence)?.previous
@@ -189,14 +189,14 @@ impl<'a> Reader<'a> {
         let (records, chain) = read_batch(bytes, at, &header)?;
         Some(ValidBatch { header, records, chain })
     }
-    /// A good repetition of the batch that is damaged at the current offset, if there is one.
+    /// An intact rewrite of the damaged batch at the current offset, if there is one.
     ///
     /// # Errors
     /// [`Error::Corrupt`] when a later batch shows that the damaged one had been synced.
     fn later_batch(&self, path: &Path, bytes: &[u8]) -> Result<Option<(usize, ValidBatch)>> {
         for at in (self.offset..bytes.len()).step_by(BLOCK) {
             let Some(header) = self.log.and_then(|log| BatchHeader::read(log, &bytes[at..])) else { continue };
-            // A repetition is written because the batch may not have been synced, so it proves nothing by itself.
+            // A batch is rewritten because it may not have been synced, so a rewrite proves nothing by itself.
             if header.logical_sequence > self.next {
                 let detail = format!(
                     "batch {} at offset {} is damaged, but batch {} at offset {at} was written after it was synced",
@@ -269,7 +269,8 @@ impl<'a> Reader<'a> {
                 detail: format!("group {}: {detail}", id.0),
             })?;
         }
-        // A batch in an earlier segment was synced before the next segment was begun, unless that was to repeat it.
+        // A batch in an earlier segment was synced before the next segment was created, unless that was created to
+        // rewrite it.
         let proven = self.offset == BLOCK && !self.repeating;
         let last = self.last.take().filter(|_| !proven);
         // A seal that was read back may not be durable either. It has no records to rewrite, so the next batch takes

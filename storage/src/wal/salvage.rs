@@ -17,7 +17,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// What is left of one group in a log that may be damaged.
+/// The readable remainder of one group in a possibly damaged log.
 pub struct Salvage {
     /// Contiguous runs of entries, oldest first. There is at least one, possibly empty.
     runs: Vec<Shared>,
@@ -30,7 +30,7 @@ impl Salvage {
     /// Reads the log in `dir`.
     ///
     /// # Errors
-    /// [`Error::Newer`], [`Error::Foreign`], [`Error::Io`]; never that the log is damaged.
+    /// [`Error::Newer`], [`Error::Foreign`], [`Error::Io`]; damage is not an error.
     pub(super) fn read(dir: &Path, group: GroupId) -> Result<Salvage> {
         let numbers = segment::list_read_only(dir)?;
         let mut reader = Reader::new(dir, group);
@@ -49,7 +49,7 @@ impl Salvage {
         Ok(Salvage { runs: runs.into_iter().map(run).collect(), group, damage, last_max })
     }
 
-    /// Where the log is damaged, a sentence each; empty when all that was ever synced can be read.
+    /// Describes the damage, one sentence per location; empty if everything that was synced is readable.
     pub fn damage(&self) -> &[String] {
         &self.damage
     }
@@ -64,17 +64,17 @@ impl Salvage {
         self.last_max
     }
 
-    /// The last of the entries that follow this one without a gap; itself when none does.
+    /// The last entry of the gapless run after `index`; `index` itself if none follows.
     pub fn last_contiguous_after(&self, index: u64) -> u64 {
         self.run(index).map_or(index, |run| run.recovered(self.group).last.0)
     }
 
-    /// The term of an entry that is left.
+    /// The term of a surviving entry.
     pub fn term(&self, index: u64) -> Option<u64> {
         self.run(index)?.term(self.group, index)
     }
 
-    /// Entries that are left, as [`super::Wal::entries`] gives them.
+    /// The surviving entries, in the form of [`super::Wal::entries`].
     ///
     /// # Errors
     /// [`Error::Io`]; [`Error::Corrupt`] if a record has changed since it was scanned.
@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Opens a segment, and learns from its header which log it is of.
+    /// Opens a segment, and reads the log's id from its header.
     fn read_header(&mut self, number: u32) -> Result<()> {
         let path = segment::path(self.dir, number);
         let bytes = path.metadata().map_err(io("read", &path))?.len();
@@ -181,7 +181,7 @@ impl<'a> Reader<'a> {
                     at += span;
                 }
                 (None, _) => {
-                    // Zeros are space that is not used yet, or what a torn write left.
+                    // Zeros are unused space, or left by a torn write.
                     if bytes[at..bytes.len().min(at + BLOCK)].iter().any(|byte| *byte != 0) {
                         self.unreadable.push(UnreadableBatch { path: path.clone(), at, header: None });
                     }

@@ -1,6 +1,6 @@
 //! Segment files: `{number:08x}.log`, one header block, then batches on block boundaries, then zeros.
 //!
-//! A file has its final name only once it is filled and synced: a segment with a bad header is damage.
+//! A file has its final name only once it is filled and synced: a bad segment header means corruption.
 
 use super::record::{BLOCK, u32_at, u64_at};
 use crate::disk::{io, sync_folder};
@@ -71,12 +71,12 @@ pub(super) fn path(dir: &Path, number: u32) -> PathBuf {
     dir.join(format!("{number:08x}.log"))
 }
 
-/// The numbers of all segments, ascending. Files that a crash left half made are deleted.
+/// The numbers of all segments, ascending. Deletes incomplete files left by a crash.
 pub(super) fn list(dir: &Path) -> Result<Vec<u32>> {
     list_and(dir, |unfinished| std::fs::remove_file(unfinished).map_err(io("delete", unfinished)))
 }
 
-/// The numbers of all segments, ascending, of a log that another may be writing.
+/// The numbers of all segments, ascending, of a log that may be open for writing elsewhere.
 pub(super) fn list_read_only(dir: &Path) -> Result<Vec<u32>> {
     list_and(dir, |_| Ok(()))
 }
@@ -101,7 +101,7 @@ fn list_and(dir: &Path, unfinished: impl Fn(&Path) -> Result<()>) -> Result<Vec<
     Ok(numbers)
 }
 
-/// Makes a segment.
+/// Creates a segment.
 pub(super) fn create(dir: &Path, header: &SegmentHeader, bytes: u64) -> Result<File> {
     let file = prepare(dir, header.number, bytes)?;
     finish(dir, header, &file)?;

@@ -94,7 +94,7 @@ impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no holder of the log's lock panics")
     }
-    /// Queues records. Gives the completion back when they are refused.
+    /// Queues records. Returns the completion if they are refused.
     pub fn queue(&self, items: Vec<FlatRecord>, done: Completion) -> std::result::Result<(), (Completion, Error)> {
         let bytes: usize = items.iter().map(FlatRecord::bytes).sum();
         let mut state = self.state();
@@ -118,7 +118,7 @@ impl Shared {
     pub fn backlog(&self) -> super::Backlog {
         super::Backlog { bytes: self.state().queue_bytes, bytes_max: self.queue_bytes_max }
     }
-    /// Takes appends off the queue, at least one if there is any, until they exceed `bytes_max`.
+    /// Dequeues appends until they exceed `bytes_max`; at least one, unless the queue is empty.
     pub fn drain(&self, bytes_max: usize) -> Vec<QueuedAppend> {
         let mut state = self.state();
         let (mut jobs, mut taken) = (Vec::new(), 0);

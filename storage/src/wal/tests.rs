@@ -106,10 +106,10 @@ fn a_torn_last_batch_is_cut_at_every_byte() {
             let wal = open(image.path(), 32 << 10).unwrap();
             assert_eq!(wal.recovered(GROUP).last, (1, 1), "torn at {torn}");
         }
-        // The first batch, its repetitions, and nothing of what was torn.
+        // Only the first batch and its rewrites remain, and none of the torn write.
         let cut = std::fs::read(&path).unwrap();
         assert!(cut[4096..].chunks(4096).all(|block| block[..4] == *b"VLBT" || block.iter().all(|byte| *byte == 0)));
-        // What is written next is not chained onto garbage.
+        // The next write is not chained onto garbage.
         let wal = open(image.path(), 32 << 10).unwrap();
         append(&wal, vec![entry(2, 2), entry(2, 3)]).unwrap();
         drop(wal);
@@ -122,7 +122,7 @@ fn a_torn_last_batch_is_cut_at_every_byte() {
     }
 }
 
-/// What a power failure makes of a write: each sector as it was, as it should be, or neither.
+/// The state of a sector after a power failure during a write: old, new, or garbage.
 #[derive(Clone, Copy, Debug)]
 enum Sector {
     Old,
@@ -175,7 +175,7 @@ proptest! {
         let image = copy(dir.path());
         let path = segment(image.path(), 1);
         tear(&path, &old, &std::fs::read(&path).unwrap(), &sectors);
-        // Opening repairs, and repeats the last batch; a second power failure tears that.
+        // Opening repairs the log and rewrites the last batch; a second power failure tears that write.
         let before = std::fs::read(&path).unwrap();
         let wal = open(image.path(), 32 << 10).unwrap();
         let recovered = wal.recovered(GROUP);
@@ -200,7 +200,7 @@ proptest! {
     }
 }
 
-/// What one group should hold.
+/// The expected contents of one group.
 #[derive(Clone, Debug, Default)]
 struct Expected {
     recovered: Recovered,
@@ -261,7 +261,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The records of a step, in the state that a group is in.
+/// The records of a step, given the group's current state.
 fn records(step: &Step, group: &Expected, term: u64) -> Vec<Record> {
     let (first, last) = (group.recovered.first.0, group.recovered.last.0);
     let entry = |index, bytes| Record::Entry { term, index, payload: vec![index as u8; bytes].into() };
@@ -328,7 +328,7 @@ proptest! {
     }
 }
 
-/// Waits until the writer rests: what it does after completing a batch is done when the next one is completed.
+/// Waits until the writer is idle: its follow-up work for one batch is done once the next batch completes.
 fn wait(wal: &Wal) {
     append_to(wal, GroupId(9), vec![hard_state(0)]).unwrap();
 }
@@ -374,7 +374,7 @@ fn a_batch_whose_sync_was_not_proven_survives_in_its_repetition() {
     append(&wal, vec![entry(1, 1)]).unwrap();
     append(&wal, vec![entry(1, 2), hard_state(9)]).unwrap();
     let image = copy(dir.path());
-    // The page cache showed the second batch when the log was opened again; the disk never got it.
+    // On reopening, the second batch was in the page cache, but it never reached the disk.
     let reopened = open(image.path(), 32 << 10).unwrap();
     let after = copy(image.path());
     drop(reopened);
@@ -392,7 +392,7 @@ fn a_batch_whose_sync_was_not_proven_survives_in_its_repetition() {
 
 #[test]
 fn a_seal_that_never_reached_the_disk_is_replaced_by_what_comes_next() {
-    // In the second, what comes next does not fit into the segment any more.
+    // In the second case, the next batch no longer fits into the segment.
     for blocks in [1, 5] {
         let dir = scratch();
         let wal = open(dir.path(), 32 << 10).unwrap();
@@ -598,7 +598,7 @@ fn a_full_queue_says_so_and_refuses_nothing() {
     let wal = open(dir.path(), 1 << 20).unwrap();
     let queue_bytes_max = options(1 << 20).queue_bytes_max;
     assert!(wal.backlog().takes(2 * queue_bytes_max), "nothing waits, so that anything may");
-    // The writer waits in the first completion until the queue was looked at.
+    // The writer blocks in the first completion until the queue has been inspected.
     let (list_read_only, looked) = mpsc::channel::<()>();
     let (began, begun) = mpsc::channel();
     let first = Box::new(move |written: Result<()>| {
@@ -625,7 +625,7 @@ fn a_failed_write_stops_the_log_for_ever() {
     let dir = scratch();
     let wal = open(dir.path(), 8 << 10).unwrap();
     append(&wal, vec![entry(1, 1)]).unwrap();
-    // The next segment cannot be made.
+    // The next segment cannot be created.
     std::fs::remove_dir_all(dir.path()).unwrap();
     for _ in 0..3 {
         let index = wal.recovered(GROUP).last.0 + 1;

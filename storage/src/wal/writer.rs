@@ -1,6 +1,6 @@
 //! The log's writer, with group commit: drains the queue, writes once, syncs once and completes every append.
 //!
-//! A failed write or fsync is final: the state of the page cache is unknown, so nothing is ever tried twice.
+//! A failed write or fsync is final: the state of the page cache is unknown, so it is never retried.
 
 use super::GroupId;
 use super::group::SegmentUsage;
@@ -18,10 +18,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Bytes after which a batch takes no further append: about 2 ms of a slow disk.
+/// The size at which a batch is closed: about 2 ms of writing to a slow disk.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 
-/// Segments from this size on are filled with zeros ahead of time, on a thread of their own: 20 ms and more.
+/// Segments of at least this size are zero-filled in advance on a separate thread, since that takes 20 ms or more.
 #[cfg(not(madsim))]
 const PREALLOCATE_BYTES_MIN: u64 = 1 << 20;
 
@@ -40,14 +40,14 @@ pub(super) struct Writer {
     sequence: u64,
     logical_sequence: u64,
     chain: u32,
-    /// The last batch has records, and nothing behind it shows that it was synced.
+    /// The last batch has records, and no later batch proves that it was synced.
     unsynced_tail: bool,
     /// The next segment, being preallocated.
     #[cfg(not(madsim))]
     ahead: Option<std::sync::mpsc::Receiver<Result<File>>>,
 }
 
-/// What a batch holds and where in the sequence it stands.
+/// The contents and sequence position of a batch.
 struct PendingBatch<'a> {
     items: &'a [FlatRecord],
     logical_sequence: u64,
@@ -118,7 +118,7 @@ impl Writer {
         self.preallocate();
     }
 
-    /// Begins to make the next segment once the current one is half full.
+    /// Starts preallocating the next segment once the current one is half full.
     #[cfg(not(madsim))]
     fn preallocate(&mut self) {
         let due = self.segment_bytes >= PREALLOCATE_BYTES_MIN && self.offset > self.bytes / 2;
@@ -131,7 +131,7 @@ impl Writer {
         }
     }
 
-    /// The file that was made for the next segment.
+    /// The preallocated file for the next segment.
     #[cfg(not(madsim))]
     fn take_preallocated(&mut self) -> Option<File> {
         // On failure the segment is created synchronously, which reports the error.
@@ -144,7 +144,7 @@ impl Writer {
         None
     }
 
-    /// Ends the log: an empty batch proves that the one before it was synced. A full segment is left as it is.
+    /// Seals the log: an empty batch proves that the one before it was synced. A full segment is left as it is.
     pub fn seal(&mut self) {
         let fits = self.offset + BLOCK as u64 <= self.bytes;
         if self.unsynced_tail && fits && self.shared.stopped().is_none() {
@@ -216,7 +216,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Deletes segments that no group needs, after writing again the markers that lie in them.
+    /// Deletes segments that no group needs, after rewriting the markers that they contain.
     fn purge(&mut self) -> Result<()> {
         let needed = self.durable.values().filter_map(SegmentUsage::first_segment).min().unwrap_or(self.number);
         let first = self.shared.first_segment();

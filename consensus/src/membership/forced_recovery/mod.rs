@@ -17,13 +17,13 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::{GROUP, Record};
 use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Mutation, Space, Store, Version, Wal};
 
-/// Bytes of entries that are read from the log at once.
+/// The maximum bytes of entries per log read.
 const READ_BYTES_MAX: u64 = 4 << 20;
 
 /// The state before a forced recovery, or its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RecoveryReport {
-    /// The cluster's id, which stays.
+    /// The cluster's id, which is unchanged.
     pub cluster: String,
     /// The survivor.
     pub node: u64,
@@ -37,7 +37,7 @@ pub struct RecoveryReport {
     pub last_index: u64,
     /// The term of that entry. Survivors are compared by term first, then by index.
     pub last_term: u64,
-    /// The newest commit in the survivor's store: before the recovery, or after it when it was done. Versions are
+    /// The newest commit in the survivor's store: before the recovery, or after it if it was performed. Versions are
     /// microseconds since 1970.
     pub version: Version,
     /// False for a dry run.
@@ -153,7 +153,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
     Ok(report)
 }
 
-/// Refuses a store that cannot stand for its cluster, because other nodes have some of the data.
+/// Refuses a store that lacks some shards.
 pub(super) fn check_has_all_shards(store: &Store) -> Result<()> {
     check_holdings(store.snapshot().holdings().held)
 }
@@ -186,7 +186,7 @@ pub(super) fn delete_shard_map(store: &Store) -> Result<Option<Mutation>> {
     Ok(ShardMap::read(&store.snapshot())?.map(delete))
 }
 
-/// The changes of the configuration in the part of the log that the store does not have, in order.
+/// The configuration changes in the log that the store has not applied, in order.
 fn logged_changes(found: &Recovery, applied: u64) -> Result<Vec<Vec<u8>>> {
     let mut changes = Vec::new();
     let (mut next, last) = (applied + 1, found.recovered.last.0);

@@ -1,4 +1,5 @@
-//! A survivor whose log holds more than its store: commits that count, and changes that must not bring the others back.
+//! A survivor whose log is ahead of its store: its commits must be applied, and its configuration changes must not
+//! restore the other members.
 
 use super::*;
 use crate::state_machine::{EncodedCommit, Write};

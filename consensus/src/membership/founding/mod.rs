@@ -1,4 +1,4 @@
-//! Makes a new folder a node without an operator: it joins the cluster of its seed addresses, or founds it. See
+//! Bootstraps a new folder without an operator: it joins the cluster of its seed addresses, or founds it. See
 //! docs/decisions/0036.
 //!
 //! Invariant: a cluster is founded only after an instant at which every seed was a new folder with no join in flight.
@@ -34,12 +34,12 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(200);
 const CONFIRMATION_TIME: Duration = Duration::from_secs(3);
 /// The timeout of a join, which may have to wait for an election.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(5);
-/// How often the wait is logged while its reason stays the same, and at most while it changes.
+/// How often the wait is logged while its reason is unchanged, and the minimum interval when it changes.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 const WARN_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// Makes the folder a node of the cluster of `token`, whose nodes are at `options.others`. Waits for as long as that
-/// takes, and logs for what; dropping the future cancels it. A folder that holds a node of that cluster is left alone.
+/// Makes the folder a node of the cluster of `token`, whose nodes are at `options.others`. Waits indefinitely, and logs
+/// the reason; dropping the future cancels it. A folder that holds a node of that cluster is left alone.
 ///
 /// # Errors
 /// `Refused` if the folder belongs to another cluster; `Listen`; data folder errors.
@@ -49,10 +49,11 @@ pub async fn found_or_join(dir: &Path, options: &ClusterOptions, token: &Token, 
         return check_token(&folder, &identity, token);
     }
     if matches!(folder.leftovers(), Some(Leftovers::Node(_))) {
-        // Opening the node refuses these remains, with advice.
+        // Opening the node refuses these leftovers, with advice.
         return Ok(());
     }
-    // A founder needs it too: it marks the secret, which is written before the identity, as no node's remains.
+    // A founder needs it too: it shows that the secret, which is written before the identity, is not left over from
+    // another node.
     let join_id = folder.join_id(|| runtime.document_id().0)?;
     let newcomer = Arc::new(Newcomer::new(options.others.clone(), runtime.clone()));
     let listen = TransportOptions {
@@ -111,7 +112,8 @@ impl Search<'_> {
                     Ok(assignment) => return assignment,
                     Err(reason) => reason,
                 },
-                // The answers of one round are of different instants. Equal answers in two rounds held throughout.
+                // The responses of one round come from different instants. A response that is equal in two rounds was
+                // true in between.
                 Verdict::Found(incarnations) => {
                     match earlier.filter(|(earlier, _)| *earlier == incarnations) {
                         Some((_, since)) if began >= since + CONFIRMATION_TIME => return self.found(),
@@ -137,9 +139,9 @@ impl Search<'_> {
         NodeAssignment { node: FIRST_NODE, epoch, peers: BTreeMap::new() }
     }
 
-    /// Asks the members in turn for a node id. The error says why none gave one.
+    /// Requests a node id from each member in turn. The error explains why all of them failed.
     async fn join(&self, members: &[&str]) -> std::result::Result<NodeAssignment, String> {
-        // A founder must not count on this folder while an id of an earlier cluster may be on its way to it.
+        // A founder must not count this folder as new while an id from an earlier cluster may be in flight to it.
         self.newcomer.begin_join();
         let mut reasons = Vec::new();
         for member in members {
@@ -153,7 +155,7 @@ impl Search<'_> {
     }
 
     async fn join_through(&self, member: &str) -> std::result::Result<NodeAssignment, String> {
-        // Asked again, because the round's answer may be that of a cluster which is gone.
+        // Probe again, because the round's response may have come from a cluster that no longer exists.
         let Answer::Standing(Standing::Member { holder }) = probe::ask(&self.client, member).await else {
             return Err("it stopped responding".to_owned());
         };

@@ -1,4 +1,4 @@
-//! The probe that asks a seed whether it is new or a member, and both sides that answer it: docs/internals/wire.md.
+//! The probe that asks a seed whether it is new or a member, and the handlers for both cases: docs/internals/wire.md.
 
 use crate::membership::changes::read_table;
 use crate::membership::join::JoinClient;
@@ -20,7 +20,7 @@ const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long a new folder remembers that a member dialled it: longer than a member's pause between two attempts.
 const DIALLED_TIME_MAX: Duration = Duration::from_secs(4);
 
-/// What a node says about itself.
+/// The state that a node reports in response to a probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Standing {
     /// A new folder. The random `incarnation` changes with each start and each attempt to join.
@@ -33,7 +33,7 @@ pub(super) enum Standing {
     Member { holder: Option<Holder> },
 }
 
-/// The member that is registered under the address of the node that asks.
+/// The member that is registered under the probing node's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Holder {
     pub node: u64,
@@ -46,9 +46,9 @@ pub(super) enum Answer {
     Standing(Standing),
     /// A member that cannot admit a node now.
     Leaderless,
-    /// A member whose release does not know the probe.
+    /// A member whose release does not support the probe.
     Outdated,
-    /// No node that knows the token answered, for this reason.
+    /// No node with the token responded, for this reason.
     Silent(String),
 }
 
@@ -75,7 +75,7 @@ pub(super) async fn ask(client: &JoinClient<'_>, address: &str) -> Answer {
     }
 }
 
-/// A member's answer to the node at `address`. The read is strong: a stale table could hide the member to replace.
+/// A member's response to the node at `address`. The read is strong: a stale table could hide the member to replace.
 ///
 /// # Errors
 /// Transaction errors.
@@ -85,14 +85,14 @@ pub(crate) async fn answer_probe(node: &Arc<RunningNode>, address: &str, deadlin
     let raft_status = node.raft_status.load();
     let holders = member_table.present().filter(|(_, row)| row.address == address).map(|(id, _)| id);
     let is_connected = |id| node.address_book.transport().is_some_and(|transport| transport.is_connected(id));
-    // Of several, a dead voter does the most harm.
+    // If there are several, prefer a voter: a dead voter does the most harm.
     let holder = holders
         .max_by_key(|id| raft_status.voters.contains(id))
         .map(|id| Holder { node: id, is_reachable: id == node.identity.node || is_connected(id) });
     Ok(Standing::Member { holder }.into_response())
 }
 
-/// Answers probes at the peer address while the folder is new.
+/// Responds to probes at the peer address while the folder is new.
 pub(super) struct Newcomer {
     seeds: Vec<String>,
     runtime: Runtime,
@@ -111,12 +111,12 @@ impl Newcomer {
         Newcomer { seeds, runtime, state }
     }
 
-    /// The number by which this process recognises its own answer.
+    /// The number by which this process recognises its own response.
     pub fn incarnation(&self) -> u64 {
         self.state().incarnation
     }
 
-    /// Stops answering that the folder is new, and invalidates the earlier answers.
+    /// Stops reporting the folder as new, and invalidates earlier responses.
     pub fn begin_join(&self) {
         let mut state = self.state();
         (state.incarnation, state.is_joining) = (self.runtime.random(), true);

@@ -12,7 +12,7 @@ const DIALLED: &str = "is new, but a member of an existing cluster dials it: --j
 const ALONE: &str = "--join lists only this node. It takes two to found a cluster, or a lost volume would become an empty \
     database; for a cluster of one, run `vivarium cluster init` and serve without the token";
 
-/// What a round of probes allows.
+/// The decision after a round of probes.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Verdict<'a> {
     /// These seeds are members, and have a leader.
@@ -23,8 +23,8 @@ pub(super) enum Verdict<'a> {
     Wait(String),
 }
 
-/// `answers` are in the order of `seeds`. `own` is this process's incarnation: addresses may be aliases or mistyped,
-/// so only its own answer tells it that it is the first.
+/// `answers` are in the order of `seeds`. `own` is this process's incarnation: addresses may be aliases or mistyped, so
+/// a node knows that it is the first only by recognising its own response.
 pub(super) fn decide<'a>(seeds: &'a [String], answers: &[Answer], own: u64) -> Verdict<'a> {
     let (mut members, mut incarnations, mut obstacles) = (Vec::new(), Vec::new(), Vec::new());
     for (seed, answer) in seeds.iter().zip(answers) {

@@ -34,7 +34,7 @@ pub fn token(dir: &Path) -> Result<Option<Token>> {
     Ok(identity.map(|(identity, secret)| Token { cluster: identity.cluster, secret: Secret(secret) }))
 }
 
-/// The token of a folder's cluster; the first node's folder gets its secret here.
+/// The token of a folder's cluster. Creates the secret for a first node that has none.
 ///
 /// # Errors
 /// Data folder errors.
@@ -46,10 +46,10 @@ pub(crate) fn prepare(folder: &DataFolder, identity: &Identity, runtime: &Runtim
     Ok(Token { cluster: identity.cluster, secret: Secret(secret) })
 }
 
-/// Gives the first node of a cluster its secret.
+/// Creates the secret of a cluster's first node.
 ///
 /// # Errors
-/// `Refused` for a node that had one; data folder errors.
+/// `Refused` if the node had a secret and lost it; data folder errors.
 fn make_secret(folder: &DataFolder, identity: &Identity, runtime: &Runtime) -> Result<[u8; 32]> {
     recovery::lost_log_and_secret(folder, identity.node)?;
     let has_met_others = folder.peers()?.keys().any(|peer| *peer != identity.node);
@@ -107,7 +107,7 @@ pub async fn join(
     Ok(assignment.node)
 }
 
-/// Makes a folder that has a join id the assigned node.
+/// Stores the assigned identity in a folder that has a join id.
 ///
 /// # Errors
 /// Data folder errors.

@@ -19,7 +19,7 @@ async fn a_leaving_last_voter_still_admits_its_successor() {
     let cluster = new.cluster.as_ref().unwrap();
     let request_id = || join(&new.dir, cluster, &token, &first, &new.runtime, soon());
     assert_eq!(request_id().await.unwrap(), 2);
-    // As if the answer had been lost.
+    // As if the response had been lost.
     std::fs::remove_file(new.dir.join("identity")).unwrap();
     std::fs::remove_file(new.dir.join("peers")).unwrap();
     // The leader's removal check counts only voters; two concurrent removals get past it.

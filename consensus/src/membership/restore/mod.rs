@@ -29,7 +29,7 @@ pub struct Restored {
 /// interrupted restore. It becomes a valid data folder only on completion; a failure leaves it as it was.
 ///
 /// # Errors
-/// Data folder errors; `Corrupt` for a chunk that is damaged, missing or out of order; whatever `chunks` yields.
+/// Data folder errors; `Corrupt` for a chunk that is damaged, missing or out of order; errors from `chunks`.
 pub async fn restore(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),
@@ -40,7 +40,7 @@ pub async fn restore(
 /// As [`restore`], and applies the commits that followed the snapshot.
 ///
 /// # Errors
-/// As [`restore`]; `Corrupt` for commits that are out of order; whatever `commits` yields.
+/// As [`restore`]; `Corrupt` for commits that are out of order; errors from `commits`.
 pub async fn restore_and_replay(
     options: &NodeOptions,
     chunks: &mut (dyn Iterator<Item = StorageResult<Vec<u8>>> + Send),

@@ -1,6 +1,6 @@
 //! Replays the commits of a continuous backup on its snapshot.
 //!
-//! Commits keep their versions, so retained history comes out as in the source. Log indexes are assigned anew.
+//! Commits keep their versions, so retained history matches the source. Log indexes are reassigned.
 
 use crate::Result;
 use crate::raft::Payload;

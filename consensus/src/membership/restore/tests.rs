@@ -41,7 +41,7 @@ async fn read(node: &Node, key: &str) -> Option<Vec<u8>> {
     cells.into_iter().flatten().next().map(|cell| cell.value.to_vec())
 }
 
-/// The chunks of a node that was one of a cluster, and the version that they are of.
+/// The chunks of a former cluster member, and their version.
 async fn copied(dir: &Path) -> (Vec<Vec<u8>>, Version) {
     let node = Node::open(options(dir)).await.unwrap();
     put(&node, "a", "old", None).await;

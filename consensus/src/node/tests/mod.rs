@@ -151,7 +151,7 @@ async fn a_new_leader_keeps_what_was_acknowledged_and_refuses_what_was_read_befo
     let mut stale = follower.begin(Consistency::At(written), soon()).await.unwrap();
     write(&cluster.nodes[&old], "b", "1").await.unwrap();
 
-    // The old leader takes a commit that it cannot bring to a majority.
+    // The old leader accepts a commit that it cannot replicate to a majority.
     let mut doomed = cluster.nodes[&old].begin(Consistency::Strong, soon()).await.unwrap();
     cluster.network.cut_off(old);
     doomed.put(Space::Index, key("doomed"), b"1".to_vec());

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 const SEGMENT_BYTES: u64 = 64 << 10;
 
 impl Cluster {
-    /// Writes until the leader's log no longer has what the others had before.
+    /// Writes until the leader has purged its log beyond the other nodes' earlier position.
     async fn outrun(&self, leader: u64) {
         let node = &self.nodes[&leader];
         let before = node.status().last_index;
@@ -220,7 +220,7 @@ async fn survives(rounds: u64, seed: u64) {
     cluster.agree().await;
     let count: usize = acknowledged.iter().map(BTreeMap::len).sum();
     assert!(count > 0);
-    // A later write without an answer may have overwritten an acknowledged one, an earlier one never.
+    // A later unacknowledged write may have overwritten an acknowledged one, but an earlier one never can.
     for (text, value) in acknowledged.into_iter().flatten() {
         let found = read(&cluster.nodes[&1], &text).await.unwrap_or_else(|| panic!("{text} is lost"));
         assert!(found[..10] >= value.as_bytes()[..10], "{text} is older than what was acknowledged");

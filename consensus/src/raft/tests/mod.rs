@@ -20,7 +20,7 @@ struct Node {
     wal: Wal,
     store: Store,
     persisted: (mpsc::Sender<u64>, mpsc::Receiver<u64>),
-    /// It applies nothing for now.
+    /// Applying is paused.
     lags: bool,
     /// Writes whose completion is outstanding.
     unsynced: usize,
@@ -174,7 +174,7 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass until a node that is not cut off leads.
+    /// Ticks until a node that is not isolated leads.
     fn elect(&mut self) -> u64 {
         for _ in 0..1000 {
             let reachable = |(id, node): (&u64, &Node)| {
@@ -342,7 +342,8 @@ fn a_broken_invariant_breaks_the_group_and_not_the_process() {
     assert_eq!(group.step(Input::Tick).unwrap_err().to_string(), failure.to_string());
 }
 
-/// Three nodes with a common past, a copy of node 3 as it was then, and an entry that only nodes 1 and 3 have. Node 1 leads.
+/// Three nodes with a common history, a copy of node 3 as it was then, and an entry that only nodes 1 and 3 have. Node
+/// 1 leads.
 fn with_an_old_copy() -> (Cluster, Node, TempDir) {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect();

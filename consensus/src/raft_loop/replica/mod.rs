@@ -60,7 +60,7 @@ pub(super) struct Replica {
     leader_state: Option<LeaderState>,
     /// The term that [`Replica::leader_state`] belongs to.
     leader_term: u64,
-    /// The last entry that went to the applier.
+    /// The last entry sent to the applier.
     dispatched: u64,
     /// The limit on the applier's queue in this iteration.
     queued_bytes_max: usize,

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use vivarium_storage::runtime::{buggify, mutant, now, sometimes};
 use vivarium_storage::{Key, Space, Version};
 
-/// Entries in the log that are not applied. More is refused: the applier is behind.
+/// The limit on unapplied log entries. Beyond it, proposals are refused until the applier catches up.
 const UNAPPLIED_MAX: u64 = 16_384;
 
 pub(super) struct PendingCommit {
@@ -58,7 +58,7 @@ impl Replica {
     /// commit yet, proposes an empty one with a version at least that high.
     pub fn close_version(&mut self, version: Version, reader: oneshot::Sender<Result<()>>) -> StepResult {
         let answer = match &self.leader_state {
-            // The version may be on its way here from the leader.
+            // The version may still be in flight from the leader.
             None if self.group.leader().is_some() => Ok(()),
             None => Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }),
             Some(leader_state) if version <= leader_state.last() => Ok(()),

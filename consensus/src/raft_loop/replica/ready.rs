@@ -117,7 +117,7 @@ impl Replica {
     }
 
     fn assert_invariants(&self) {
-        // In this order: each may grow while the next is read.
+        // Read in this order, since each value may grow while the next is read.
         let purged = self.group.first_index();
         let checkpoint = self.context.progress.checkpoint();
         let applied = self.context.progress.applied();

@@ -74,7 +74,7 @@ fn a_malformed_frame_is_reported_with_its_cause() {
     assert_eq!(refused(&raw(&[99])), "a frame of the unknown kind 99");
     assert_eq!(refused(&raw(&[19, 0])), "a ping of the wrong length");
     assert_eq!(refused(&raw(&[16, 1, 0, 0, 0, 9, 0, 0, 0])), "a batch of messages of the wrong length");
-    // A larger frame than is taken is refused before its bytes are waited for.
+    // An oversized frame is refused without waiting for its body.
     assert!(Frame::take(&101u32.to_le_bytes(), 100).is_err());
 }
 
@@ -121,7 +121,7 @@ proptest! {
         frames.iter().for_each(|frame| frame.put(&mut bytes));
         let mut rest = &bytes[..];
         for frame in &frames {
-            // Part of a frame is never a frame, and says how much is missing at least.
+            // A truncated frame never decodes, and reports the minimum number of missing bytes.
             for cut in [0, 3, 8, rest.len() / 2] {
                 if let Ok(Err(missing)) = Frame::take(&rest[..cut.min(rest.len())], FRAME_BYTES_MAX) {
                     prop_assert!(cut + missing <= rest.len());
@@ -146,7 +146,7 @@ proptest! {
     #[test]
     fn any_bytes_are_decoded_or_refused(kind in any::<u8>(), body in prop::collection::vec(any::<u8>(), 0..300)) {
         let _ = Frame::take(&body, FRAME_BYTES_MAX);
-        // Also with a checksum that is right: what is accepted is what would be sent.
+        // With a correct checksum too, any accepted frame re-encodes to the same bytes.
         let mut bytes = Vec::new();
         bytes.extend_from_slice(&(body.len() as u32 + 1).to_le_bytes());
         let sum = crc32c::crc32c_append(crc32c::crc32c_append(crc32c::crc32c(&bytes), &[kind]), &body);

@@ -50,7 +50,7 @@ impl InboundHandler for Recorder {
 }
 
 impl Recorder {
-    /// Waits until `done` says that all has arrived.
+    /// Waits until `done` returns true.
     async fn until(&self, mut done: impl FnMut(&Recorder) -> bool) {
         let arrived = async {
             while !done(self) {
@@ -186,7 +186,7 @@ async fn an_unsent_request_waits_until_its_deadline() {
     assert_eq!(not_sent(response), "node 3 is not in the address book");
 }
 
-/// Both, at the same time.
+/// Awaits both futures concurrently.
 async fn both<A, B>(one: impl Future<Output = A>, other: impl Future<Output = B>) -> (A, B) {
     tokio::join!(one, other)
 }
@@ -218,13 +218,13 @@ async fn a_request_under_a_lost_connection_is_unknown() {
     let (response, ()) = both(one.request(2, b"never".to_vec(), soon()), closing).await;
     assert_eq!(response, Err(RequestError::Unknown));
 
-    // The address is free again, and the connection comes back by itself.
+    // The address is free again, and the connection is re-established automatically.
     let (_two, _) = started(options(2, &address)).await;
     assert_eq!(one.request(2, b"again".to_vec(), soon()).await.unwrap(), b"answer to again");
     // The deadline passes after it was written.
     let late = one.request(2, b"never".to_vec(), now() + Duration::from_millis(200)).await;
     assert_eq!(late, Err(RequestError::Unknown));
-    // A response that is too large ends the connection, and only that.
+    // An oversized response closes the connection, and has no other effect.
     assert_eq!(one.request(2, b"huge".to_vec(), soon()).await, Err(RequestError::Unknown));
     assert_eq!(one.request(2, b"again".to_vec(), soon()).await.unwrap(), b"answer to again");
 }
@@ -264,7 +264,7 @@ async fn requests_beyond_the_in_flight_limit_are_queued() {
 async fn a_full_queue_drops_messages_and_counts_them() {
     let ((one, _), (two, heard_two)) = (start(1).await, start(2).await);
     one.set_peers(address_book([(2, two.address())]));
-    // Nothing is written before this task lets others run.
+    // Nothing is written until this task yields.
     for _ in 0..5000 {
         one.send(2, GroupId(1), vec![1]);
     }
@@ -305,7 +305,7 @@ async fn a_non_member_with_the_secret_can_send_a_request() {
 
 #[tokio::test]
 async fn closing_waits_for_request_handlers_to_exit() {
-    /// Holds something while it answers.
+    /// Holds a reference while it serves a request.
     struct Slow(Arc<Notify>);
     impl InboundHandler for Slow {
         fn messages(&self, _from: u64, _messages: Vec<(GroupId, Vec<u8>)>) {}

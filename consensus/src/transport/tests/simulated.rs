@@ -17,7 +17,7 @@ type Running = Arc<Mutex<BTreeMap<u64, (Transport, Arc<Recorder>)>>>;
 /// The traffic received by all incarnations of all machines.
 type Recorders = Arc<Mutex<Vec<(u64, Arc<Recorder>)>>>;
 
-/// Machines with one transport each, which start with them.
+/// Machines that each start one transport on boot.
 struct Machines {
     ids: BTreeMap<u64, NodeId>,
     running: Running,
@@ -51,7 +51,7 @@ impl Machines {
         Machines { ids: ids.collect(), running, recorders }
     }
 
-    /// The transport of a machine, once it is there.
+    /// The transport of a machine, once it has started.
     async fn of(&self, node: u64) -> (Transport, Arc<Recorder>) {
         loop {
             if let Some(found) = self.running.lock().unwrap().get(&node) {
@@ -173,7 +173,7 @@ fn a_killed_node_is_missed_and_found_again() {
 
 #[test]
 fn injected_message_faults_take_effect() {
-    // One registry serves the whole process: these nodes are of this test alone.
+    // The registry is process-wide, so these node ids are unique to this test.
     let turn = Mutex::new(0);
     set_network(
         move |from, _| {
@@ -205,7 +205,7 @@ fn injected_message_faults_take_effect() {
         heard.until(|recorder| recorder.heard.lock().unwrap().len() == 4).await;
         let order: Vec<u8> = heard.heard.lock().unwrap().iter().map(|(_, _, message)| message[0]).collect();
         assert_eq!(order, [3, 3, 4, 1]);
-        // Whatever node 23 writes to node 22 breaks the connection: requests as well as answers.
+        // Any write from node 23 to node 22, request or response, breaks the connection.
         assert_eq!(machines.request(23, 22, b"x", 5_000).await, Err(RequestError::Unknown));
         assert_eq!(machines.request(22, 23, b"x", 5_000).await, Err(RequestError::Unknown));
         assert_eq!(machines.request(21, 23, b"x", 5_000).await.unwrap(), ANSWERED);
@@ -256,7 +256,7 @@ fn request_errors_report_delivery_truthfully() {
             let (machines, random) = (Machines::start(1..=3), Runtime::seeded(seed));
             let outcomes = endure(&machines, &random).await;
             (1..=3).for_each(|from| (1..=3).for_each(|to| machines.heal(from, to)));
-            // What is still on its way arrives now, if it ever does.
+            // Anything still in flight arrives now or never.
             sleep(Duration::from_secs(30)).await;
             let mut arrivals: BTreeMap<u64, u32> = BTreeMap::new();
             for (node, recorder) in &*machines.recorders.lock().unwrap() {

@@ -5,7 +5,7 @@ use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-/// An authority, and what it signs.
+/// A certificate authority that signs test certificates.
 struct Authority(String, Issuer<'static, KeyPair>);
 
 impl Authority {

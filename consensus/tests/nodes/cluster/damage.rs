@@ -1,4 +1,4 @@
-//! A log that is damaged in the middle: its node comes back by itself, with all data, under another id.
+//! A log that is damaged in the middle: its node recovers automatically, with all data, under another id.
 
 use super::fixture::{Cluster, free_address, read, until, write};
 use std::path::{Path, PathBuf};
@@ -95,7 +95,7 @@ fn rot_tables(folder: &Path) -> usize {
                 folders.push(path);
             } else if folder.ends_with("tables") {
                 let mut bytes = std::fs::read(&path).unwrap();
-                // Small tables are those that opening reads.
+                // Skip small tables, which are read on opening.
                 if bytes.len() > 20_000 {
                     let middle = bytes.len() / 2;
                     bytes[middle] ^= 0x10;
@@ -115,7 +115,7 @@ async fn a_store_that_turns_out_to_be_damaged_is_replaced_while_its_node_runs() 
         cluster.grow().await;
         cluster.grow().await;
         let hurt = cluster.follower().await;
-        // It writes tables soon.
+        // A small memtable, so that tables are flushed early.
         let store = StoreOptions { workers: 0, memtable_bytes: 64 << 10, ..StoreOptions::default() };
         let options = NodeOptions { store, ..cluster.options(hurt) };
         cluster.close(hurt).await;
@@ -124,7 +124,7 @@ async fn a_store_that_turns_out_to_be_damaged_is_replaced_while_its_node_runs() 
         has(&cluster.nodes[&hurt], 0..keys).await;
         cluster.close(hurt).await;
         assert!(rot_tables(&cluster.path(hurt)) > 0, "there are tables");
-        // A log that is whole rebuilds the store.
+        // An intact log rebuilds the store.
         assert_eq!(cluster.path(hurt).join("log/00000001.log").exists(), !is_fetched);
 
         let node = Node::open(options.clone()).await.unwrap();
@@ -267,7 +267,7 @@ async fn a_single_node_salvages_its_log_if_nothing_is_lost() {
     has(&cluster.nodes[&new], 0..40).await;
 }
 
-/// Flips a bit of the log where these bytes stand.
+/// Flips a bit of the log at the position of these bytes.
 fn damage_entry(folder: &Path, bytes: &[u8]) {
     for segment in segments(folder) {
         let mut log = std::fs::read(&segment).unwrap();
@@ -299,7 +299,7 @@ async fn a_lossy_salvage_is_reported_and_requires_force() {
     assert!(refused.to_string().contains("vivarium cluster recover --data"), "{refused}");
     let options = NodeOptions { cluster: None, ..cluster.options(1) };
     let asked = recover(&options, false).await.unwrap();
-    // The damaged one and four behind it, and what the node wrote when it began to lead and when it was closed.
+    // The damaged entry, the four after it, and the entries that the node wrote on becoming leader and on closing.
     assert!(!asked.forced && asked.damage.is_some() && asked.entries_lost.is_some_and(|lost| lost >= 5), "{asked:?}");
     assert!(!folder.join("log.damaged-1").exists(), "nothing is changed");
     let done = recover(&options, true).await.unwrap();
@@ -352,7 +352,7 @@ async fn a_log_that_ends_before_its_store_is_refused_with_a_way_out() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_node_rebuilds_a_damaged_store_from_its_log() {
     let mut cluster = Cluster::of_one(4 << 20).await;
-    // It writes tables soon.
+    // A small memtable, so that tables are flushed early.
     let store = StoreOptions { workers: 0, memtable_bytes: 64 << 10, ..StoreOptions::default() };
     let options = NodeOptions { store, ..cluster.options(1) };
     cluster.close(1).await;
@@ -421,7 +421,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Takes these out of a folder. A name that ends with a slash is a folder that is emptied.
+/// Deletes these entries from a folder. A name that ends with a slash is a folder that is emptied.
 fn take(folder: &Path, gone: &[&str]) {
     for name in gone {
         let path = folder.join(name.trim_end_matches('/'));
@@ -467,7 +467,7 @@ async fn a_member_with_missing_files_never_keeps_its_id_without_its_log() {
     }
     let table: &[(&[&str], Comes)] = &[
         (&[], Back),
-        // The log has all that the store had.
+        // The log can rebuild the store.
         (&["store"], Back),
         (&["started"], Back),
         (&["peers"], Back),
@@ -478,7 +478,7 @@ async fn a_member_with_missing_files_never_keeps_its_id_without_its_log() {
         (&["log/", "store/"], Anew),
         (&["log/", "store"], Anew),
         (&["log", "store", "started"], Anew),
-        // No other node is known that could be asked.
+        // No peer is known that could assign a new id.
         (&["log", "store", "peers"], Refused("remove node 2 from its cluster")),
         (&["log", "store", "started", "peers"], Refused("remove node 2 from its cluster")),
         (&["secret"], Refused("copy the file `secret`")),
@@ -517,7 +517,7 @@ async fn a_founder_that_forgot_its_cluster_learns_of_it_from_the_others() {
     fill(&cluster, 0..5).await;
     cluster.close(1).await;
     for gone in [&[][..], &["log", "store", "started", "peers"]] {
-        // As it was when it was alone, and as `cluster init` made it.
+        // As a standalone node, and as created by `cluster init`.
         std::fs::remove_dir_all(cluster.path(1)).unwrap();
         copy(&before, &cluster.path(1));
         take(&cluster.path(1), gone);

@@ -16,7 +16,7 @@ pub fn soon() -> Instant {
     runtime::now() + Duration::from_secs(30)
 }
 
-/// An unused address with a port below those that the kernel hands out, so that no connection takes it while its node is down.
+/// An unused address with a port below the ephemeral range, so that no connection takes it while its node is down.
 pub fn free_address() -> String {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     // Test processes begin at different ports, and the stride leaves the neighbours of each port free.
@@ -35,11 +35,11 @@ pub struct Cluster {
     pub token: Token,
     /// Where each node listens, by its id.
     addresses: BTreeMap<u64, String>,
-    /// The folder of a node that took another one's place in it, by the node's id.
+    /// The folders that replacement nodes took over, by the new node's id.
     folders: BTreeMap<u64, PathBuf>,
     /// Bytes of a segment of the log: small ones are purged soon.
     segment_bytes: u64,
-    /// How fast nodes that are opened from now on send checkpoints.
+    /// The snapshot bandwidth of nodes opened from now on.
     pub checkpoint_bytes_per_second_max: u64,
     /// The settings of the nodes that are opened from now on.
     pub two_phase: TwoPhaseOptions,
@@ -76,7 +76,7 @@ impl Cluster {
         cluster
     }
 
-    /// Where the folders of its nodes lie.
+    /// The parent folder of its nodes' data folders.
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
@@ -99,17 +99,17 @@ impl Cluster {
         }
     }
 
-    /// Where a running node is reached.
+    /// The address of a running node.
     pub fn address(&self) -> String {
         self.addresses[self.nodes.keys().next().unwrap()].clone()
     }
 
-    /// From now on a node that is closed listens elsewhere.
+    /// Gives a closed node a new address.
     pub fn change_address(&mut self, number: u64) {
         self.addresses.insert(number, free_address());
     }
 
-    /// One more node joins; returns when it votes.
+    /// Adds a node, and returns once it is a voter.
     pub async fn grow(&mut self) -> u64 {
         let number = self.admit().await;
         self.open(number).await;
@@ -135,7 +135,7 @@ impl Cluster {
         node
     }
 
-    /// Opens a node that comes back under another id, and says which.
+    /// Opens a node that is replaced under a new id, and returns that id.
     pub async fn open_replaced(&mut self, old: u64) -> u64 {
         let node = Node::open(self.options(old)).await.unwrap();
         let new = node.status().node;

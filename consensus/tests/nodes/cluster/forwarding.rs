@@ -1,4 +1,4 @@
-//! Every node takes every request.
+//! Every node accepts every request.
 
 use super::fixture::{Cluster, key, read, soon, until, write};
 use std::time::Duration;

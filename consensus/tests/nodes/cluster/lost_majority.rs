@@ -25,7 +25,7 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     cluster.open(1).await;
     write(&cluster.nodes[&1], "after", "1").await.unwrap();
 
-    // One of the others runs again, with all that it had.
+    // One of the other nodes restarts with its old data.
     let outcast = Node::open(cluster.options(2)).await.unwrap();
     until("it is told why nobody talks to it", || async {
         trouble_with(&outcast, 1).await.is_some_and(|trouble| {

@@ -29,7 +29,7 @@ async fn joining_is_idempotent() {
     let address = cluster.address();
     let attempt = || join(dir.path(), &options, &cluster.token, &address, &runtime, soon());
     let first = attempt().await.unwrap();
-    // As after a crash between the answer and the identity.
+    // Simulate a crash after the response, before the identity is written.
     std::fs::remove_file(dir.path().join("identity")).unwrap();
     assert_eq!(attempt().await.unwrap(), first);
     assert_eq!(attempt().await.unwrap(), first, "a folder that has joined has joined");
@@ -118,7 +118,7 @@ async fn a_leader_that_is_removed_hands_over_first() {
 async fn leadership_is_transferred_to_the_named_voter() {
     let cluster = Cluster::of(3).await;
     let follower = cluster.follower().await;
-    // Asked on a node that does not lead.
+    // Requested on a follower.
     cluster.nodes[&follower].transfer_leadership(Some(follower), soon()).await.unwrap();
     let node = cluster.nodes[&follower].clone();
     until("it leads", || async { node.status().role == vivarium_consensus::Role::Leader }).await;
@@ -202,7 +202,7 @@ async fn nodes_that_all_moved_reconnect_through_a_seed_address() {
     for number in [1, 2, 3] {
         until("it is found", || async { write(&cluster.nodes[&number], "a", "1").await.is_ok() }).await;
     }
-    // From then on they know it.
+    // The new addresses are then recorded.
     until("the directory has the new addresses", || async {
         let addresses =
             |node: &Node| node.members().unwrap().into_iter().map(|member| member.address).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! More nodes than replicas: what the guards around the last copy of a shard do, and commits in two phases.
+//! More nodes than replicas: the guards for the last copy of a shard, and two-phase commits.
 
 use super::fixture::{Cluster, read, soon, until, write};
 use vivarium_consensus::shards::Replicas;
@@ -209,7 +209,7 @@ async fn with_no_more_nodes_than_replicas_a_commit_is_one_entry_one_fsync_and_no
             let calls = cluster.nodes.values().map(|node| node.shard_calls().unwrap());
             (node.store().unwrap().position().index, calls.sum::<u64>())
         };
-        // The leader's own entries and surveys come by the clock, and may fall into a round.
+        // The leader's own entries and replica polls are periodic, and may fall into a round.
         let mut least = (u64::MAX, u64::MAX);
         let logs_before = logs(&cluster);
         for _ in 0..COMMITS {

@@ -88,7 +88,7 @@ async fn a_store_that_is_corrupt_or_gone_is_fetched_from_a_peer() {
             std::fs::remove_dir_all(cluster.path(hurt).join("store.damaged-1")).unwrap();
         }
     }
-    // It votes and leads like any other.
+    // It votes and leads like any other node.
     let other = cluster.follower().await;
     cluster.close(other).await;
     write(&cluster.nodes[&cluster.leader(None).await], "after", "1").await.unwrap();

@@ -29,7 +29,7 @@ async fn posts(transaction: &mut Transaction) -> usize {
     found
 }
 
-/// A node with three posts that have the tag, and the version of that.
+/// A node with three tagged posts, and the version of that commit.
 async fn tagged() -> (tempfile::TempDir, Node, Version) {
     let (dir, node) = new_node().await;
     let mut transaction = begin(&node).await;

@@ -1,4 +1,4 @@
-//! Transactions on the past: forks, retention, and change tokens across rebuilds, restores and forced recoveries.
+//! Historical reads: forks, retention, and change tokens across rebuilds, restores and forced recoveries.
 
 use super::fixture::*;
 use futures_util::FutureExt;

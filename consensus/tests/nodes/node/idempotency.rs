@@ -37,7 +37,7 @@ async fn racing_retries_write_once_and_share_one_outcome() {
     for nth in 0..32 {
         let node = node.clone();
         tasks.spawn(async move {
-            // Blind writes: nothing but the key keeps these apart.
+            // Blind writes: only the idempotency key makes these collide.
             let mut transaction = begin(&node).await;
             transaction.put(ROWS, key(&format!("row-{nth}")), b"x".to_vec());
             commit_once(transaction, "k", &nth.to_string()).await.unwrap()
@@ -85,7 +85,7 @@ async fn expired_outcomes_are_forgotten_by_later_ones() {
         commit_once(begin(&node).await, &format!("old-{nth}"), "old").await.unwrap();
     }
     node.runtime().skew(DAY_MICROS + 1_000_000);
-    // Expiry goes by versions: one commit moves them on.
+    // Expiry is measured in versions, so one commit advances it.
     write(&node, "a", "1").await;
     let again = commit_once(begin(&node).await, "old-7", "new").await.unwrap();
     assert_eq!(again.answer, b"new");

@@ -1,4 +1,4 @@
-//! What things cost. Ignored in ordinary runs: figures mean something only side by side, on a quiet machine.
+//! Benchmarks, ignored in ordinary runs: their figures are meaningful only in comparison, on a quiet machine.
 
 use super::fixture::*;
 use std::os::unix::fs::FileExt;

@@ -1,4 +1,4 @@
-//! What is there after a restart: everything that was acknowledged, in the same order.
+//! Every acknowledged commit survives a restart, in the same order.
 
 use super::fixture::*;
 use super::idempotency::run;
@@ -75,7 +75,7 @@ fn a_copy_of_the_folder_under_load_has_everything_that_was_acknowledged_before()
             tokio::task::yield_now().await;
         }
         let acknowledged: Vec<String> = told.try_iter().collect();
-        // The store first: as after a crash it may be behind the log, never ahead.
+        // Copy the store first: as after a crash, it may be behind the log but never ahead.
         copy_folder(&dir.path().join("store"), &copy.path().join("store"));
         copy_folder(dir.path(), copy.path());
         tasks.join_all().await;
@@ -169,7 +169,7 @@ fn a_corrupt_store_is_set_aside_and_built_anew() {
         }
         node.close().await.unwrap();
     });
-    // What comes after a damaged batch is replayed from the log; but the first batch says what the store is.
+    // Batches after a damaged one are replayed from the log, but the first batch identifies the store.
     damage(&dir.path().join("store"));
     run(async {
         let node = open(dir.path()).await;

@@ -120,7 +120,7 @@ async fn concurrent_transactions_are_strictly_serializable() {
     }
     let (told, conflicts): (Vec<_>, Vec<u64>) = clients.join_all().await.into_iter().unzip();
     let mut told: Vec<Told> = told.into_iter().flatten().collect();
-    // A reader sees all up to its version, so it comes after the commit of the same version.
+    // A reader sees every commit up to its version, so it comes after the commit of the same version.
     told.sort_by_key(|told| (told.version, !told.writes, told.began));
     let mut model = Model::new();
     let mut newest_began = 0;

@@ -1,4 +1,4 @@
-//! Which version a transaction reads, and that its own writes lie over it as if they had been made.
+//! Which version a transaction reads, and that it reads its own writes.
 
 use super::fixture::*;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! Conflicts: what aborts, what must not, and that nothing is lost between.
+//! Conflicts: which transactions abort, which must not, and that no update is lost.
 
 use super::fixture::*;
 use vivarium_consensus::{CommitOptions, Consistency, Error, Transaction};
@@ -211,12 +211,12 @@ async fn commits_that_come_together_share_their_fsyncs() {
     tasks.join_all().await;
     let status = node.status();
     assert_eq!(status.applied_index - before, 640);
-    // A batch of the log is at least one block of 4 KiB; one commit of this size a block would take 640.
+    // A log batch takes at least one 4 KiB block; with one commit per batch, this would take 640 blocks.
     let blocks = written_blocks(_dir.path());
     assert!(blocks < 320, "640 commits took {blocks} writes");
 }
 
-/// Batches of the log begin with their magic, on multiples of a block.
+/// Log batches start with their magic, at block boundaries.
 fn written_blocks(dir: &std::path::Path) -> usize {
     let mut batches = 0;
     for segment in std::fs::read_dir(dir.join("log")).unwrap() {

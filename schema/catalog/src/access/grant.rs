@@ -5,14 +5,14 @@ use crate::Input;
 use crate::api::literal;
 use crate::catalog::{AccessOperation, Catalog, Rule};
 
-/// What one rule allows one role.
+/// One operation that one rule grants to one role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     /// The role.
     pub role: String,
     /// The collection's type, or `bucket NAME`.
     pub collection: String,
-    /// The field, if the rule is a field's.
+    /// The field, for a field-level rule.
     pub field: Option<String>,
     /// What is allowed.
     pub operation: AccessOperation,

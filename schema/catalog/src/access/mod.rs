@@ -1,5 +1,5 @@
-//! Authorization, as far as it follows from the catalog alone: which rules apply to a set of roles, the API that they leave,
-//! and the values of the caller that they read. `view/` and `write/` enforce the rules on records.
+//! The part of authorization that depends only on the catalog: which rules apply to a set of roles, the resulting API,
+//! and the caller values that the rules read. `view/` and `write/` enforce the rules on records.
 
 mod grant;
 mod parameter;

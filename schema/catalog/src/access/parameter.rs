@@ -6,7 +6,7 @@ use crate::{GlobalId, Input, scalar};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{Document, ValueRef};
 
-/// A value of the caller.
+/// A value that depends on the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Parameter<'a> {
     /// The id of the caller's user record.
@@ -30,7 +30,7 @@ impl<'a> Parameter<'a> {
     }
 }
 
-/// The values of parameters, by their text. Those that the caller lacks are absent.
+/// Parameter values by parameter text. Parameters that the caller has no value for are absent.
 #[derive(Debug, Default, serde::Serialize)]
 pub struct Arguments(BTreeMap<String, Input>);
 
@@ -117,7 +117,7 @@ pub fn field_input(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> Inp
     }
 }
 
-/// Names of claims are often URLs, so a dot is a step of the path only where no longer name matches.
+/// Claim names are often URLs, so a dot separates path segments only if no longer name matches.
 fn claim<'c>(claims: &'c Claims, path: &str) -> Option<&'c serde_json::Value> {
     claims.get(path).or_else(|| {
         let below = |(dot, _)| claim(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..]);

@@ -31,7 +31,7 @@ pub struct Principal {
 }
 
 impl Principal {
-    /// Whether rules do not apply.
+    /// Whether the caller bypasses all rules.
     pub fn is_admin(&self) -> bool {
         self.roles.contains(ADMIN)
     }

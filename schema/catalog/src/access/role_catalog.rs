@@ -1,5 +1,5 @@
-//! The catalog of a set of roles: a copy without what they may not name. Their API is generated from it, and their arguments
-//! are compiled against it. Planning and execution use the whole catalog.
+//! The catalog of a set of roles: a copy without the types and fields that they cannot access. Their API is generated
+//! from it, and their arguments are compiled against it. Planning and execution use the full catalog.
 
 use super::roles::{Coverage, Roles};
 use crate::catalog::AccessOperation::{Create, Delete, History, Read, Subscribe, Update};
@@ -75,7 +75,7 @@ impl Restrictor<'_> {
         field.restrictions.nullable = coverage != Coverage::All || self.target(field).is_some_and(may_be_hidden);
     }
 
-    /// As [`Roles::reads`]. An embedded value that only refers to closed collections has nothing to show.
+    /// As [`Roles::reads`]. An embedded value that only refers to inaccessible collections has no readable fields.
     fn reads(&self, field: &Field) -> Coverage {
         if let FieldKind::Embedded(id) = field.kind {
             let members = &self.whole.embedded(id).expect("a catalog resolves its own types").fields;
@@ -91,7 +91,8 @@ impl Restrictor<'_> {
         along.all(|field| field.is_some_and(|field| self.reads(field) == Coverage::All))
     }
 
-    /// Keeps the readable members and the fields that they all show in full. False if no member is left.
+    /// Keeps the readable members, and the fields that are fully readable in all of them. Returns false if no member
+    /// remains.
     fn restrict_abstract_type(&self, abstract_type: &mut AbstractType, catalog: &Catalog) -> bool {
         let members = abstract_type.members.iter().filter_map(|id| catalog.collection(*id));
         let members: Vec<_> =

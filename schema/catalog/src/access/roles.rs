@@ -7,11 +7,11 @@ use crate::catalog::{AccessOperation, Catalog, Default, Field, FieldKind, Rule};
 use std::collections::BTreeSet;
 use vivarium_storage::Document;
 
-/// Those of a caller's roles that a catalog names. Callers with equal `Roles` share one API.
+/// The caller's roles that appear in the catalog. Callers with equal `Roles` share one API.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, serde::Serialize)]
 pub struct Roles(BTreeSet<String>);
 
-/// On which records an operation is allowed.
+/// The records on which an operation is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Coverage {
     /// No record.
@@ -70,10 +70,10 @@ impl Roles {
         inverse.map_or(own, |inverse| own.min(self.field_coverage(inverse, AccessOperation::Read)))
     }
 
-    /// Whether a create or an update may give the field, on some records at least.
+    /// Whether a create or an update may set the field on at least some records.
     pub fn writes(&self, catalog: &Catalog, field: &Field, operation: AccessOperation) -> bool {
         let allows = |field: &Field, operation| self.field_coverage(field, operation) != Coverage::None;
-        // A chosen number advances its sequence even if the write is then refused.
+        // An explicit value advances the sequence even if the write is then rejected.
         if field.read_only || !field.is_written() || field.auto_increment.is_some() || !allows(field, operation) {
             return false;
         }

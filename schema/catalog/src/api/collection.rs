@@ -26,7 +26,7 @@ pub(super) fn list_arguments(where_type: String, order_type: &str) -> Vec<Member
     ]
 }
 
-/// The types that a collection is read with.
+/// The API types for reading a collection.
 pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     vec![
         record(catalog, collection),
@@ -38,7 +38,7 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
     ]
 }
 
-/// The types that an embedded value is read with.
+/// The API types for reading an embedded value.
 pub(super) fn embedded(catalog: &Catalog, embedded: &Embedded) -> Vec<Definition> {
     let fields =
         embedded.fields.iter().filter(|field| !field.hidden).map(|field| output_field(catalog, field)).collect();
@@ -107,7 +107,7 @@ pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
     member
 }
 
-/// The name of what a field holds: a scalar, an enum, an embedded type, a collection.
+/// The name of a field's value type: a scalar, enum, embedded type or collection.
 pub(super) fn value_type<'a>(catalog: &'a Catalog, field: &Field) -> &'a str {
     match field.kind {
         FieldKind::Scalar(scalar) => scalar.name(),
@@ -117,7 +117,7 @@ pub(super) fn value_type<'a>(catalog: &'a Catalog, field: &Field) -> &'a str {
     }
 }
 
-/// The collection that a relation leads to.
+/// The target collection of a relation.
 pub(super) fn target<'a>(catalog: &'a Catalog, field: &Field) -> &'a Collection {
     match field.kind {
         FieldKind::ToOne { target, .. }
@@ -177,7 +177,7 @@ fn predicate(catalog: &Catalog, collection: &Collection) -> Definition {
     Definition::new(Form::Input, collection.where_type(), members).by(&collection.name)
 }
 
-/// Whether some relation may lead to no record of this collection.
+/// Whether any optional relation targets this collection.
 fn is_optional_target(catalog: &Catalog, collection: &Collection) -> bool {
     let own = catalog.collections.iter().flat_map(|each| &each.fields);
     let inner = catalog.embedded.iter().flat_map(|each| &each.fields);

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What kind of type it is.
+/// The kind of a definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Form {
-    /// Written after its name: `on QUERY`.
+    /// The text after its name: `on QUERY`.
     Directive(&'static str),
     /// The URL of its specification, if it has one.
     Scalar(Option<&'static str>),
     Interface,
-    /// The interfaces that it has.
+    /// The interfaces that it implements.
     Object(&'static [&'static str]),
     Union,
     Enum,
@@ -28,7 +28,7 @@ pub(super) struct Definition {
     pub(super) members: Vec<Member>,
     /// The declared type that it is generated for; empty for built-in types.
     pub(super) declared_by: String,
-    /// Further interfaces that it has, or the members of a union.
+    /// Additional interfaces that it implements, or the members of a union.
     pub(super) types: Vec<String>,
 }
 
@@ -37,17 +37,17 @@ pub(super) struct Definition {
 pub(super) struct Member {
     pub(super) name: String,
     pub(super) description: Option<String>,
-    /// Arguments, of an output field.
+    /// The arguments of an output field.
     pub(super) arguments: Vec<Member>,
-    /// As it is written: `[String!]!`. Empty for an enum's value.
+    /// The type in SDL syntax: `[String!]!`. Empty for an enum value.
     pub(super) of: String,
-    /// As it is written.
+    /// The default in SDL syntax.
     pub(super) default: Option<String>,
-    /// The declared type that it is made for, where that is not its definition's.
+    /// The declared type that it is generated for, if that differs from its definition's.
     pub(super) declared_by: String,
 }
 
-/// The names that the types of changes and buckets must avoid, because schemas are free to take them.
+/// Names that generated change and bucket types must avoid, because user schemas may use them.
 pub(super) struct TypeNames(BTreeSet<String>);
 
 impl TypeNames {
@@ -148,7 +148,7 @@ fn reached(definitions: &[Definition]) -> BTreeSet<&str> {
     let named: BTreeMap<&str, &Definition> =
         definitions.iter().filter(|each| each.is_type()).map(|each| (each.name.as_str(), each)).collect();
     let is_root = |each: &&Definition| {
-        // Every record is a Node, which the root can always be asked for.
+        // Every record is a Node, and so is always reachable from the root.
         matches!(each.form, Form::Directive(_) | Form::Object(["Node"]))
             || ["Query", "Mutation", "Subscription"].contains(&each.name.as_str())
     };
@@ -225,7 +225,7 @@ fn write_type(member: &Member, out: &mut String) {
     }
 }
 
-/// On one line, or each on its own where they are described.
+/// Prints the arguments on one line, or one per line if they have descriptions.
 fn write_arguments(arguments: &[Member], out: &mut String) {
     if arguments.iter().any(|argument| argument.description.is_some()) {
         out.push_str("(\n");
@@ -256,7 +256,7 @@ fn write_description(description: Option<&str>, indent: &str, out: &mut String) 
     out.push('\n');
 }
 
-/// A string literal of GraphQL, on one line.
+/// Prints a single-line GraphQL string literal.
 pub(super) fn write_text(text: &str, out: &mut String) {
     out.push('"');
     for letter in text.chars() {

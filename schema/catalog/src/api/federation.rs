@@ -1,6 +1,6 @@
 //! An API as a subgraph of Apollo Federation 2. Every collection is an entity whose key is its id.
 //!
-//! Only gateways need `_service` and `_entities`, so the generated SDL and introspection leave them out.
+//! Only gateways need `_service` and `_entities`, so the generated SDL and introspection omit them.
 
 use crate::Catalog;
 
@@ -13,7 +13,7 @@ pub const ENTITY_TYPE: &str = "_Entity";
 /// The type of [`SERVICE`].
 pub const SERVICE_TYPE: &str = "_Service";
 
-/// Whether a document may select a field of federation, judged without parsing it.
+/// Whether a document may select a federation field. Does not parse the document.
 pub fn may_be_selected(document: &str) -> bool {
     let in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     let is_word = |(at, word): (usize, &str)| {
@@ -41,7 +41,7 @@ pub fn subgraph_sdl(catalog: &Catalog, generated: &str) -> String {
         r#"extend schema @link(url: "https://specs.apollo.dev/federation/v2.3", import: ["@key", "@shareable"])"#;
     // Every subgraph with Relay connections has this type. A description has no line break, so only the definition matches.
     let types = generated.replacen("\ntype PageInfo {\n", "\ntype PageInfo @shareable {\n", 1);
-    // Composition fails on the `query` of payloads: a gateway cannot go on from there to other subgraphs.
+    // Composition fails on the `query` of payloads: a gateway cannot continue from there to other subgraphs.
     let types = types.replace("\n  query: Query!\n", "\n");
     let keys = catalog
         .collections

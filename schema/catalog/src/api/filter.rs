@@ -39,12 +39,12 @@ fn single(scalar: Scalar) -> Vec<Member> {
     members
 }
 
-/// `StringFilter`: what filters a field of this scalar.
+/// `StringFilter`: the filter type for a field of this scalar.
 pub(super) fn single_type(scalar: Scalar) -> String {
     format!("{}Filter", scalar.filtered_as().name())
 }
 
-/// `StringListFilter`: what filters a list of this scalar.
+/// `StringListFilter`: the filter type for a list of this scalar.
 pub(super) fn list_type(scalar: Scalar) -> String {
     format!("{}ListFilter", scalar.filtered_as().name())
 }

@@ -5,7 +5,7 @@ use super::definition::{Definition, Form, Member, write_text};
 use crate::Input;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Index, Scalar};
 
-/// The types that a collection is written with.
+/// The API types for writing a collection.
 pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     let mut definitions = keys(catalog, collection);
     definitions.push(create(catalog, collection, None));
@@ -32,7 +32,7 @@ pub(super) fn can_be_updated(collection: &Collection) -> bool {
     collection.fields.iter().any(Field::is_updated)
 }
 
-/// What an update takes beside `data`, as far as the collection has fields for it.
+/// The update arguments besides `data`. Each is present only if the collection has fields that it applies to.
 pub(super) fn edits(collection: &Collection) -> Vec<Member> {
     let any = |takes: fn(&Field) -> bool| collection.fields.iter().any(takes);
     let mut members = Vec::new();
@@ -139,7 +139,7 @@ fn key_types<'a>(catalog: &'a Catalog, collection: &'a Collection, index: &Index
         .collect()
 }
 
-/// `OrderCreate`, or `OrderCreateWithoutCustomer` for what is created through the other side of that relation.
+/// `OrderCreate`, or `OrderCreateWithoutCustomer` for a record created through the other side of that relation.
 fn create(catalog: &Catalog, collection: &Collection, without: Option<&Field>) -> Definition {
     let mut members = vec![Member::new("id", "ID")];
     let known = |field: &&Field| without.is_some_and(|without| without.id == field.id);
@@ -180,7 +180,7 @@ fn update(catalog: &Catalog, collection: &Collection) -> Option<[Definition; 2]>
     Some([update, within])
 }
 
-/// `CustomerConflict` and the enums that it is written with.
+/// `CustomerConflict` and the enums that it uses.
 fn conflict(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     let values = |names: Vec<String>| names.into_iter().map(|name| Member::new(name, "")).collect::<Vec<_>>();
     let keys = values(collection.key_values(catalog).into_iter().map(|(name, _)| name).collect());
@@ -205,7 +205,7 @@ fn conflict(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     definitions.into_iter().map(|definition| definition.by(&collection.name)).collect()
 }
 
-/// A field that an input creates: required unless something else fills it.
+/// A field of a create input: required unless it is filled automatically.
 fn created_field(catalog: &Catalog, field: &Field) -> Member {
     let of = written_type(catalog, field);
     let of = if field.list.is_some() { list_type(&of, field) } else { of };
@@ -230,7 +230,7 @@ fn created_field(catalog: &Catalog, field: &Field) -> Member {
     }
 }
 
-/// A default in the form in which the API gives such a value: clients would round a long number.
+/// A default in the API's output form, because clients would round a long number.
 fn as_given(catalog: &Catalog, field: &Field, value: &Input) -> Input {
     match (field.kind, value) {
         (_, Input::List(elements)) if field.list.is_some() => {

@@ -1,4 +1,4 @@
-//! The root fields and types of key-value buckets. A field whose name a declared type has taken is left out.
+//! The root fields and types of key-value buckets. A field is omitted if a declared type uses its name.
 
 use super::definition::{Definition, Form, Member, TypeNames};
 use crate::Catalog;

@@ -1,6 +1,6 @@
 //! Catalog to API: the generated SDL is a pure function of the catalog.
 //!
-//! Everything that could be generated is defined first; what the roots do not reach is left out when it is written.
+//! All possible types are defined first; those unreachable from the roots are omitted when the SDL is printed.
 
 mod abstract_type;
 mod aggregate;
@@ -28,13 +28,13 @@ pub use input::literal;
 pub(crate) struct NameCollision {
     /// The declared type that has to change.
     pub(crate) declared_by: String,
-    /// What clashes, and what to do.
+    /// Describes the collision and how to fix it.
     pub sentence: String,
     /// The declared type's own name collides, so it must be renamed.
     own_name: bool,
 }
 
-/// The SDL that clients see: what `/schema.graphql` serves and introspection answers from.
+/// The SDL that clients see: the source of `/schema.graphql` and of introspection.
 pub fn generate(catalog: &Catalog) -> String {
     definition::write(&definitions(catalog))
 }
@@ -42,7 +42,7 @@ pub fn generate(catalog: &Catalog) -> String {
 /// The generated SDL, compiled.
 ///
 /// # Panics
-/// When the text is not what [`generate`] wrote.
+/// If the text did not come from [`generate`].
 pub fn compile(generated: &str) -> Valid<Schema> {
     match Schema::parse_and_validate(generated, "api.graphql") {
         Ok(schema) => schema,

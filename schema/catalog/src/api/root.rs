@@ -13,7 +13,7 @@ const EMPTY: &str = "This database declares no collections yet. Write a schema, 
 /// The default of `maxAffected` in bulk updates and deletes.
 const AFFECTED_DEFAULT: usize = 1_000;
 
-/// `Query`, and `Mutation` and `Subscription` if they have anything to offer.
+/// `Query`, plus `Mutation` and `Subscription` if they have fields.
 pub(super) fn definitions(catalog: &Catalog, names: &TypeNames) -> Vec<Definition> {
     let mut definitions = vec![query(catalog, names)];
     let writes = catalog.collections.iter().flat_map(|each| mutations(each).into_iter().chain(restore(each)));
@@ -61,7 +61,7 @@ fn query(catalog: &Catalog, names: &TypeNames) -> Definition {
     if catalog.collections.is_empty() && !catalog.is_restricted { query.described(EMPTY) } else { query }
 }
 
-/// The argument that names one record.
+/// The argument that identifies one record.
 fn by(collection: &Collection) -> Member {
     Member::new("by", format!("{}!", collection.key_type())).described("Its id or another unique key.")
 }

@@ -5,7 +5,7 @@ use crate::catalog::{Scalar, capitalize};
 use crate::{Catalog, scalar};
 use std::collections::BTreeMap;
 
-/// Whether no rule opens anything to the API's callers.
+/// Whether no rule grants the API's callers any access.
 pub(super) fn is_closed(catalog: &Catalog) -> bool {
     catalog.is_restricted && catalog.collections.is_empty() && catalog.buckets.is_empty()
 }
@@ -36,7 +36,7 @@ pub(super) fn directives(catalog: &Catalog, roots: &[Definition]) -> Vec<Definit
     directives
 }
 
-/// Types that do not depend on the catalog. What nothing refers to is not written.
+/// Types that do not depend on the catalog. Unreferenced types are omitted.
 pub(super) fn types() -> Vec<Definition> {
     let value = |name: &str| Member::new(name, "");
     let values = |names: &[&str]| names.iter().map(|name| value(name)).collect::<Vec<_>>();
@@ -85,7 +85,7 @@ pub(super) fn types() -> Vec<Definition> {
     types
 }
 
-/// A scalar's definition; `None` for those of GraphQL itself.
+/// A scalar's definition; `None` for GraphQL's built-in scalars.
 fn scalar(scalar: Scalar) -> Option<Definition> {
     match scalar.info().definition {
         scalar::Definition::BuiltIn => None,

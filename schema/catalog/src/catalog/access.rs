@@ -60,7 +60,8 @@ pub struct Account {
 /// How the catalog of a set of roles restricts a field. Never stored.
 #[derive(Clone, Copy, Debug, std::default::Default, PartialEq, Eq)]
 pub struct Restrictions {
-    /// It is hidden on some records at least, so nothing may depend on its value: no filter, order, aggregate or increment.
+    /// It is hidden on at least some records, so nothing may depend on its value: no filter, order, aggregate or
+    /// increment.
     pub opaque: bool,
     /// It may read as null although it is required.
     pub nullable: bool,
@@ -71,7 +72,7 @@ pub struct Restrictions {
 }
 
 impl Rule {
-    /// Its `where` and its `check`, as far as they are given.
+    /// Its `where` and `check` conditions, if present.
     pub fn conditions(&self) -> impl Iterator<Item = &Input> {
         self.filter.iter().chain(&self.check)
     }
@@ -82,7 +83,7 @@ impl AccessOperation {
     pub const ALL: [AccessOperation; 7] =
         [Self::Read, Self::Create, Self::Update, Self::Delete, Self::Link, Self::Subscribe, Self::History];
 
-    /// Whether it leaves a record that a `check` can test.
+    /// Whether a record exists afterwards for a `check` to test.
     pub fn has_check(self) -> bool {
         matches!(self, Self::Create | Self::Update | Self::Link)
     }
@@ -122,7 +123,7 @@ impl Field {
         self.is_written() && !self.restrictions.no_update
     }
 
-    /// Whether its default is a value of the caller.
+    /// Whether its default depends on the caller.
     pub fn defaults_to_caller(&self) -> bool {
         matches!(self.default, Some(Default::Caller(_)))
     }

@@ -139,7 +139,7 @@ impl KeyForm {
         }
     }
 
-    /// What the key's field in `CustomerGroupKey` takes.
+    /// The input type of the key's field in `CustomerGroupKey`.
     pub fn type_name(self) -> &'static str {
         match self {
             KeyForm::Same => "Boolean",

@@ -14,12 +14,12 @@ pub enum Conversion {
     Values {
         /// The type that has both fields.
         owner: Owner,
-        /// The field as it was.
+        /// The old field.
         from: FieldId,
-        /// The field as it is going to be.
+        /// The new field.
         to: FieldId,
     },
-    /// References that the records of a collection are going to hold.
+    /// References that a collection's records will store.
     References {
         /// The collection that holds them.
         holder: CollectionId,
@@ -52,21 +52,22 @@ pub enum Owner {
     Embedded(TypeId),
 }
 
-/// Index entries that say which records were related: `[index][one][other]`, or `[index][one]` with the other as value.
+/// Index entries that record which records were related: `[index][one][other]`, or `[index][one]` with the other as
+/// value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pairs {
     /// An index over references, or one side of links.
     pub index: IndexId,
     /// The second form: the other end is the value.
     pub unique: bool,
-    /// Keyed by the far end, because the near one held the references, in this field.
+    /// Set if the entries are keyed by the far end, because the near end stored the references in this field.
     pub held: Option<FieldId>,
 }
 
 /// The target of a running schema change, attached to the catalog being served.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PendingCatalog {
-    /// The catalog that follows, with its conversions.
+    /// The next catalog, with its conversions.
     pub target: Catalog,
     /// Values that do not fit become null.
     pub lossy: bool,

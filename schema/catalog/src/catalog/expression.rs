@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use vivarium_storage::FieldId;
 
-/// What a field is computed from.
+/// The definition of a computed field.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Computed {
     /// Refers to fields by ID, so renames do not change it.
@@ -19,13 +19,13 @@ pub enum Expression {
     Null,
     /// `true` or `false`.
     Boolean(bool),
-    /// A whole number.
+    /// An integer.
     Whole(i64),
     /// A number with digits after the point: `digits / 10^scale`.
     Decimal {
         /// All its digits.
         digits: i64,
-        /// How many of them stand after the point.
+        /// The number of digits after the decimal point.
         scale: u32,
     },
     /// A string.
@@ -65,7 +65,7 @@ pub enum ListAggregate {
     Least,
     /// Null for an empty list.
     Greatest,
-    /// How many there are.
+    /// The number of elements.
     Count,
     /// Joins strings with this separator.
     Join(String),
@@ -81,7 +81,7 @@ pub enum Function {
     /// Null where the divisor is zero.
     Divide,
     Negate,
-    /// Of texts and of exact numbers as they are printed.
+    /// Concatenates strings, and exact numbers in their printed form.
     Concatenate,
     Equal,
     NotEqual,

@@ -3,17 +3,17 @@
 use super::{Catalog, Collection, Field, FieldKind, Index, OnDelete};
 use vivarium_storage::{CollectionId, Document, FieldId, ValueRef};
 
-/// A reference that documents hold to the records of a collection.
+/// A reference from documents to the records of a collection.
 pub struct ForeignKey<'c> {
     /// The collection of the documents.
     pub collection: &'c Collection,
-    /// From the document to the reference.
+    /// The path from the document to the reference.
     pub path: Vec<FieldId>,
     /// The index over it.
     pub index: &'c Index,
     /// The collection referred to.
     pub target: CollectionId,
-    /// What becomes of the documents.
+    /// What happens to the documents when the target is deleted.
     pub on_delete: OnDelete,
 }
 

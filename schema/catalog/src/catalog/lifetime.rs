@@ -1,4 +1,4 @@
-//! How long records and their old versions are kept, and the kinds of change that they go through.
+//! How long records and their old versions are kept, and the kinds of record change.
 
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{FieldId, IndexId};

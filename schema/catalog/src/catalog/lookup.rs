@@ -1,4 +1,4 @@
-//! Finding things in a catalog, by name, by number, by path.
+//! Catalog lookups by name, id and path.
 
 use super::{AbstractType, Catalog, Collection, Embedded, EnumType, Field, FieldKind, Index, IndexElement, TypeId};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
@@ -43,12 +43,12 @@ impl Collection {
     pub fn field_at<'a>(&'a self, catalog: &'a Catalog, path: &[FieldId]) -> Option<&'a Field> {
         fields_along(self, catalog, path).last()
     }
-    /// An element of an index as its declaration writes it: `address.city`, `preferences.theme`.
+    /// An index element in its declared form: `address.city`, `preferences.theme`.
     pub fn element_name(&self, catalog: &Catalog, element: &IndexElement) -> String {
         let names = self.path_names(catalog, &element.path);
         names.into_iter().chain(element.json.iter().map(String::as_str)).collect::<Vec<_>>().join(".")
     }
-    /// The names along a path of an index; shorter than the path when it leads nowhere.
+    /// The field names along an index path; shorter than the path if it does not resolve.
     pub fn path_names<'a>(&'a self, catalog: &'a Catalog, path: &[FieldId]) -> Vec<&'a str> {
         fields_along(self, catalog, path).map(|field| field.name.as_str()).collect()
     }

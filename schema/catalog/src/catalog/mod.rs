@@ -1,6 +1,6 @@
 //! The catalog: a database's schema, with every name resolved to an ID that is never reused.
 //!
-//! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that the next release reads it.
+//! Kept as JSON in `Space::Meta` under `engine::catalog_key`, so that later releases can read it.
 
 mod access;
 mod aggregation;
@@ -89,7 +89,7 @@ pub struct Collection {
     pub description: Option<String>,
     /// Which root fields are generated.
     pub operations: Operations,
-    /// Declared fields in SDL order, `id` left out.
+    /// Declared fields in SDL order, without `id`.
     pub fields: Vec<Field>,
     /// All indexes, those of relations included, ascending by id.
     pub indexes: Vec<Index>,
@@ -98,7 +98,7 @@ pub struct Collection {
     /// `@access`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rules: Vec<Rule>,
-    /// `@history`. The catalog of a set of roles has it only if they may read the past.
+    /// `@history`. The catalog of a set of roles has it only if they may read history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<History>,
     /// `@ttl`.
@@ -122,7 +122,7 @@ pub struct AbstractType {
     pub description: Option<String>,
     /// True for an interface, which declares its fields. A union's fields are those common to its members.
     pub interface: bool,
-    /// The fields that all members have, `id` left out, in SDL order.
+    /// The fields that all members have, without `id`, in SDL order.
     pub fields: Vec<SharedField>,
     /// The collections, ascending.
     pub members: Vec<CollectionId>,
@@ -189,11 +189,11 @@ pub struct EnumType {
 /// A value of an enum.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct EnumValue {
-    /// What is stored: `Value::Int`.
+    /// The stored value: `Value::Int`.
     pub number: i64,
-    /// What clients write.
+    /// The name that clients use.
     pub name: String,
-    /// `@sql`: what SQL clients write instead.
+    /// `@sql`: the name that SQL clients use instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql_name: Option<String>,
     /// The SDL's description.
@@ -209,13 +209,13 @@ pub struct Field {
     pub name: String,
     /// The SDL's description.
     pub description: Option<String>,
-    /// What it holds.
+    /// Its type.
     pub kind: FieldKind,
     /// `!`: never null.
     pub required: bool,
     /// `Some` for a list of scalars, enums or embedded values: may its elements be null?
     pub list: Option<List>,
-    /// What an absent value becomes on create.
+    /// The value used on create if the field is omitted.
     pub default: Option<Default>,
     /// `@updatedAt`: the time of the last write.
     pub updated_at: bool,
@@ -248,7 +248,7 @@ pub struct List {
     pub element_required: bool,
 }
 
-/// What a field holds.
+/// The type of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FieldKind {
     /// A scalar, or a list of them.
@@ -345,13 +345,13 @@ pub struct Check {
 pub struct Index {
     /// Unchanged by renames.
     pub id: IndexId,
-    /// Its name: given, or made of its fields.
+    /// Its name: explicit, or derived from its fields.
     pub name: String,
-    /// What it sorts by.
+    /// The key elements, in sort order.
     pub elements: Vec<IndexElement>,
     /// No two documents have the same tuple of non-null values.
     pub unique: bool,
-    /// Made for a relation, not declared with `@index` or `@unique`.
+    /// Created for a relation, not declared with `@index` or `@unique`.
     pub relation: bool,
     /// False while entries of older documents are still being written: maintained, but not read.
     pub ready: bool,
@@ -360,13 +360,13 @@ pub struct Index {
 /// An element of an index's tuple.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct IndexElement {
-    /// From the document to the value: one field, or through embedded values.
+    /// The path from the document to the value: one field, or several through embedded values.
     pub path: Vec<FieldId>,
     /// A path inside the JSON field that `path` ends at: member names and list positions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub json: Vec<String>,
-    /// Which way it sorts.
+    /// The sort direction.
     pub direction: Direction,
-    /// One entry for each distinct element of the list that the path meets (at most one such element an index).
+    /// One entry per distinct element of the list on the path. An index has at most one such element.
     pub each: bool,
 }

@@ -99,7 +99,7 @@ impl Collection {
     pub fn create_type(&self) -> String {
         format!("{}Create", self.name)
     }
-    /// `OrderCreateWithoutCustomer`: what is created through the other side of a relation.
+    /// `OrderCreateWithoutCustomer`: a record created through the other side of a relation.
     pub fn create_without_type(&self, field: &Field) -> String {
         format!("{}CreateWithout{}", self.name, capitalize(&field.name))
     }
@@ -115,7 +115,7 @@ impl Collection {
     pub fn unique_key_type(&self) -> String {
         format!("{}UniqueKey", self.name)
     }
-    /// `CustomerField`: the names of what its records store.
+    /// `CustomerField`: the names of its stored fields.
     pub fn field_type(&self) -> String {
         format!("{}Field", self.name)
     }
@@ -133,19 +133,19 @@ impl Collection {
     pub fn update_type(&self) -> String {
         format!("{}Update", self.name)
     }
-    /// `CustomerIncrement`: what is added to numbers.
+    /// `CustomerIncrement`: amounts to add to numeric fields.
     pub fn increment_type(&self) -> String {
         format!("{}Increment", self.name)
     }
-    /// `CustomerListChange`: what is pushed to lists, or pulled out of them.
+    /// `CustomerListChange`: elements to push to or pull from lists.
     pub fn list_change_type(&self) -> String {
         format!("{}ListChange", self.name)
     }
-    /// `CustomerMerge`: what is merged into JSON and embedded values.
+    /// `CustomerMerge`: patches for JSON and embedded values.
     pub fn merge_type(&self) -> String {
         format!("{}Merge", self.name)
     }
-    /// `CustomerPayload`, of a create or an update of one.
+    /// `CustomerPayload`: the result of creating or updating one record.
     pub fn payload_type(&self) -> String {
         format!("{}Payload", self.name)
     }
@@ -161,7 +161,7 @@ impl Collection {
     pub fn many_delete_payload_type(&self) -> String {
         format!("{}DeletePayload", capitalize(&self.plural))
     }
-    /// `CustomersPayload`, of a create or an update of several.
+    /// `CustomersPayload`: the result of creating or updating several records.
     pub fn many_payload_type(&self) -> String {
         format!("{}Payload", capitalize(&self.plural))
     }
@@ -224,16 +224,16 @@ impl Collection {
     pub fn edge_field(&self) -> String {
         format!("{}Edge", self.singular)
     }
-    /// `CustomerOrdersCreate`: what a relation field takes in `CustomerCreate`.
+    /// `CustomerOrdersCreate`: the input type of a relation field in `CustomerCreate`.
     pub fn relation_create_type(&self, field: &Field) -> String {
         format!("{}{}Create", self.name, capitalize(&field.name))
     }
-    /// `CustomerOrdersUpdate`: what a relation field takes in `CustomerUpdate`.
+    /// `CustomerOrdersUpdate`: the input type of a relation field in `CustomerUpdate`.
     pub fn relation_update_type(&self, field: &Field) -> String {
         format!("{}{}Update", self.name, capitalize(&field.name))
     }
 
-    /// The unique indexes that `CustomerKey` offers beside `id`: those that were declared and have all entries.
+    /// The unique indexes that `CustomerKey` offers besides `id`: those that are declared and fully built.
     pub fn keys(&self) -> impl Iterator<Item = &Index> {
         self.indexes.iter().filter(|index| index.unique && !index.relation && index.ready)
     }
@@ -281,7 +281,7 @@ impl Embedded {
     pub fn input_type(&self) -> String {
         format!("{}Input", self.name)
     }
-    /// `AddressPatch`: what is merged into a value.
+    /// `AddressPatch`: a merge patch for the value.
     pub fn patch_type(&self) -> String {
         format!("{}Patch", self.name)
     }
@@ -321,7 +321,7 @@ impl EnumType {
 impl Field {
     /// Whether clients write the field: the server does not set it itself.
     pub fn is_written(&self) -> bool {
-        // Admins have no values of their own, so they give such a field.
+        // Admins have no caller values, so they set such a field explicitly.
         (!self.read_only || self.defaults_to_caller()) && !self.updated_at && self.computed.is_none()
     }
     /// Whether `increment` adds to the field.
@@ -339,8 +339,7 @@ impl Field {
         let merged = matches!(self.kind, FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_));
         merged && self.list.is_none() && self.is_updated() && !self.restrictions.opaque
     }
-    /// Whether the document holds the field: not the far side of a relation, not links, not what is computed when
-    /// it is read.
+    /// Whether the document stores the field. False for the far side of a relation, links and virtual fields.
     pub fn is_stored(&self) -> bool {
         self.computed.as_ref().is_none_or(|computed| computed.stored)
             && matches!(
@@ -348,7 +347,7 @@ impl Field {
                 FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) | FieldKind::ToOne { .. }
             )
     }
-    /// Where a relation leads, and the field on the other side, if it was declared.
+    /// A relation's target collection, and the field on the other side, if it was declared.
     pub fn relation(&self) -> Option<(CollectionId, Option<FieldId>)> {
         match self.kind {
             FieldKind::ToOne { target, inverse, .. } | FieldKind::ManyToMany { target, inverse, .. } => {
@@ -360,7 +359,7 @@ impl Field {
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => None,
         }
     }
-    /// Whether the API answers with a connection.
+    /// Whether the API returns a connection.
     pub fn is_to_many(&self) -> bool {
         matches!(self.kind, FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. })
     }

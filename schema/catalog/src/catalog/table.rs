@@ -1,6 +1,6 @@
 //! `@table`, `@column` and `@sql`, as the catalog stores them: how SQL and REST name what the schema declares.
 //!
-//! They change no stored record, so they need no feature level. An older member that rewrites the catalog leaves them out,
+//! They change no stored record, so they need no feature level. An older member that rewrites the catalog drops them,
 //! and [`crate::sdl::with_sql_names`] reads them from the SDL again.
 
 use super::{Collection, Field, Index, Scalar};
@@ -10,7 +10,7 @@ use vivarium_storage::FieldId;
 /// `@table` on a collection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableMapping {
-    /// In place of the plural in snake case.
+    /// Overrides the default name, the plural in snake case.
     pub name: Option<String>,
     /// The fields of the primary key in place of `id`. Empty for a table without one.
     pub key: Option<Vec<FieldId>>,
@@ -19,12 +19,12 @@ pub struct TableMapping {
 /// `@column` on a field, and `@table` on one that links many to many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ColumnMapping {
-    /// In place of the derived names: one for a value, one for each part of a reference's key, and for links this end's and
-    /// the other's.
+    /// Overrides the derived names: one for a value, one for each part of a reference's key, and for links this end's
+    /// and the other's.
     pub names: Vec<String>,
-    /// In place of the scalar's usual type.
+    /// Overrides the scalar's default SQL type.
     pub column_type: Option<ColumnType>,
-    /// An SQL expression for an `INSERT` that leaves the column out.
+    /// An SQL expression for an `INSERT` that omits the column.
     pub default: Option<String>,
     /// The unique fields of the target whose values a reference shows, in place of its primary key.
     pub references: Vec<FieldId>,

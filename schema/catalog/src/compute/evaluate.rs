@@ -11,7 +11,7 @@ use vivarium_storage::{Document, Value};
 /// The value of a computed field, as it is stored.
 ///
 /// # Errors
-/// A fragment that says what does not fit.
+/// A message fragment that says why the value is invalid.
 pub(super) fn value(field: &Field, expression: &Expression, document: Document<'_>) -> Result<Value, String> {
     let FieldKind::Scalar(scalar) = field.kind else { unreachable!("computed fields are scalars") };
     let value = evaluate(expression, document)?;
@@ -88,7 +88,7 @@ fn apply(function: Function, operands: &[Expression], document: Document<'_>) ->
     strict(function, values)
 }
 
-/// A function none of whose operands is null.
+/// Applies a function to non-null operands.
 fn strict(function: Function, values: Vec<Value>) -> Result<Value, String> {
     let ordered = |wanted: fn(Ordering) -> bool| Ok(Value::Bool(wanted(values[0].compare(&values[1]))));
     match (function, values.as_slice()) {
@@ -162,7 +162,7 @@ fn arithmetic(function: Function, left: &Value, right: &Value) -> Result<Value, 
                 _ => (left.checked_div(right).map(|quotient| quotient.normalize()), 0),
             };
             let mut result = result.ok_or_else(|| "a Decimal has more than 28 digits".to_owned())?;
-            // A sum or product that is zero keeps its digits after the point like any other.
+            // A zero sum or product keeps its scale like any other result.
             if result.scale() < scale {
                 result.rescale(scale.min(Decimal::MAX_SCALE));
             }
@@ -202,7 +202,7 @@ fn printed(value: &Value) -> String {
     }
 }
 
-/// As clients see it: minus zero is zero.
+/// The digits as clients see them: negative zero is zero.
 fn digits(number: Decimal) -> String {
     let text = number.to_string();
     if number.is_zero() { text.trim_start_matches('-').to_owned() } else { text }
@@ -230,7 +230,7 @@ fn number_as_float(number: &Value) -> f64 {
     match number {
         Value::Int(number) => *number as f64,
         Value::Float(number) => *number,
-        // The nearest double of the digits, as a client's literal would be.
+        // The double nearest to the decimal digits, as for a client's literal.
         Value::Decimal(number) => number.to_string().parse().expect("a Decimal's digits are a number"),
         other => unreachable!("{other:?} is no number: it was refused when the schema was declared"),
     }

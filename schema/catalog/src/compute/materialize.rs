@@ -17,7 +17,7 @@ pub fn is_virtual(field: &Field) -> bool {
 /// ones. Unchanged fields are omitted.
 ///
 /// # Errors
-/// The field, and a fragment that says why it has no value.
+/// The field, and a message fragment that says why it has no value.
 pub fn stored<'c>(
     collection: &'c Collection,
     document: Document<'_>,
@@ -68,7 +68,7 @@ pub fn read(collection: &Collection, document: Document<'_>) -> Option<Vec<u8>> 
         // Writes and schema changes reject evaluation errors; any that remain read as null.
         fields.set(field.id, evaluate::value(field, expression, document).unwrap_or(Value::Null));
     }
-    // A document that becomes too long with it was refused when it was written.
+    // A document that would become too long was already rejected on write.
     fields.finish(document.schema(), document.created()).ok()
 }
 

@@ -1,16 +1,16 @@
 //! Text to syntax tree. Operators bind as they do in arithmetic and in SQL; depth and length are bounded.
 
-/// Characters of an expression.
+/// Maximum characters in an expression.
 const TEXT_LENGTH_MAX: usize = 1_000;
-/// Parentheses, signs and calls within each other: each level costs stack.
+/// Maximum nesting of parentheses, signs and calls: each level uses stack.
 const DEPTH_MAX: usize = 32;
 
-/// An expression as it is written.
+/// An unresolved expression.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Syntax {
     Null,
     Boolean(bool),
-    /// By its digits.
+    /// A number literal, as text.
     Number(String),
     Text(String),
     /// A dotted path.
@@ -28,15 +28,15 @@ enum Token {
     Sign(&'static str),
 }
 
-/// Operators of arithmetic from the loosest to the tightest.
+/// Arithmetic operators, from lowest to highest precedence.
 const CHAINS: &[&[&str]] = &[&["+", "-"], &["*", "/"]];
 /// Longest first, so that no operator is mistaken for its prefix.
 const SIGNS: &[&str] = &["==", "!=", "<=", ">=", "<", ">", "+", "-", "*", "/", "(", ")", ",", "."];
 
-/// Reads an expression.
+/// Parses an expression.
 ///
 /// # Errors
-/// A sentence.
+/// A message that describes the syntax error.
 pub(super) fn parse(text: &str) -> Result<Syntax, String> {
     if text.chars().count() > TEXT_LENGTH_MAX {
         return Err(format!("it is longer than {TEXT_LENGTH_MAX} characters"));
@@ -80,7 +80,7 @@ fn number(text: &str) -> (Token, usize) {
     (Token::Number(text[..end].to_owned()), end)
 }
 
-/// A text between single quotes; two of them stand for one.
+/// A single-quoted string; a doubled quote is an escaped quote.
 fn quoted(text: &str) -> Result<(Token, usize), String> {
     let mut inner = String::new();
     let mut letters = text.char_indices().skip(1).peekable();
@@ -109,7 +109,7 @@ impl Parser {
         self.tokens.get(self.at - 1).cloned()
     }
 
-    /// Takes the next token when it is one of these operators.
+    /// Consumes the next token if it is one of these operators.
     fn take(&mut self, operators: &[&'static str]) -> Option<&'static str> {
         let found = match self.tokens.get(self.at)? {
             Token::Sign(sign) => operators.iter().find(|operator| *operator == sign),

@@ -7,13 +7,13 @@ use vivarium_storage::FieldId;
 
 /// The deepest operator nesting. Each level takes three in the catalog's JSON, whose parser has a depth limit.
 const DEPTH_MAX: usize = 32;
-/// Digits after the point that a Decimal has at most.
+/// The maximum scale of a Decimal.
 const SCALE_MAX: u32 = 28;
 
 /// The type of an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Type {
-    /// Of `null` alone.
+    /// The type of the literal `null`.
     Null,
     Boolean,
     Whole,
@@ -24,19 +24,19 @@ enum Type {
     Other(Scalar),
 }
 
-/// What a path of an expression leads to.
+/// A resolved field path.
 pub struct ResolvedPath {
     /// The field ids, outermost first.
     pub path: Vec<FieldId>,
     /// What the last field holds.
     pub holds: PathTarget,
-    /// It may be null, or something on the way may be.
+    /// The value, or a field on the path to it, may be null.
     pub nullable: bool,
     /// The path ends at or passes through a list.
     pub listed: bool,
 }
 
-/// What stands at the end of a path.
+/// The kind of value at the end of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathTarget {
     /// A scalar of this type.
@@ -54,10 +54,10 @@ struct TypedExpression {
     nullable: bool,
 }
 
-/// Reads an expression for a field of this type.
+/// Parses and resolves an expression for a field of this type.
 ///
 /// # Errors
-/// A fragment that says what is wrong with it.
+/// A message fragment that describes the problem.
 pub fn resolve(text: &str, scalar: Scalar, required: bool, names: &PathResolver<'_>) -> Result<Expression, String> {
     let typed = Resolver { names }.typed(&parse(text)?)?;
     if depth(&typed.expression) > DEPTH_MAX {
@@ -332,7 +332,7 @@ fn number(digits: &str) -> Resolved {
     Ok(TypedExpression { expression, of, nullable: false })
 }
 
-/// The type that values of both can be used as.
+/// The common type that both convert to.
 fn common_type(one: Type, other: Type) -> Option<Type> {
     match (one, other) {
         (Type::Null, of) | (of, Type::Null) => Some(of),

@@ -5,10 +5,10 @@ pub(super) fn fold(text: &str) -> String {
     if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(fold_char).collect() }
 }
 
-/// The character that stands for all that differ from it in case only.
+/// The canonical character for all that differ from it only in case.
 fn fold_char(character: char) -> char {
     match character {
-        // Only Turkish folds these to "i", and folding knows no language.
+        // Only Turkish folds these to "i", and folding is locale-independent.
         '\u{130}' | '\u{131}' => character,
         _ => lower(upper(character)),
     }

@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 use vivarium_storage::{Value, ValueRef};
 
-/// All operators of one filter object. Every one has to hold.
+/// All operators of one filter object. All must hold.
 #[derive(Clone, Debug)]
 pub struct Test {
     /// All of them must hold.
@@ -42,7 +42,7 @@ pub enum Operator {
     Text(TextOperator),
 }
 
-/// An operator that strings alone have.
+/// A string-only operator.
 #[derive(Clone, Debug)]
 pub enum TextOperator {
     /// Has this substring.
@@ -53,7 +53,7 @@ pub enum TextOperator {
     EndsWith(String),
     /// Matches this regular expression.
     Matches(Regex),
-    /// Has so many characters.
+    /// Has a character count in this range.
     Length(RangeInclusive<usize>),
 }
 
@@ -78,7 +78,7 @@ impl Test {
         all
     }
 
-    /// A test with one operator, case kept.
+    /// A case-sensitive test with one operator.
     pub fn of(operator: Operator) -> Test {
         Test { operators: vec![operator], folded: false }
     }
@@ -127,14 +127,14 @@ pub(super) fn contains(sorted: &[Value], value: &ValueRef<'_>) -> bool {
     sorted.binary_search_by(|operand| operand.compare_ref(value)).is_ok()
 }
 
-/// A list as [`Operator::In`] keeps it.
+/// Sorts and deduplicates a list for [`Operator::In`].
 pub(super) fn sorted(mut values: Vec<Value>) -> Vec<Value> {
     values.sort_by(Value::compare);
     values.dedup_by(|one, other| Value::compare(one, other) == Ordering::Equal);
     values
 }
 
-/// An operand as it is compared.
+/// An operand, case-folded if requested.
 pub(super) fn folded(value: Value, fold_it: bool) -> Value {
     match value {
         Value::String(text) if fold_it => Value::String(fold(&text)),
@@ -142,7 +142,7 @@ pub(super) fn folded(value: Value, fold_it: bool) -> Value {
     }
 }
 
-/// A part of a text as it is looked for.
+/// A search string, case-folded if requested.
 pub(super) fn folded_text(text: &str, fold_it: bool) -> Cow<'_, str> {
     if fold_it { Cow::Owned(fold(text)) } else { Cow::Borrowed(text) }
 }

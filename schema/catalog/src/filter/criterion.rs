@@ -1,6 +1,6 @@
 //! Conditions on field ids and stored values, for front ends that have no GraphQL input.
 //!
-//! Invariant: a criterion compiles only if it names what the catalog lets its caller filter by.
+//! Invariant: a criterion compiles only if it uses fields that the catalog lets its caller filter by.
 
 use super::Filter;
 use super::comparison::{Operator, Test, sorted};
@@ -9,8 +9,8 @@ use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar};
 use crate::{ApiError, Code};
 use vivarium_storage::{DocumentId, FieldId, Value};
 
-/// A condition on the records of one collection. It has no negation, so what is unknown because of a null counts as false.
-/// Paths lead through embedded values.
+/// A condition on the records of one collection. It has no negation, so an unknown result (from a null) counts as
+/// false. Paths lead through embedded values.
 #[derive(Clone, Debug)]
 pub enum Criterion {
     /// Each of them holds.

@@ -1,13 +1,13 @@
-//! Tests of JSON: a path into the document, and what has to be there.
+//! JSON filters: a path into the document, and a test of the value there.
 
 use super::comparison::{Operator, Test};
 use super::predicate::Truth;
 use vivarium_storage::{Value, ValueRef};
 
-/// What stands for every list and object in an index over a part of JSON. It sorts behind all other JSON values.
+/// The placeholder for any list or object in an index over a JSON path. It sorts after all other JSON values.
 pub const JSON_CONTAINER: &[u8] = &[];
 
-/// What a JSON field is tested for.
+/// A test on a JSON field.
 #[derive(Clone, Debug)]
 pub enum JsonTest {
     /// It equals the value.
@@ -65,7 +65,7 @@ fn have_order(operator: &Operator, found: ValueRef<'_>) -> bool {
     }
 }
 
-/// The value at a path: names lead into objects, numbers into lists. Null when the path leads nowhere.
+/// The value at a path: names select object members, numbers list elements. Null if the path does not exist.
 pub fn walk<'a>(document: ValueRef<'a>, path: &[String]) -> ValueRef<'a> {
     let mut value = document;
     for step in path {
@@ -96,7 +96,7 @@ fn equal(operand: &Value, found: ValueRef<'_>) -> bool {
     }
 }
 
-/// Containment of JSON: each member of an object, each element of a list is found again.
+/// JSON containment: the value contains each member of an object operand, and each element of a list operand.
 fn contains(operand: &Value, found: ValueRef<'_>) -> bool {
     match (operand, found) {
         (Value::Map(members), ValueRef::Map(map)) => {

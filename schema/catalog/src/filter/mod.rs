@@ -1,6 +1,6 @@
 //! Where: predicates over records, checked when compiled. The view evaluates those that follow relations.
 //!
-//! Truth has three values, as in SQL: what is compared with null is unknown, and only what is true matches.
+//! Logic is three-valued, as in SQL: a comparison with null is unknown, and only true matches.
 
 mod case_fold;
 mod combine;
@@ -39,12 +39,12 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Compiles an input of the collection's Where type. `supplied` are the places in it, from the argument down, whose values
-    /// came in variables.
+    /// Compiles an input of the collection's Where type. `supplied` are the paths in it, from the argument down, whose
+    /// values came from variables.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath` (below `path`): empty object, null operator, bad regex, wrong value; an empty operand
-    /// that lets everything through and came in a variable.
+    /// `BAD_USER_INPUT` with `inputPath` (below `path`): empty object, null operator, bad regex, wrong value; an empty
+    /// operand that matches everything and came from a variable.
     pub fn compile(
         catalog: &Catalog,
         collection: &Collection,
@@ -86,7 +86,7 @@ impl CompiledCheck {
     /// Compiles a check of a collection.
     ///
     /// # Errors
-    /// A sentence: relations cannot be followed in a check, unknown fields, wrong values.
+    /// A message for a relation (checks cannot follow them), an unknown field or an invalid value.
     pub fn compile(catalog: &Catalog, collection: &Collection, check: &Check) -> Result<CompiledCheck, String> {
         let filter = Filter::compile(catalog, collection, &check.predicate, &[], &[]);
         let filter = filter.map_err(|failure| failure.message)?;

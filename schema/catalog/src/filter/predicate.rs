@@ -11,7 +11,7 @@ use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, IndexId, Val
 pub enum Truth {
     /// It does not hold.
     False,
-    /// Something that was compared is null.
+    /// A compared value is null.
     Unknown,
     /// Undecided until relations have been read.
     Open,
@@ -91,7 +91,7 @@ pub enum Predicate {
         path: Vec<String>,
         test: json::JsonTest,
     },
-    /// A relation of the record or of the embedded value: a number in [`Filter::relations`].
+    /// A relation of the record or of the embedded value: an index into [`Filter::relations`].
     Related(usize),
 }
 
@@ -119,7 +119,7 @@ pub enum Quantifier {
     Some,
     /// All of them.
     Every,
-    /// Not one.
+    /// None of them.
     None,
 }
 
@@ -140,7 +140,7 @@ pub struct Relation {
 pub enum RelationKind {
     /// The scope's own field refers to it; the index, if there is one, leads back.
     Reference { field: FieldId, index: Option<IndexId> },
-    /// A unique index of the target has the id of the one that refers to us.
+    /// A unique index of the target maps our id to the record that refers to us.
     Unique { index: IndexId, field: FieldId },
     /// An index of the target, keyed by our id.
     Many { index: IndexId, field: FieldId },
@@ -163,7 +163,7 @@ impl RelationKind {
     }
 }
 
-/// What has to hold of the records at the other end.
+/// The condition on the related records.
 #[derive(Clone, Debug)]
 pub enum Condition {
     /// There is one and it matches.
@@ -184,7 +184,7 @@ pub enum Scope<'a> {
         id: Option<DocumentId>,
     },
     Embedded(RecordRef<'a>),
-    /// An embedded value that is not there: every field of it is null.
+    /// An absent embedded value: all its fields are null.
     Absent,
 }
 
@@ -221,7 +221,7 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// What is known of the relations that a predicate follows.
+/// The resolved values of the relations that a predicate follows.
 pub trait Resolution {
     /// The value of relation `number` in a scope.
     fn truth(&self, number: usize, scope: &Scope<'_>) -> Truth;
@@ -295,7 +295,7 @@ impl Predicate {
         }
     }
 
-    /// Calls `visit` for each scope in which relation `number` would be asked.
+    /// Calls `visit` for each scope in which relation `number` would be evaluated.
     pub fn visit_related<'a>(&self, number: usize, scope: &Scope<'a>, visit: &mut impl FnMut(&Scope<'a>)) {
         match self {
             Predicate::All(parts) | Predicate::Any(parts) => {
@@ -361,7 +361,7 @@ mod tests {
             assert_eq!(True.or(truth), True);
             assert_eq!(truth.not().not(), truth);
         }
-        // An unknown part does not settle a whole that a relation may still make false: its negation would be true.
+        // Unknown AND open stays open: a relation may still make it false, and its negation true.
         assert_eq!(Unknown.and(Open), Open);
         assert_eq!(Unknown.or(Open), Open);
         assert_eq!(Unknown.and(True), Unknown);

@@ -8,9 +8,9 @@ use crate::catalog::{Catalog, Collection};
 use crate::{ApiError, Input};
 use vivarium_storage::{Document, DocumentId, Value};
 
-/// Stands for a claim, whose type is unknown, when a rule is validated.
+/// A placeholder for a claim, whose type is unknown, when a rule is validated.
 pub(crate) const ANY_CLAIM: &str = "(a claim)";
-/// Stands for a text field of the user's record.
+/// A placeholder for a text field of the user's record.
 pub(crate) const ANY_TEXT: &str = "(a text)";
 
 impl Filter {

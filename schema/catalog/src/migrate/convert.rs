@@ -14,7 +14,7 @@ const MICROS_A_DAY: i64 = 86_400_000_000;
 /// Converts a value of the old field to the type of the new one. Null stays null.
 ///
 /// # Errors
-/// A sentence that says what does not fit.
+/// A message that says why the value cannot be converted.
 pub(super) fn value(
     (previous, old): (&Catalog, &Field),
     (next, new): (&Catalog, &Field),
@@ -68,7 +68,7 @@ fn element(
             Ok(Value::DateTime(i64::from(days) * MICROS_A_DAY))
         }
         (ValueRef::DateTime(micros), FieldKind::Scalar(Scalar::Date)) => {
-            // Planted bug: the time of day is cut off.
+            // Planted bug: the time of day is truncated.
             let is_whole = micros % MICROS_A_DAY == 0 || mutant("conv-05");
             let days = i32::try_from(micros.div_euclid(MICROS_A_DAY)).ok().filter(|_| is_whole);
             days.map(Value::Date).ok_or_else(|| "A Date has no time of day.".to_owned())
@@ -77,7 +77,7 @@ fn element(
     }
 }
 
-/// A value as clients write it.
+/// Converts a value to the input that a client would write.
 fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
     match (kind, value) {
         (_, ValueRef::Null) => Input::Null,
@@ -249,7 +249,7 @@ fn check_lossless(kind: Scalar, value: Value, digits: &str) -> Result<Value, Str
     let kept = std::str::from_utf8(&printed).ok().and_then(decimal);
     let is_same = match decimal(digits) {
         Some(original) => kept == Some(original),
-        // No Decimal holds it: a double that prints no fewer digits has lost none.
+        // Outside the Decimal range: a double that prints at least as many digits has lost none.
         None => {
             digits.bytes().filter(u8::is_ascii_digit).count()
                 <= printed.iter().filter(|byte| byte.is_ascii_digit()).count()

@@ -34,7 +34,7 @@ pub struct DocumentMigrator<'a> {
 /// The number of values that a forced change discarded, per field of the previous catalog.
 pub type LostValues = BTreeMap<(Owner, FieldId), u64>;
 
-/// When a document was last written: what a new `@updatedAt` starts with.
+/// When a document was last written: the initial value of a new `@updatedAt`.
 type WrittenMicros = i64;
 
 impl<'a> DocumentMigrator<'a> {
@@ -65,7 +65,7 @@ impl<'a> DocumentMigrator<'a> {
     /// The migrated document; `None` if it is unchanged. `references` come from converted relations.
     ///
     /// # Errors
-    /// A sentence that names the record and what is wrong with it.
+    /// A message that names the record and its problem.
     pub fn document(
         &self,
         collection: &Collection,
@@ -376,7 +376,7 @@ impl<'a> DocumentMigrator<'a> {
     }
 }
 
-/// An embedded value with other values in some of its fields.
+/// A copy of an embedded value with some fields replaced.
 fn with(record: RecordRef<'_>, changes: impl IntoIterator<Item = (FieldId, Value)>) -> Value {
     let mut fields: BTreeMap<FieldId, Value> = record.iter().map(|(id, value)| (id, value.to_value())).collect();
     fields.extend(changes);

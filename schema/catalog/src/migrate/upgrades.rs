@@ -9,7 +9,7 @@ use vivarium_storage::{Cell, CollectionId, Version, runtime};
 /// A completed backfill.
 #[derive(Debug)]
 pub struct Upgrade {
-    /// The commit that put `target` into service.
+    /// The commit that activated `target`.
     pub version: Version,
     /// The catalog before the change.
     pub previous: Catalog,

@@ -36,7 +36,7 @@ impl Bucket {
         })
     }
 
-    /// The instants of the bucket that an instant lies in, as microseconds since 1970.
+    /// The bucket that contains an instant, in microseconds since 1970.
     pub fn of_instant(self, micros: i64) -> Range<i64> {
         if self == Bucket::Hour {
             let start = micros.div_euclid(MICROS_PER_HOUR) * MICROS_PER_HOUR;
@@ -46,7 +46,7 @@ impl Bucket {
         days.start * MICROS_PER_DAY..days.end * MICROS_PER_DAY
     }
 
-    /// The days of the bucket that a day lies in, counted from 1970-01-01. A day has no hours: it is its own.
+    /// The bucket that contains a day, in days since 1970-01-01. Units shorter than a day yield the day itself.
     pub fn of_day(self, days: i64) -> Range<i64> {
         let months = match self {
             Bucket::Hour | Bucket::Day => return days..days + 1,
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn buckets_follow_each_other_without_gaps() {
         for bucket in ALL {
-            // From before the year 0001 to behind the year 9999.
+            // From before the year 0001 to after the year 9999.
             for day in (-719_200..2_933_000).step_by(97) {
                 let range = bucket.of_day(day);
                 assert!(range.contains(&day), "{bucket:?} {day}");

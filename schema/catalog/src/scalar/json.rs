@@ -1,4 +1,4 @@
-//! JSON: real JSON in and out, kept as a tree of values.
+//! The JSON scalar: native JSON in inputs and outputs, stored as a tree of values.
 //!
 //! Numbers keep their digits where 64 bits or a Decimal hold them; others become the nearest double.
 
@@ -7,10 +7,10 @@ use crate::Input;
 use std::collections::BTreeSet;
 use vivarium_storage::{Value, ValueRef};
 
-/// Lists and objects nested in each other: readers recurse.
+/// Maximum nesting of lists and objects, because readers recurse.
 pub const JSON_DEPTH_MAX: usize = 64;
 
-/// Values in one JSON field: a body of one MiB has fewer unless it is made of empty lists.
+/// Maximum values in one JSON field. A 1 MiB body has fewer unless it consists of empty lists.
 pub const JSON_VALUES_MAX: usize = 200_000;
 
 pub(super) fn coerce_json(input: &Input) -> Result<Value, String> {
@@ -110,7 +110,7 @@ pub(super) fn write(value: ValueRef<'_>, out: &mut Vec<u8>) {
             out.push(b':');
             write(value, out);
         }),
-        // No JSON field holds an embedded object: they have no names without the catalog.
+        // A JSON field never holds an embedded value, whose field names are only in the catalog.
         ValueRef::Record(_) => out.extend_from_slice(b"null"),
         value => super::write_json(super::Scalar::String, value, out),
     }

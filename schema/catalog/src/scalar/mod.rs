@@ -25,7 +25,7 @@ pub use table::{Representation, Scalar};
 /// Coerces an input to a scalar's stored type. The caller handles null.
 ///
 /// # Errors
-/// A sentence that says what was expected and what was found.
+/// A message that says what was expected and what was found.
 pub fn coerce(scalar: Scalar, precision: Option<Precision>, input: &Input) -> Result<Value, String> {
     let value = match input {
         Input::Coerced(coerced) if coerced.scalar == scalar.name() => coerced.value.clone(),
@@ -105,7 +105,7 @@ pub fn write_json(scalar: Scalar, value: ValueRef<'_>, out: &mut Vec<u8>) {
             text::write_bytes(value, out);
             out.push(b'"');
         }
-        // Only JSON holds these; a catalog that says otherwise is found by verification, not by a reader.
+        // Only JSON holds these. A mismatch with the catalog is reported by verification, not by readers.
         value @ (ValueRef::List(_) | ValueRef::Record(_) | ValueRef::Map(_)) => json::write(value, out),
     }
 }
@@ -120,7 +120,7 @@ pub fn write_version(version: Version, out: &mut Vec<u8>) {
     number::write_padded(version.0, VERSION_DIGITS, out);
 }
 
-/// Reads a commit version as clients write it.
+/// Parses a commit version as clients write it.
 pub fn parse_version(text: &str) -> Option<Version> {
     let canonical = text.len() == VERSION_DIGITS || (text.len() > VERSION_DIGITS && !text.starts_with('0'));
     if !canonical || !text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -137,10 +137,10 @@ pub fn write_date_time(micros: i64, out: &mut Vec<u8>) {
 /// Microseconds since 1970 fit 16 digits until the year 2286; from then on a version has one more.
 const VERSION_DIGITS: usize = 16;
 
-/// The most characters of a wrong value that a message repeats.
+/// Maximum characters of an invalid value quoted in a message.
 const FOUND_CHARS_MAX: usize = 60;
 
-/// An input as an error message names it.
+/// Describes an input for an error message.
 pub fn found(input: &Input) -> String {
     match input {
         Input::Coerced(coerced) => found(&coerced.source),
@@ -155,7 +155,7 @@ pub fn found(input: &Input) -> String {
     }
 }
 
-/// A string as an error message quotes it: escaped, and cut where it is long.
+/// Quotes a string for an error message: escaped, and truncated if long.
 fn quoted(text: &str) -> String {
     let mut out = Vec::new();
     write_string(&shortened(text), &mut out);

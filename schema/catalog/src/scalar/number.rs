@@ -11,7 +11,7 @@ use vivarium_storage::value::Decimal;
 /// `@precision(digits, scale)`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Precision {
-    /// Digits in all.
+    /// Total digits.
     pub digits: u32,
     /// Digits after the point.
     pub scale: u32,
@@ -46,7 +46,7 @@ pub(super) fn coerce_big_int(input: &Input) -> Result<Value, String> {
 
 pub(super) fn coerce_float(input: &Input) -> Result<Value, String> {
     let value = match input {
-        // The nearest double: what GraphQL's Float means by a whole number too.
+        // GraphQL's Float accepts integers too: take the nearest double.
         #[allow(clippy::cast_precision_loss, reason = "a Float is the nearest double")]
         Input::Int(value) => *value as f64,
         Input::Number(digits) => digits.parse().map_err(|_| format!("A Float is a number, not {}.", found(input)))?,
@@ -81,7 +81,7 @@ fn too_many_digits(input: &Input) -> String {
     )
 }
 
-/// The same number with exactly `scale` digits after the point: what is stored is what is printed.
+/// The same number with exactly `scale` digits after the point: the stored scale is the printed one.
 pub(super) fn fit(value: Decimal, precision: Precision, input: &Input) -> Result<Decimal, String> {
     let Precision { digits, scale } = precision;
     let shortest = value.normalize();
@@ -107,7 +107,7 @@ pub(super) fn fit(value: Decimal, precision: Precision, input: &Input) -> Result
     })
 }
 
-/// The number that the digits write down, if a Decimal holds it exactly.
+/// Parses digits as a Decimal, if it can represent them exactly.
 pub fn exact(digits: &str) -> Option<Decimal> {
     let Some(at) = digits.find(['e', 'E']) else {
         return Decimal::from_str_exact(digits).ok();
@@ -125,7 +125,7 @@ pub fn exact(digits: &str) -> Option<Decimal> {
     }
 }
 
-/// The whole number that an input is, if it is one and fits 64 bits.
+/// The input as an integer, if it is one that fits in 64 bits.
 fn whole(input: &Input) -> Option<i64> {
     match input {
         Input::Int(value) => Some(*value),
@@ -163,7 +163,7 @@ const DIGIT_PAIRS: &[u8; 200] = b"0001020304050607080910111213141516171819\
 6061626364656667686970717273747576777879\
 8081828384858687888990919293949596979899";
 
-/// Appends a whole number.
+/// Appends an integer.
 pub(super) fn write_int(value: i64, out: &mut Vec<u8>) {
     if value < 0 {
         out.push(b'-');
@@ -171,7 +171,7 @@ pub(super) fn write_int(value: i64, out: &mut Vec<u8>) {
     write_padded(value.unsigned_abs(), 1, out);
 }
 
-/// Appends a whole number with at least `width` digits (at most 20).
+/// Appends an integer with at least `width` digits (at most 20).
 pub(super) fn write_padded(mut value: u64, width: usize, out: &mut Vec<u8>) {
     let mut digits = [b'0'; 20];
     let mut start = digits.len();
@@ -197,11 +197,11 @@ pub(super) fn write_float(value: f64, out: &mut Vec<u8>) {
     serde_json::to_writer(out, &value).expect("a Vec takes every write");
 }
 
-/// Appends a Decimal with all the digits it is kept with.
+/// Appends a Decimal at its stored scale.
 pub(super) fn write_decimal(value: Decimal, out: &mut Vec<u8>) {
     let scale = usize::try_from(value.scale()).expect("at most 28");
     let mantissa = value.mantissa();
-    // Minus zero is zero.
+    // Negative zero prints as zero.
     if mantissa < 0 {
         out.push(b'-');
     }

@@ -26,7 +26,7 @@ fn read_back(scalar: Scalar, precision: Option<Precision>, input: &Input) -> Res
     Ok(String::from_utf8(out).unwrap())
 }
 
-/// One line a case: input, then what is read back or why it is refused.
+/// One line per case: the input, then the value read back or the error.
 fn table(scalar: Scalar, precision: Option<Precision>, inputs: &[Input]) -> String {
     inputs
         .iter()

@@ -37,10 +37,10 @@ pub(super) fn coerce_bytes(input: &Input) -> Result<Value, String> {
         .map_err(|error| format!("{FORM}, not {}: {}.", quoted(text), error.to_string().trim_end_matches('.')))
 }
 
-/// The longest address that mail takes (RFC 5321, 4.5.3.1.3, without the angle brackets).
+/// The maximum length of an email address (RFC 5321, 4.5.3.1.3, without the angle brackets).
 const EMAIL_BYTES_MAX: usize = 254;
 
-/// The rule of HTML's `<input type=email>`: what mail servers take, without comments, quotes and address literals.
+/// The rule of HTML's `<input type=email>`: what mail servers accept, without comments, quotes and address literals.
 pub(super) fn coerce_email(input: &Input) -> Result<Value, String> {
     let text = string(input, "An Email is a string such as \"ann@example.com\"")?;
     let reason = match text.rsplit_once('@') {
@@ -105,7 +105,7 @@ pub(super) fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     STANDARD.encode_slice(bytes, &mut out[start..]).expect("the length is base64's own");
 }
 
-/// What a byte becomes inside a JSON string: 0 for itself, `u` for `\u00xx`, else the letter after the backslash.
+/// The JSON escape of each byte: 0 for none, `u` for `\u00xx`, else the letter after the backslash.
 const ESCAPES: [u8; 256] = {
     let mut escapes = [0; 256];
     let mut byte = 0;

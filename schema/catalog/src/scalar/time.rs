@@ -90,8 +90,8 @@ fn date(bytes: &[u8]) -> Result<i32, &'static str> {
     Ok(days_since_1970(i64::from(year), month, day))
 }
 
-/// Days from 1970-01-01 to a day of the proleptic Gregorian calendar. March is the first month here, so that
-/// the day that some years have and others lack comes last (H. Hinnant, "chrono-compatible date algorithms").
+/// Days from 1970-01-01 to a day of the proleptic Gregorian calendar. March is the first month here, so that the leap
+/// day comes last (H. Hinnant, "chrono-compatible date algorithms").
 pub(super) fn days_since_1970(year: i64, month: i64, day: i64) -> i32 {
     let year = if month <= 2 { year - 1 } else { year };
     let era = year.div_euclid(400);
@@ -159,7 +159,7 @@ pub(super) fn coerce_duration(input: &Input) -> Result<Value, String> {
     duration(text).map(Value::Duration).map_err(|reason| format!("{} is not a valid Duration: {reason}", found(input)))
 }
 
-/// ISO 8601 in units of one length: weeks, days, hours, minutes, seconds, in this order.
+/// ISO 8601 with fixed-length units: weeks, days, hours, minutes, seconds, in this order.
 fn duration(text: &str) -> Result<i64, &'static str> {
     const FORM: &str =
         "write it as ISO 8601 with weeks, days, hours, minutes and seconds, such as \"P1DT12H\" or \"PT0.5S\".";
@@ -181,7 +181,7 @@ fn duration(text: &str) -> Result<i64, &'static str> {
             continue;
         }
         let length = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        // 13 digits of seconds are more than 64 bits of microseconds hold.
+        // 13 digits of seconds can overflow 64-bit microseconds.
         let count = i128::from(digits(&rest[..length]).filter(|_| length <= DURATION_DIGITS_MAX).ok_or(FORM)?);
         rest = &rest[length..];
         let mut part = 0;
@@ -258,7 +258,7 @@ pub(super) fn write_duration(micros: i64, out: &mut Vec<u8>) {
     out.push(b'S');
 }
 
-/// Digits after a point as microseconds; zeros past the sixth digit are let pass.
+/// Fractional digits as microseconds; zeros past the sixth digit are accepted.
 fn fraction(bytes: &[u8]) -> Option<i64> {
     let (kept, dropped) = bytes.split_at(bytes.len().min(6));
     if kept.is_empty() || dropped.iter().any(|&byte| byte != b'0') {

@@ -15,7 +15,7 @@ pub(super) struct AbstractTypeShape<'a> {
     pub(super) description: Option<String>,
     pub(super) interface: bool,
     pub(super) fields: Vec<SharedField>,
-    /// In the order of the text.
+    /// In source order.
     pub(super) members: Vec<ObjectAt>,
 }
 
@@ -89,7 +89,7 @@ fn abstract_type<'a>(
     AbstractTypeShape { name, plural, description, interface, fields, members }
 }
 
-/// Every type that implements something is a collection, and what it implements is an interface of this document.
+/// Checks that only collections implement interfaces, and only interfaces of this document.
 fn check_implemented(document: &Document<'_>, report: &mut Report<'_>) {
     for object in &document.objects {
         let name = &object.definition.name;

@@ -1,4 +1,4 @@
-//! `@access`, and defaults that are values of the caller: reads them, and checks them against the finished catalog.
+//! `@access`, and defaults that depend on the caller: parses them, and checks them against the finished catalog.
 
 use super::default::{self, caller_default};
 use super::directive::{DirectiveUse, Directives};
@@ -168,7 +168,7 @@ fn check_default(catalog: &Catalog, field: &Field, parameter: &str) -> Result<()
     if fits { Ok(()) } else { Err(format!("{parameter} has another type.")) }
 }
 
-/// A value of a parameter's type.
+/// A sample value of a parameter's type.
 pub(super) fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
     let unknown = || format!("\"{text}\" is not $user.FIELD or $jwt.CLAIM. For the text itself, write \"${text}\".");
     let users = || catalog.users().ok_or_else(|| format!("{text} needs a collection with @account."));

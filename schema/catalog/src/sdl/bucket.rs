@@ -1,4 +1,4 @@
-//! `extend schema @bucket(...)`: the rules that open key-value buckets to roles.
+//! `extend schema @bucket(...)`: the rules that grant roles access to key-value buckets.
 
 use super::access;
 use super::directive::DirectiveUse;

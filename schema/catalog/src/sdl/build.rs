@@ -349,7 +349,7 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// `@check` of the type as it stands, of a field as a filter of that field.
+    /// A type's `@check` is used as is; a field's is wrapped in a filter on that field.
     fn checks(&self, object: ObjectAt) -> Vec<Check> {
         let shape = &self.shapes.objects[object];
         let message = |each: DirectiveUse<'_>| each.text("message").map(str::to_owned);
@@ -370,7 +370,7 @@ impl Builder<'_, '_> {
     }
 }
 
-/// The `@check`s of a type and then of its fields, each with its field's place.
+/// The `@check`s of a type and then of its fields, each with its field's position.
 fn written_checks<'a>(shape: &ObjectShape<'a>) -> Vec<(Option<usize>, DirectiveUse<'a>)> {
     let of_type = shape.object.uses.all("check").map(|each| (None, each));
     let of_fields = shape
@@ -381,7 +381,7 @@ fn written_checks<'a>(shape: &ObjectShape<'a>) -> Vec<(Option<usize>, DirectiveU
     of_type.chain(of_fields).collect()
 }
 
-/// Every `@check` must be a filter that one record can answer.
+/// Every `@check` must be a filter that can be evaluated on a single record.
 fn check_predicates(catalog: &Catalog, shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_>) {
     for (at, shape) in shapes.objects.iter().enumerate() {
         let written = written_checks(shape);

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
-/// Where related records were kept.
+/// Where a relation was stored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum RelationStorage {
     References(CollectionId, FieldId),

@@ -7,7 +7,7 @@ use crate::catalog::{Computed, Scalar};
 use crate::compute::{self, PathTarget, ResolvedPath};
 use std::collections::BTreeMap;
 
-/// Reads the expression of every computed field. Those that are wrong were reported and are left out.
+/// Resolves the expression of every computed field. Invalid ones are reported and omitted.
 pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_>) -> BTreeMap<FieldAt, Computed> {
     let mut found = BTreeMap::new();
     for at in shapes.places() {
@@ -28,7 +28,7 @@ pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_
     found
 }
 
-/// What a path leads to from an object.
+/// Resolves a path from an object.
 fn follow(shapes: &Shapes<'_>, numbers: &Ids, object: ObjectAt, path: &[String]) -> Result<ResolvedPath, String> {
     let mut found = ResolvedPath { path: Vec::new(), holds: PathTarget::Embedded, nullable: false, listed: false };
     let mut inside = object;

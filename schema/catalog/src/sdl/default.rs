@@ -157,7 +157,7 @@ fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUs
     }
 }
 
-/// A field's `@precision`, checked before.
+/// A field's `@precision`, already validated.
 pub(super) fn precision(field: &FieldShape<'_>) -> Option<Precision> {
     let each = field.uses.one("precision")?;
     let bounded = |number: i64| u32::try_from(number).ok();
@@ -184,7 +184,7 @@ pub(super) fn caller_default(shapes: &Shapes<'_>, at: FieldAt) -> Option<Default
     (uses("access") || uses("account")).then(|| Default::Caller(text.to_owned()))
 }
 
-/// Checks a default value against a field; `None` when it was reported.
+/// Checks a default value against a field; `None` if an error was reported.
 fn check_value(shapes: &Shapes<'_>, at: FieldAt, written: &Node<Value>, report: &mut Report<'_>) -> Option<Input> {
     let field = shapes.field(at);
     let name = shapes.coordinate(at);
@@ -197,7 +197,7 @@ fn check_value(shapes: &Shapes<'_>, at: FieldAt, written: &Node<Value>, report: 
     }
     let Some(list) = field.list else { return check_element(shapes, at, written, report) };
     let single = [written.clone()];
-    // One value stands for a list of one, as everywhere in GraphQL.
+    // A single value is coerced to a list, as everywhere in GraphQL.
     let elements = written.as_list().unwrap_or(&single);
     let mut values = Vec::new();
     for element in elements {
@@ -298,7 +298,7 @@ pub(super) fn input(value: &Value) -> Input {
     match value {
         Value::Null => Input::Null,
         Value::Enum(name) => Input::Enum(name.to_string()),
-        // Variables cannot stand in a schema; the parser refuses them.
+        // Variables cannot appear in a schema; the parser rejects them.
         Value::Variable(name) => Input::String(format!("${name}")),
         Value::String(text) => Input::String(text.clone()),
         Value::Float(number) => Input::Number(number.as_str().to_owned()),

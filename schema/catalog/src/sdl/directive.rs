@@ -30,7 +30,7 @@ impl Location {
     }
 }
 
-/// What an argument takes.
+/// The type of an argument.
 #[derive(Clone, Copy)]
 enum ArgumentType {
     Text,
@@ -217,7 +217,7 @@ impl<'a> Directives<'a> {
     pub(super) fn one(&self, name: &str) -> Option<DirectiveUse<'a>> {
         self.uses.iter().find(|each| each.directive.name == name).copied()
     }
-    /// All of a repeatable directive.
+    /// All uses of a repeatable directive.
     pub(super) fn all<'b>(&'b self, name: &'b str) -> impl Iterator<Item = DirectiveUse<'a>> + 'b {
         self.uses.iter().filter(move |each| each.directive.name == name).copied()
     }
@@ -236,7 +236,7 @@ impl<'a> DirectiveUse<'a> {
     pub(super) fn text(&self, argument: &str) -> Option<&'a str> {
         self.value(argument).and_then(|value| value.as_str())
     }
-    /// The elements of a list of strings, each with its place.
+    /// The elements of a list of strings, each with its location.
     pub(super) fn texts(&self, argument: &str) -> Option<Vec<(&'a str, Option<SourceSpan>)>> {
         let list = self.value(argument)?;
         match list.as_list() {
@@ -244,11 +244,11 @@ impl<'a> DirectiveUse<'a> {
             None => Some(vec![(list.as_str()?, list.location())]),
         }
     }
-    /// A name of an enum.
+    /// An enum value.
     pub(super) fn name(&self, argument: &str) -> Option<&'a str> {
         self.value(argument).and_then(|value| value.as_enum()).map(|name| name.as_str())
     }
-    /// A list of names of an enum.
+    /// A list of enum values.
     pub(super) fn names(&self, argument: &str) -> Option<Vec<&'a str>> {
         let list = self.value(argument)?;
         match list.as_list() {
@@ -256,7 +256,7 @@ impl<'a> DirectiveUse<'a> {
             None => Some(vec![list.as_enum()?.as_str()]),
         }
     }
-    /// A whole number.
+    /// An integer.
     pub(super) fn number(&self, argument: &str) -> Option<i64> {
         self.value(argument).and_then(|value| as_number(value))
     }
@@ -277,7 +277,7 @@ fn as_number(value: &Value) -> Option<i64> {
     }
 }
 
-/// Reads the directives on one thing.
+/// Parses the directives on one definition.
 pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut Report<'_>) -> Directives<'a> {
     let mut uses: Vec<DirectiveUse<'a>> = Vec::new();
     for directive in &directives.0 {
@@ -358,7 +358,7 @@ fn arguments_fit(rule: &Rule, directive: &Node<Directive>, report: &mut Report<'
 
 impl ArgumentType {
     fn fits(self, value: &Value) -> bool {
-        // A single value stands for a list of one, as everywhere in GraphQL.
+        // A single value is coerced to a list, as everywhere in GraphQL.
         let each = |test: &dyn Fn(&Value) -> bool| match value {
             Value::List(elements) => elements.iter().all(|element| test(element)),
             single => test(single),

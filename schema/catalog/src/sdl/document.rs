@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// Larger than any handwritten schema; parsing this much takes tens of milliseconds.
 const SDL_BYTES_MAX: usize = 1 << 20;
-/// Deeper nesting than any default value needs, and far from the end of the stack.
+/// Deeper nesting than any default value needs, and far below the stack limit.
 const RECURSION_MAX: usize = 64;
 /// Keeps the generated API within what clients can load.
 const TYPES_MAX: usize = 1_000;
@@ -24,7 +24,7 @@ const FIELDS_MAX: usize = 500;
 /// As [`FIELDS_MAX`], for an enum.
 const VALUES_MAX: usize = 1_000;
 
-/// What a document declares, in its order.
+/// A document's declarations, in source order.
 #[derive(Default)]
 pub(super) struct Document<'a> {
     pub(super) objects: Vec<Object<'a>>,
@@ -84,13 +84,13 @@ impl Object<'_> {
 /// Parses the text.
 ///
 /// # Errors
-/// Everything that is wrong with its syntax.
+/// All syntax errors.
 pub(super) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
     if sdl.len() > SDL_BYTES_MAX {
         let message = format!("The schema has {} bytes; the limit is {SDL_BYTES_MAX}. Split the database.", sdl.len());
         return Err(vec![SchemaError { message, line: 1, column: 1, rule: "limit" }]);
     }
-    // The parser takes an empty text for an error; here it is a database without collections.
+    // The parser rejects an empty text, but here it means a database without collections.
     let blank = sdl
         .lines()
         .all(|line| line.split('#').next().unwrap_or_default().replace(['\u{feff}', ','], "").trim().is_empty());
@@ -260,7 +260,7 @@ fn sort_enum<'a>(enum_type: &'a Node<EnumTypeDefinition>, report: &mut Report<'_
     Enum { definition: enum_type, uses: directive::read(&enum_type.directives, Location::Enum, report), value_uses }
 }
 
-/// Checks a type's name; false when it was declared before.
+/// Checks a type's name; returns false if it is a duplicate.
 fn type_name<'a>(name: &'a Name, names: &mut BTreeMap<&'a str, ()>, report: &mut Report<'_>) -> bool {
     if name.starts_with('_') {
         report.add(

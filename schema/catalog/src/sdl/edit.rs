@@ -12,13 +12,13 @@ use std::collections::BTreeMap;
 /// The declaration of a collection, in parts.
 #[derive(Clone, Debug, Default)]
 pub struct NewCollection {
-    /// The type's name; with a small first letter, its plural.
+    /// The type's name or, if it starts in lower case, its plural.
     pub name: String,
-    /// In place of the derived plural.
+    /// Overrides the derived plural.
     pub plural: Option<String>,
     /// Each field's name, and its type with its directives.
     pub fields: Vec<(String, String)>,
-    /// The type's directives beside `@collection`.
+    /// The type's directives other than `@collection`.
     pub directives: String,
 }
 
@@ -41,7 +41,7 @@ impl NewCollection {
     /// Its definition in SDL, which [`super::declare`] has yet to check.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` for a part that is not what it stands for.
+    /// `BAD_USER_INPUT` for a fragment that does not parse as its expected kind.
     pub fn definition(&self) -> Result<String, ApiError> {
         let plural = self.plural.as_ref().or(self.is_named_by_plural().then_some(&self.name));
         let names = [&self.name].into_iter().chain(plural).chain(self.fields.iter().map(|(name, _)| name));
@@ -89,7 +89,7 @@ pub fn without_type(sdl: &str, name: &str) -> Option<String> {
     })
 }
 
-/// The fields but `id` of each object type, as [`NewCollection::fields`] takes them.
+/// The fields other than `id` of each object type, as [`NewCollection::fields`] takes them.
 pub fn declared_fields(sdl: &str) -> BTreeMap<String, Vec<(String, String)>> {
     let fields = |object: &ObjectTypeDefinition| {
         let declared = object.fields.iter().filter(|field| field.name != "id");

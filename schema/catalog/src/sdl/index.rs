@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// Keeps entries short and key inputs readable.
 const ELEMENTS_MAX: usize = 8;
-/// Each index costs a write on every write.
+/// Each index adds to the cost of every write.
 const INDEXES_MAX: usize = 64;
 
 /// What an index is declared over.
@@ -26,15 +26,15 @@ pub(super) struct IndexDeclaration {
 /// One of its fields.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Element {
-    /// From the collection's field inwards.
+    /// The path, starting at the collection's field.
     pub(super) path: Vec<FieldAt>,
-    /// From a JSON field further inwards.
+    /// The rest of the path, inside a JSON field.
     pub(super) json: Vec<String>,
     /// The path passes through a list.
     pub(super) each: bool,
 }
 
-/// The indexes that a collection declares, in the order of the text.
+/// The indexes that a collection declares, in source order.
 pub(super) fn declared(
     shapes: &Shapes<'_>,
     relations: &BTreeMap<FieldAt, Relation>,
@@ -165,7 +165,7 @@ fn add(
     found.push(index);
 }
 
-/// Follows a dotted path to something that can be sorted.
+/// Resolves a dotted path to a sortable field.
 fn resolve(
     (shapes, relations): Model<'_, '_>,
     object: ObjectAt,

@@ -36,7 +36,7 @@ pub(super) fn history(shape: &ObjectShape<'_>, report: &mut Report<'_>) -> Optio
     Some(History { retain_micros: retain.unsigned_abs() })
 }
 
-/// The `@ttl` of a collection. Adds an index over its field unless one of `indexes` serves.
+/// The `@ttl` of a collection. Adds an index over its field unless one of `indexes` is suitable.
 pub(super) fn ttl(
     shapes: &Shapes<'_>,
     object: ObjectAt,

@@ -1,7 +1,7 @@
 //! Compiles SDL to a catalog, reporting every error with its source location.
 //!
-//! A document goes one way: `document` (parse, sort into types) -> `directive` (arguments) -> `shape` (what each
-//! field is) -> `relation` -> `ids` -> `build` (the catalog), each stage adding what is wrong.
+//! A document goes one way: `document` (parse, sort into types) -> `directive` (arguments) -> `shape` (what each field
+//! is) -> `relation` -> `ids` -> `build` (the catalog), each stage adding its errors.
 
 mod abstract_type;
 mod access;
@@ -29,10 +29,10 @@ use crate::Catalog;
 use report::Report;
 use serde::Serialize;
 
-/// Something that is wrong with an SDL document.
+/// An error in an SDL document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SchemaError {
-    /// What is wrong and how to put it right, as a sentence.
+    /// A message that describes the error and how to fix it.
     pub message: String,
     /// The line, from 1.
     pub line: u32,
@@ -48,8 +48,8 @@ impl std::fmt::Display for SchemaError {
     }
 }
 
-/// Reads an SDL document into the catalog that follows `previous`: what keeps its name (or is renamed with
-/// `@rename`) keeps its numbers. The same text gives `previous` again.
+/// Compiles an SDL document to the successor of `previous`. Types and fields that keep their names (or use `@rename`)
+/// keep their IDs. An unchanged text returns `previous`.
 ///
 /// New indexes of existing collections are marked as not ready.
 ///
@@ -87,7 +87,7 @@ pub fn with_sql_names(mut catalog: Catalog) -> Catalog {
     catalog
 }
 
-/// The root fields of one and of many that a type has unless `@collection` names them.
+/// A type's default singular and plural root fields, which `@collection` can override.
 pub fn root_fields(type_name: &str) -> (String, String) {
     let singular = plural::singular(type_name);
     let plural = plural::plural(&singular);

@@ -1,6 +1,6 @@
 //! An SDL text as a tree that can be edited.
 //!
-//! Invariant: printing gives the text that was read, comments and spacing included, but for the parts that were changed.
+//! Invariant: printing reproduces the parsed text, including comments and spacing, except for the changed parts.
 
 use super::{SchemaError, default, document};
 use crate::{Input, scalar};
@@ -11,7 +11,7 @@ use std::fmt::{self, Display, Write};
 /// A whole text.
 #[derive(Clone, Debug, Default)]
 pub struct Outline {
-    /// In the order of the text.
+    /// In source order.
     pub definitions: Vec<Item>,
     end: String,
 }
@@ -21,17 +21,17 @@ pub struct Outline {
 pub struct Item {
     /// `type`, `enum`, `interface`, `union` or `extend`; empty for a member.
     pub keyword: String,
-    /// Its name, to be read only.
+    /// Its name. Treat as read-only.
     pub name: String,
     /// A field's type; else empty.
     pub field_type: String,
-    /// In the order of the text.
+    /// In source order.
     pub directives: Vec<Directive>,
     /// Its fields or values.
     pub members: Vec<Item>,
-    /// The spaces and comments in front.
+    /// Leading whitespace and comments.
     leading: String,
-    /// With the spaces behind it.
+    /// Includes trailing whitespace.
     description: String,
     /// From the keyword or name up to the type or the directives.
     head: String,
@@ -47,15 +47,15 @@ pub struct Directive {
     /// Without `@`.
     pub name: String,
     arguments: Vec<(String, Input)>,
-    /// With the spaces in front; `None` once it is changed.
+    /// The source text with its leading whitespace; `None` once it is changed.
     written: Option<String>,
 }
 
 impl Outline {
-    /// Reads a text.
+    /// Parses a text.
     ///
     /// # Errors
-    /// Those of its syntax.
+    /// Syntax errors.
     pub fn parse(sdl: &str) -> Result<Outline, Vec<SchemaError>> {
         let parsed = document::parse(sdl)?;
         let is_ignored = |kind| matches!(kind, TokenKind::Whitespace | TokenKind::Comment | TokenKind::Comma);
@@ -83,19 +83,19 @@ impl Outline {
 }
 
 impl Item {
-    /// A `type` or an `enum` without members. The caller vouches for the name.
+    /// A `type` or an `enum` without members. The caller must validate the name.
     pub fn definition(keyword: &str, name: &str) -> Item {
         let (head, open, close) = (format!("{keyword} {name}"), " {".to_owned(), "\n}".to_owned());
         Item { keyword: keyword.to_owned(), name: name.to_owned(), head, open, close, ..Item::default() }
     }
 
-    /// A field; without a type, a value of an enum. The caller vouches for both.
+    /// A field; without a type, a value of an enum. The caller must validate both.
     pub fn member(name: &str, field_type: &str) -> Item {
         let head = if field_type.is_empty() { name.to_owned() } else { format!("{name}: ") };
         Item { name: name.to_owned(), field_type: field_type.to_owned(), head, ..Item::default() }
     }
 
-    /// Renames a definition that [`Item::definition`] made. The caller vouches for the name.
+    /// Renames a definition that [`Item::definition`] made. The caller must validate the name.
     pub fn rename(&mut self, name: &str) {
         (self.head, self.name) = (format!("{} {name}", self.keyword), name.to_owned());
     }
@@ -143,7 +143,7 @@ impl Item {
         self.directive(directive)?.argument(argument)
     }
 
-    /// Sets or removes an argument. The directive comes with its first argument, and goes with its last.
+    /// Sets or removes an argument. The directive is added with its first argument, and removed with its last.
     pub fn set_argument(&mut self, directive: &str, argument: &str, value: Option<Input>) {
         match self.directives.iter().position(|each| each.name == directive) {
             Some(at) => {
@@ -163,12 +163,12 @@ impl Item {
 }
 
 impl Directive {
-    /// One without arguments.
+    /// A directive without arguments.
     pub fn new(name: &str) -> Directive {
         Directive { name: name.to_owned(), arguments: Vec::new(), written: None }
     }
 
-    /// The same with an argument. The caller vouches for the names in it; strings are escaped.
+    /// Adds an argument. The caller must validate the names in it; strings are escaped.
     #[must_use]
     pub fn with(mut self, argument: &str, value: Input) -> Directive {
         self.set(argument, Some(value));
@@ -244,7 +244,7 @@ fn members(fields: &[(String, Input)]) -> String {
     text
 }
 
-/// A string of JSON is one of GraphQL.
+/// A JSON string is a valid GraphQL string.
 fn quoted(text: &str) -> String {
     let mut out = Vec::new();
     scalar::write_string(text, &mut out);
@@ -260,12 +260,12 @@ fn remove(items: &mut Vec<Item>, at: usize, end: &mut String) {
     }
 }
 
-/// Cuts a text that is known to parse. The syntax tree says what comes, and the tokens say where.
+/// Splits a text that is known to parse. The syntax tree gives the items, and the tokens their positions.
 struct Reader<'a> {
     sdl: &'a str,
     tokens: Vec<Token<'a>>,
     at: usize,
-    /// The bytes that belong to some item already.
+    /// The bytes already assigned to an item.
     taken: usize,
 }
 
@@ -353,7 +353,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The text through the last token that was passed.
+    /// The text through the last consumed token.
     fn take(&mut self) -> String {
         let last = self.at.checked_sub(1).and_then(|at| self.tokens.get(at));
         self.cut(last.map_or(self.taken, |token| token.index() + token.data().len()))

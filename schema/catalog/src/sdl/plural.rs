@@ -1,4 +1,4 @@
-//! From a type's name to the field of one record and the field of many, by simple English rules.
+//! Derives the singular and plural root fields from a type's name, by simple English rules.
 
 /// Endings that do not follow the rules, singular and plural.
 const IRREGULAR: [(&str, &str); 10] = [
@@ -18,7 +18,7 @@ const IRREGULAR: [(&str, &str); 10] = [
 pub(super) fn singular(type_name: &str) -> String {
     let letters: Vec<char> = type_name.chars().collect();
     let upper = letters.iter().take_while(|letter| letter.is_ascii_uppercase()).count();
-    // Of a run of capitals before a small letter, the last begins the next word.
+    // In a run of capitals before a lowercase letter, the last capital begins the next word.
     let word = match letters.get(upper) {
         Some(next) if next.is_ascii_lowercase() && upper > 1 => upper - 1,
         _ => upper,
@@ -56,7 +56,7 @@ pub(super) fn plural(singular: &str) -> String {
     singular.to_owned() + "s"
 }
 
-/// What stands before a name's last word, if that word is `word`.
+/// The text before a name's last word, if that word is `word`.
 fn strip_word<'a>(name: &'a str, word: &str) -> Option<&'a str> {
     let at = name.len().checked_sub(word.len())?;
     let (stem, last) = name.split_at_checked(at)?;

@@ -10,7 +10,7 @@ use vivarium_storage::{CollectionId, FieldId};
 pub(super) struct PreviousCatalog<'p>(pub(super) Option<&'p Catalog>);
 
 impl<'p> PreviousCatalog<'p> {
-    /// A collection as it was.
+    /// The previous version of a collection.
     pub(super) fn collection(self, shapes: &Shapes<'_>, at: ObjectAt) -> Option<&'p Collection> {
         let previous = self.0.filter(|_| shapes.objects[at].collection.is_some())?;
         carried(shapes.objects[at].name, &shapes.objects[at].object.uses, |name| previous.collection_named(name))

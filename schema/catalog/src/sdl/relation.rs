@@ -14,7 +14,7 @@ pub(super) enum Relation {
     Reference { inverse: Option<FieldAt>, on_delete: OnDelete, unique: bool },
     /// The other side of a one-to-one relation.
     One { owner: FieldAt },
-    /// The other side of a reference that many may hold.
+    /// The inverse side of a many-to-one reference.
     Many { owner: FieldAt },
     /// Links.
     Links { inverse: Option<FieldAt>, on_delete: OnDelete },

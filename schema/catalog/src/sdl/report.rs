@@ -3,7 +3,7 @@
 use super::SchemaError;
 use apollo_compiler::parser::{SourceMap, SourceSpan};
 
-/// What is wrong so far.
+/// The errors so far.
 pub(super) struct Report<'a> {
     sources: &'a SourceMap,
     errors: Vec<SchemaError>,
@@ -14,7 +14,7 @@ impl<'a> Report<'a> {
         Report { sources, errors: Vec::new() }
     }
 
-    /// Adds an error at a place.
+    /// Adds an error at a source location.
     pub(super) fn add(&mut self, at: Option<SourceSpan>, rule: &'static str, message: impl Into<String>) {
         let place = at.and_then(|span| span.line_column(self.sources));
         let (line, column) = place.map_or((1, 1), |place| (place.line, place.column));

@@ -15,7 +15,7 @@ pub(super) type ObjectAt = usize;
 /// A field, as the index of its type and its index within that type.
 pub(super) type FieldAt = (ObjectAt, usize);
 
-/// Embedded values inside embedded values, at most.
+/// The maximum nesting depth of embedded values.
 const EMBEDDED_DEPTH_MAX: usize = 8;
 
 /// The whole document, with names of types resolved.
@@ -32,11 +32,11 @@ pub(super) struct ObjectShape<'a> {
     pub(super) name: &'a Name,
     /// `Some` for a collection.
     pub(super) collection: Option<CollectionShape>,
-    /// The declared fields, a collection's `id` left out.
+    /// The declared fields, without a collection's `id`.
     pub(super) fields: Vec<FieldShape<'a>>,
 }
 
-/// What `@collection` says.
+/// The arguments of `@collection`.
 pub(super) struct CollectionShape {
     pub(super) singular: String,
     pub(super) plural: String,
@@ -53,7 +53,7 @@ pub(super) struct FieldShape<'a> {
     pub(super) list: Option<List>,
 }
 
-/// What a field holds.
+/// The kind of a field's value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shape {
     Scalar(Scalar),
@@ -159,7 +159,7 @@ fn collection_shape(object: &Object<'_>, report: &mut Report<'_>) -> CollectionS
     CollectionShape { singular, plural, operations }
 }
 
-/// The names of the root fields of one and of many: given, or made of the type's name.
+/// The singular and plural root fields: explicit, or derived from the type's name.
 pub(super) fn root_names(
     name: &Name,
     collection: Option<DirectiveUse<'_>>,
@@ -354,7 +354,7 @@ fn check_renames(document: &Document<'_>, report: &mut Report<'_>) {
     }
 }
 
-/// An embedded value cannot hold itself: documents, filters and reference indexes would have no end.
+/// An embedded value cannot hold itself: documents, filters and reference indexes would be infinite.
 fn check_embedded_cycles(shapes: &Shapes<'_>, report: &mut Report<'_>) {
     let mut visits = vec![Visit::Ahead; shapes.objects.len()];
     for (at, object) in shapes.objects.iter().enumerate() {

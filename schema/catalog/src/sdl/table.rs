@@ -12,11 +12,11 @@ use apollo_compiler::parser::SourceSpan;
 use std::collections::BTreeSet;
 use vivarium_storage::{CollectionId, FieldId};
 
-/// PostgreSQL cuts names at 63 bytes; longer ones are kept whole, up to this.
+/// PostgreSQL truncates names to 63 bytes; longer ones are kept whole, up to this.
 const NAME_BYTES_MAX: usize = 255;
-/// Keys that hold references to keys that hold references: each step is a lookup for every row.
+/// Maximum depth of keys that reference other keys: each step is a lookup for every row.
 const KEY_DEPTH_MAX: usize = 4;
-/// As many as an index of PostgreSQL has.
+/// PostgreSQL's limit on the columns of an index.
 const KEY_COLUMNS_MAX: usize = 32;
 
 /// Adds the mappings to `catalog`.

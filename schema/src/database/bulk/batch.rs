@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 pub struct BulkBatch {
     /// The collection's type name.
     pub collection: String,
-    /// What becomes of records that are there and differ.
+    /// How to handle existing records that differ.
     #[serde(default)]
     pub on_conflict: OnConflict,
-    /// What becomes of relations to records that are not there.
+    /// How to handle relations to missing records.
     #[serde(default)]
     pub stage: Stage,
     /// The records, in the order in which they are created.
@@ -32,75 +32,75 @@ pub struct BulkRow {
     /// Another source identity to store it under, for later imports.
     #[serde(default)]
     pub kept_as: Option<String>,
-    /// An earlier batch of the same import has created it, and its relations are what is left to write.
+    /// An earlier batch of this import created the record; only its relations remain to be written.
     #[serde(default)]
     pub begun: bool,
-    /// Where the lists of a record are too long for one row: which of its rows this is, from 1. All but the first are `begun`.
+    /// If a record's lists are too long for one row: the number of this row, from 1. All but the first are `begun`.
     #[serde(default)]
     pub part: u32,
     /// Its fields, as an export writes them.
     pub record: serde_json::Value,
 }
 
-/// What becomes of a record that is there under the same id or unique key, with other values.
+/// How to handle an existing record with the same id or unique key but different values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum OnConflict {
     /// The row is refused.
     #[default]
     Refuse,
-    /// It stays as it is.
+    /// The record is left unchanged.
     Ignore,
-    /// It gets the row's values.
+    /// The record is updated with the row's values.
     Update,
 }
 
-/// How far an import is: what a record refers to may come later.
+/// The stage of an import. Referenced records may arrive later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum Stage {
     /// A record is written with all its relations, or waits.
     #[default]
     Whole,
-    /// A record is written without relations to what is not there, and waits for these.
+    /// A record is written without its relations to missing records; those are deferred.
     Partial,
-    /// Nothing more will come: a record whose relations lead nowhere is refused, and removed if this import created it.
+    /// No more rows follow: a record with dangling relations is rejected, and removed if this import created it.
     Last,
 }
 
-/// What became of a batch.
+/// The result of a batch.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BulkWritten {
     /// Records that were created.
     pub created: u64,
-    /// Records that were there already.
+    /// Records that already existed.
     pub there: u64,
-    /// Those of them, matched only by source, that differ from their rows.
+    /// Existing records, matched only by source, that differ from their rows.
     pub differ: u64,
-    /// Records that got other values.
+    /// Records that were updated.
     pub updated: u64,
-    /// Rows of which nothing was written.
+    /// Rows that were rejected entirely.
     pub refused: Vec<BulkRefusal>,
-    /// Rows that refer to what is not there (yet).
+    /// Rows that refer to records that do not exist yet.
     pub waiting: Vec<BulkRefusal>,
 }
 
-/// Why a row is not written, or not whole.
+/// Why a row was not written, or only partly.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BulkRefusal {
-    /// Its place in the batch, from 0.
+    /// Its index in the batch, from 0.
     pub row: usize,
-    /// The field, dotted; empty when it is the row as a whole.
+    /// The dotted field path; empty if the error concerns the whole row.
     pub field: String,
-    /// What a program switches on.
+    /// The machine-readable error code.
     pub code: Code,
-    /// What is wrong, as a sentence.
+    /// The error message.
     pub message: String,
-    /// The collection of the record that is not there, where that is what is wrong.
+    /// The collection of the missing record, if that is the cause.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missing: Option<String>,
-    /// The record is there without some of its relations.
+    /// The record exists but lacks some of its relations.
     pub begun: bool,
 }

@@ -9,11 +9,11 @@ pub const POSITIONS: &str = "vivarium.import";
 /// The most records that one [`Action::Clear`] reads.
 pub const CLEAR_MAX: usize = 1_000;
 
-/// Steps that are committed together with the position that they lead to, or not at all.
+/// Steps that are committed atomically with the new position.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeBatch {
-    /// Without one, the steps are applied however often they are sent.
+    /// Without a position, the steps are applied each time they are sent.
     #[serde(default)]
     pub position: Option<Position>,
     /// In the order in which they are applied. Unique keys are checked after the last.
@@ -29,7 +29,7 @@ pub struct Position {
     pub key: String,
     /// Nothing is written unless the entry has this value. Null stands for no entry.
     pub expected: Value,
-    /// Its value afterwards.
+    /// The new value.
     pub next: Value,
 }
 
@@ -39,22 +39,22 @@ pub struct Position {
 pub struct ChangeStep {
     /// The collection's type name.
     pub collection: String,
-    /// What is done there.
+    /// The change to apply.
     pub action: Action,
 }
 
-/// What a step does. Fields are written as in an import; what is not there is not updated, deleted or unlinked.
+/// What a step does. Fields are written as in an import; updates, deletes and unlinks of missing records are skipped.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[allow(missing_docs, reason = "the variants explain their members")]
 pub enum Action {
-    /// Creates the record, or gives it these fields. Those in `copied` are taken from a record as the batch finds it.
+    /// Creates the record, or sets these fields. Those in `copied` are read from a record as it was before the batch.
     Put { id: String, fields: Map<String, Value>, copied: Option<(String, Vec<String>)> },
-    /// Gives the record these fields.
+    /// Sets these fields of the record.
     Update { id: String, fields: Map<String, Value> },
     /// Deletes the record.
     Delete { id: String },
-    /// Creates the first [`duplicate`] of the id that is not there.
+    /// Creates the first [`duplicate`] of the id that does not exist.
     Add { id: String, fields: Map<String, Value> },
     /// Deletes the last [`duplicate`] of the id.
     Remove { id: String },
@@ -62,17 +62,17 @@ pub enum Action {
     Link { id: String, field: String, other: String },
     /// Removes that link.
     Unlink { id: String, field: String, other: String },
-    /// Empties a relation of the `first` records behind `after` or, without a field, deletes them. A batch that moves its
-    /// position is refused as too complex unless these are all.
+    /// Empties a relation of the `first` records after `after` or, without a field, deletes them. A batch that moves
+    /// its position is rejected as too complex if more records remain.
     Clear { field: Option<String>, after: Option<String>, first: usize },
 }
 
-/// What became of a batch.
+/// The result of a batch.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct ChangesWritten {
     /// False if the position was not the expected one.
     pub applied: bool,
-    /// The position now.
+    /// The current position.
     pub position: Value,
     /// The last record of an [`Action::Clear`] that has not reached the end.
     pub after: Option<String>,

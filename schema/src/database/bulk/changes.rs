@@ -1,6 +1,6 @@
 //! Replays another database's changes through the checks of all writes.
 //!
-//! Invariant: the steps of a batch and its position are one commit, so a follower that dies applies nothing twice.
+//! Invariant: the steps of a batch and its position are one commit, so a follower that crashes applies nothing twice.
 
 use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
 use super::{read, row};
@@ -20,10 +20,10 @@ use vivarium_storage::{DocumentId, key};
 type Fields = Map<String, Value>;
 
 impl Database {
-    /// Applies the steps and moves the position, if that is the expected one. Returns when they are durable.
+    /// Applies the steps and advances the position, if it has the expected value. Returns when they are durable.
     ///
     /// # Errors
-    /// The first step that does not fit, or an error of the node. A batch with a position can be sent again.
+    /// The first step that is invalid, or an error of the node. A batch with a position can be sent again.
     pub fn bulk_change<'f>(&'f self, batch: &'f ChangeBatch) -> BoxFuture<'f, Result<ChangesWritten, ApiError>> {
         Box::pin(async move {
             let options = TransactOptions::until(self.default_deadline());
@@ -189,7 +189,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Creates or updates records in their order. Neighbours that are new are created together, which is fastest.
+    /// Creates or updates records in order. Consecutive new records are created together, which is fastest.
     async fn put(&mut self, collection: &Collection, puts: &[(DocumentId, &Fields)]) -> Result<(), TransactionError> {
         let mut there = self.existing(collection, &Vec::from_iter(puts.iter().map(|(id, _)| *id))).await?;
         let mut fresh = Vec::new();
@@ -292,7 +292,7 @@ impl<'a> Replay<'a> {
     }
 }
 
-/// Whether the writer takes two steps in one call. Records that are deleted together may refer to each other.
+/// Whether two steps can share one writer call. Records that are deleted together may refer to each other.
 fn is_same_run(one: &ChangeStep, next: &ChangeStep) -> bool {
     one.collection == next.collection
         && match (&one.action, &next.action) {
@@ -325,7 +325,7 @@ fn field_named<'c>(collection: &'c Collection, name: &str) -> Result<&'c Field, 
     collection.field_named(name).ok_or_else(missing)
 }
 
-/// Names the collection and the field in a step's failure, which the sender cannot tell from a path.
+/// Adds the collection and the field to a step's error, because the sender cannot derive them from a path.
 fn within(collection: &Collection, abort: TransactionError) -> TransactionError {
     let TransactionError::Failed(mut failure) = abort else { return abort };
     let path = failure.extra.iter().find(|(name, _)| *name == "inputPath").and_then(|(_, path)| path.as_array());

@@ -17,8 +17,8 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    /// The fields in which a record differs from an input of its collection's Create type. When it was written last does not
-    /// count.
+    /// The fields in which a record differs from an input of its collection's Create type. The last update time is
+    /// ignored.
     pub(super) async fn differences(
         &mut self,
         collection: &Collection,
@@ -41,7 +41,7 @@ impl Comparison<'_> {
         Ok(different)
     }
 
-    /// Whether a relation leads to everything that the input connects, and to nothing else.
+    /// Whether a relation contains exactly the records that the input connects.
     async fn leads_to(
         &mut self,
         collection: &Collection,
@@ -97,7 +97,7 @@ fn refers(value: ValueRef<'_>, to: DocumentId) -> bool {
     matches!(value, ValueRef::Uuid(id) if id == to)
 }
 
-/// Whether a stored value is what an input would be stored as.
+/// Whether a stored value equals the stored form of an input.
 fn is_same(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &Input) -> bool {
     match (field.list, given, stored) {
         (_, Input::Null, stored) => stored.is_null(),
@@ -119,7 +119,7 @@ fn is_same(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &Input
 fn is_same_one(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &Input) -> bool {
     match field.kind {
         FieldKind::Scalar(scalar) => {
-            // As in an index: decimals are alike that differ in the zeros at their ends.
+            // As in an index, decimals that differ only in trailing zeros are equal.
             let given = scalar::coerce(scalar, field.precision, given);
             given.is_ok_and(|given| given.compare_ref(&stored) == Ordering::Equal)
         }

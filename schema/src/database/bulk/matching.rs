@@ -10,7 +10,7 @@ use crate::{ApiError, GlobalId, Input, TransactionError};
 use std::collections::BTreeMap;
 use vivarium_storage::{Cell, DocumentId, Key, Space, key};
 
-/// A row that was read.
+/// A parsed row.
 pub(super) struct Row<'b> {
     pub(super) at: usize,
     pub(super) given: &'b BulkRow,
@@ -101,11 +101,11 @@ impl<'a> BatchImport<'a> {
             let sources = row.sources.iter().filter_map(|key| there.get(&(Space::Meta as u8, key.clone())));
             made.push(sources.map(|cell| source::record(&cell.value)).collect::<Result<_, _>>()?);
         }
-        // A record that was deleted since is no longer there.
+        // A record that was deleted since does not match.
         let database = (self.database, self.collection.id);
         let document = |id: &DocumentId| key::document(database.0, database.1, *id);
         let documents = self.cells(Space::Document, made.iter().flatten().map(document).collect()).await?;
-        // Nor is an expired one: creating its successor deletes it.
+        // Nor does an expired one: creating its successor deletes it.
         let candidates: Vec<DocumentId> = named.iter().chain(&made).flatten().copied().collect();
         let expired = self.view().expired(database.1, &candidates).await?;
         let mut found: Vec<Option<Found>> = Vec::with_capacity(rows.len());

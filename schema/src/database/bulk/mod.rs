@@ -1,6 +1,6 @@
 //! Export and import of whole records, including fields that the application API hides or protects.
 //!
-//! What [`BulkRead`] writes, [`Database::bulk_write`](super::Database::bulk_write) takes.
+//! [`Database::bulk_write`](super::Database::bulk_write) accepts the output of [`BulkRead`].
 
 mod batch;
 mod change_batch;

@@ -1,4 +1,4 @@
-//! In which order collections are imported: what is referred to comes first.
+//! The import order of collections: referenced collections come first.
 
 use crate::Catalog;
 use crate::catalog::{Collection, Field, FieldKind};
@@ -23,7 +23,7 @@ pub fn in_import_order(catalog: &Catalog) -> Vec<&Collection> {
     ordered
 }
 
-/// The collection that a field's value names, where the line carries it.
+/// The collection that a field refers to, if the exported line includes the field.
 fn refers_to(field: &Field) -> Option<CollectionId> {
     match field.kind {
         FieldKind::ToOne { target, .. } => Some(target),

@@ -1,7 +1,7 @@
-//! Every record of a collection as a line of JSON, at one version: hidden and read-only fields, references and links included.
-//! Expired records, and references and links to them, are left out as if their deletion had committed.
+//! Every record of a collection as a line of JSON, at one version: hidden and read-only fields, references and links
+//! included. Expired records, and references and links to them, are omitted as if their deletion had committed.
 //!
-//! Memory does not grow with the data: lines are written a part at a time, also those of a record with a million links.
+//! Memory does not grow with the data: lines are written in chunks, even for a record with a million links.
 
 use super::order::in_import_order;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys, natural_key};
@@ -21,29 +21,29 @@ use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentId, IndexId, Key, KeyRange, Space, ValueRef, Version, runtime,
 };
 
-/// Records that are read together at most.
+/// Maximum records per read.
 const ROWS_MAX: usize = 512;
-/// Bytes of documents that are meant to be read together.
+/// Target bytes of documents per read.
 const BYTES_WANTED: usize = 1 << 20;
-/// Links that are read together.
+/// Maximum links per read.
 const LINKS_MAX: usize = 1_000;
 /// How long an export waits for the node to begin.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 type Expired = BTreeSet<(CollectionId, DocumentId)>;
 
-/// How records are written.
+/// Export options.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BulkReadOptions {
-    /// Also where nothing refers to a record by its id.
+    /// Include ids even if nothing refers to a record by id.
     pub with_ids: bool,
-    /// At this version; the newest otherwise.
+    /// The version to read. Default: the newest.
     pub version: Option<Version>,
     /// Write many-to-many links only at one end, when both collections are exported.
     pub links_once: bool,
 }
 
-/// An export under way.
+/// An export in progress.
 pub struct BulkRead {
     node: Node,
     database: DatabaseId,
@@ -52,10 +52,10 @@ pub struct BulkRead {
     transaction: OpenTransaction,
     with_ids: bool,
     links: Vec<Links>,
-    /// What is not read yet.
+    /// The key range that remains to be read.
     range: KeyRange,
     limit: usize,
-    /// Records that were read and are not written yet, with the keys of what they refer to.
+    /// Records that were read and are not written yet, with the keys of the records that they refer to.
     rows: VecDeque<(DocumentId, Cell)>,
     keys: BTreeMap<(CollectionId, DocumentId), Vec<u8>>,
     /// The expired records that `rows` refer to.
@@ -71,13 +71,13 @@ struct Links {
     target: CollectionId,
 }
 
-/// Where the links of a record are continued.
+/// The position in a record's links.
 struct LinkCursor {
     record: DocumentId,
-    /// Which of [`BulkRead::links`].
+    /// An index into [`BulkRead::links`].
     at: usize,
     range: KeyRange,
-    /// Whether the field's name is written.
+    /// Whether the field's name has been written.
     is_open: bool,
     is_first: bool,
 }
@@ -86,7 +86,7 @@ impl Database {
     /// The newest catalog.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn catalog(&self) -> BoxFuture<'_, Result<Arc<Catalog>, ApiError>> {
         Box::pin(async move {
             let begun = transact::begin(self.node(), Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await;
@@ -114,7 +114,7 @@ impl Database {
         let consistency = options.version.map_or(Consistency::Strong, Consistency::At);
         let mut transaction = transact::begin(self.node(), consistency, runtime::now() + BEGIN_TIMEOUT).await?;
         transaction.read_only();
-        // As of the version that is read, which may be older than what is served.
+        // The catalog at the exported version, which may be older than the current one.
         let cell = transaction.get_many(Space::Meta, &[catalog_key(self.id())]).await?.pop().flatten();
         let catalog = Arc::new(cell.map_or_else(|| Ok(Catalog::default()), |cell| read_catalog(&cell.value))?);
         let Some(found) = catalog.collection_named(collection) else {
@@ -140,15 +140,15 @@ impl Database {
 }
 
 impl BulkRead {
-    /// The version that all lines are of.
+    /// The version at which all lines are read.
     pub fn version(&self) -> Version {
         self.transaction.version()
     }
 
-    /// Writes the next part to `out`, and says whether there may be more. A part may end within a line.
+    /// Writes the next chunk to `out`, and returns whether there may be more. A chunk may end within a line.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn next<'f>(&'f mut self, out: &'f mut Vec<u8>) -> BoxFuture<'f, Result<bool, ApiError>> {
         Box::pin(async move { self.try_next(out).await.map_err(response::failure) })
     }
@@ -218,7 +218,7 @@ impl BulkRead {
         Ok(())
     }
 
-    /// What names records, as JSON.
+    /// The keys that identify records, as JSON.
     async fn keys_of(
         &mut self,
         mut records: Vec<(CollectionId, DocumentId)>,
@@ -284,7 +284,7 @@ impl BulkRead {
         LinkCursor { record, at, range: KeyRange::prefix(&under), is_open: false, is_first: true }
     }
 
-    /// Writes some links of a record, and the end of its line behind the last.
+    /// Writes some links of a record, and ends its line after the last.
     async fn link(&mut self, mut linking: LinkCursor, out: &mut Vec<u8>) -> Result<(), TransactionError> {
         let scan = Scan { range: linking.range.clone(), reverse: false, limit: LINKS_MAX };
         let rows = self.transaction.scan_many(Space::Index, &[scan]).await?.pop().unwrap_or_default();
@@ -331,14 +331,14 @@ fn reference(field: &Field) -> Option<(CollectionId, &Field)> {
     }
 }
 
-/// The links that this collection's lines have. Written once, they are at the end that is imported later.
+/// The links included in this collection's lines. If exported only once, they go with the end that is imported later.
 fn links(catalog: &Catalog, collection: &Collection, options: BulkReadOptions) -> Vec<Links> {
     let order = in_import_order(catalog);
     let place = |id: CollectionId| order.iter().position(|one| one.id == id);
     let links = |field: &Field| match field.kind {
         FieldKind::ManyToMany { target, inverse, links, .. } => {
             let is_here = match inverse {
-                // Of a relation of a collection with itself the field that was declared first.
+                // For a self-relation, use the field that was declared first.
                 Some(inverse) if target == collection.id => field.id <= inverse,
                 Some(_) => !options.links_once || place(collection.id) > place(target),
                 None => true,
@@ -350,13 +350,13 @@ fn links(catalog: &Catalog, collection: &Collection, options: BulkReadOptions) -
     collection.fields.iter().filter_map(links).collect()
 }
 
-/// Whether lines of other collections name these records by id, so that they must keep it.
+/// Whether lines of other collections refer to these records by id, so that they must keep it.
 fn is_named_by_id(catalog: &Catalog, collection: &Collection) -> bool {
     let in_embedded = catalog.embedded.iter().flat_map(|embedded| &embedded.fields).filter_map(reference);
     natural_key(catalog, collection).is_none() || in_embedded.into_iter().any(|(target, _)| target == collection.id)
 }
 
-/// A stored value as a line has it.
+/// A stored value in its exported form.
 pub(super) fn value(catalog: &Catalog, field: &Field, value: ValueRef<'_>) -> serde_json::Value {
     let mut text = Vec::new();
     write_value(catalog, &Expired::new(), field, value, &mut text);

@@ -1,4 +1,4 @@
-//! A record as a line has it, a JSON object, becomes an input of the collection's Create type.
+//! Converts an imported line, a JSON object, to an input of the collection's Create type.
 //!
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
 
@@ -8,7 +8,7 @@ use crate::{ApiError, Code, GlobalId, Input};
 use serde_json::{Map, Value};
 use vivarium_storage::CollectionId;
 
-/// Whether an id or a unique key names the record, so that it is known again without its source.
+/// Whether an id or a unique key identifies the record, so that it can be matched without its source.
 pub fn has_identity(collection: &Collection, record: &Map<String, Value>) -> bool {
     let given = |name: &str| record.get(name).is_some_and(|value| !value.is_null());
     given("id") || identities(collection).any(|fields| fields.iter().all(|field| given(&field.name)))
@@ -26,7 +26,7 @@ pub(super) fn identities(collection: &Collection) -> impl Iterator<Item = Vec<&F
     })
 }
 
-/// Reads a record of a collection.
+/// Parses a record of a collection.
 ///
 /// # Errors
 /// `BAD_USER_INPUT` with `inputPath`.
@@ -42,7 +42,7 @@ pub(super) fn create(
     }
 }
 
-/// As [`create`], of an object.
+/// As [`create`], for an object.
 pub(super) fn members(
     catalog: &Catalog,
     collection: &Collection,
@@ -71,7 +71,7 @@ pub(super) fn members(
     Ok(Input::Object(fields))
 }
 
-/// `None` when it is as if absent.
+/// `None` if the value counts as absent.
 fn of_field(catalog: &Catalog, field: &Field, value: &Value, path: &InputPath<'_>) -> Result<Option<Input>, ApiError> {
     let connect = |target: Input| Input::Object(vec![("connect".to_owned(), target)]);
     Ok(Some(match field.kind {
@@ -102,7 +102,7 @@ fn of_field(catalog: &Catalog, field: &Field, value: &Value, path: &InputPath<'_
                     let items = items.iter().enumerate();
                     items.map(|(at, item)| key(catalog, target, item, &path.at(at))).collect::<Result<_, _>>()?
                 }
-                // One key is a list of one, as GraphQL takes it.
+                // A single key is coerced to a list, as in GraphQL.
                 value => vec![key(catalog, target, value, path)?],
             };
             connect(Input::List(keys))
@@ -141,7 +141,7 @@ fn within(
     Ok(Input::Object(read))
 }
 
-/// Whether a reference is empty: null, or a key of nothing but nulls, as tables have it.
+/// Whether a reference is empty: null, or an all-null key, as in tabular sources.
 fn names_none(value: &Value) -> bool {
     match value {
         Value::Object(members) => !members.is_empty() && members.values().all(Value::is_null),
@@ -149,7 +149,7 @@ fn names_none(value: &Value) -> bool {
     }
 }
 
-/// The Key input of a record that a relation leads to.
+/// The Key input of a related record.
 fn key(catalog: &Catalog, target: CollectionId, value: &Value, path: &InputPath<'_>) -> Result<Input, ApiError> {
     let target = catalog.collection(target).expect("a relation leads to a collection");
     let of_id = |id: String| Input::Object(vec![("id".to_owned(), Input::String(id))]);
@@ -171,7 +171,8 @@ fn key(catalog: &Catalog, target: CollectionId, value: &Value, path: &InputPath<
     }
 }
 
-/// An id as this collection has it. One of a collection that was declared anew, or of another server, holds another number.
+/// Rewrites an id for this collection. An id from a recreated collection or another server has a different collection
+/// number.
 fn id(collection: &Collection, value: &Value) -> Option<String> {
     let given = GlobalId::parse(value.as_str()?)?;
     Some(GlobalId { collection: collection.id, ..given }.to_string())

@@ -1,20 +1,21 @@
 //! Import metadata: which source row each record came from, and which records still lack relations.
 //!
-//! Sources are kept for records that neither an id nor a unique key names, so that none is written twice, also days later.
+//! Sources are kept for records that neither an id nor a unique key identifies, so that none is written twice, even
+//! days later.
 
 use crate::TransactionError;
 use sha2::{Digest, Sha256};
 use std::path::PathBuf;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Error, Key};
 
-/// Kinds of keys in [`vivarium_storage::Space::Meta`] begin with a byte; these two are never reused.
+/// The first byte of a key in [`vivarium_storage::Space::Meta`] is its kind; these two are never reused.
 const SOURCE: u8 = 8;
 const BEGUN: u8 = 9;
 
-/// Bytes kept of a source key's hash: two of a billion are alike with a chance of one in 10^20.
+/// Bytes kept of a source key's hash: the chance of a collision among a billion keys is one in 10^20.
 const HASH_BYTES: usize = 16;
 
-/// `[8][database][collection][hash]`: the record that was made of a source.
+/// `[8][database][collection][hash]`: the record that was created from a source.
 pub(super) fn key(database: DatabaseId, collection: CollectionId, source: &str) -> Key {
     let mut key = vec![SOURCE];
     key.extend_from_slice(&database.0.to_be_bytes());
@@ -33,7 +34,7 @@ pub(super) fn begun_key(database: DatabaseId, collection: CollectionId, id: Docu
     key.into_boxed_slice()
 }
 
-/// The record that a cell names.
+/// The record id stored in a cell.
 pub(super) fn record(value: &[u8]) -> Result<DocumentId, TransactionError> {
     let id = value.try_into().map(DocumentId).map_err(|_| {
         let detail = format!("expected 16 bytes, found {}", value.len());

@@ -23,8 +23,8 @@ use vivarium_storage::runtime::{self, BoxFuture, sometimes};
 use vivarium_storage::{DatabaseId, Document, DocumentId, FieldId, KeyRange, Space, ValueRef, key};
 
 impl Database {
-    /// Writes records of a collection through the checks of all writes, but for what applications may not do: read-only fields
-    /// take the values that are given. Returns when they are durable.
+    /// Writes records of a collection with the usual write checks, except that read-only fields accept the given
+    /// values. Returns when they are durable.
     ///
     /// # Errors
     /// An unknown collection, or an error of the node. Either nothing was written or the outcome is unknown; the batch
@@ -157,7 +157,7 @@ impl<'a> BatchImport<'a> {
         }
         let mut begun = Vec::new();
         for row in fresh {
-            // One before it may have the same key.
+            // An earlier row may have the same key.
             let found = self.find(std::slice::from_ref(&row)).await?.pop().flatten();
             let found = if found.is_none() { self.find_by_relations(&row).await? } else { found };
             match found {
@@ -203,7 +203,7 @@ impl<'a> BatchImport<'a> {
         }
     }
 
-    /// Creates one record, or says why not. Gives its id when relations of it are left to be written.
+    /// Creates one record, or reports why not. Returns its id if some of its relations remain to be written.
     async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, TransactionError> {
         let failure = match self.try_create(&row.input).await? {
             Ok(id) => {
@@ -306,9 +306,9 @@ impl<'a> BatchImport<'a> {
         let mut comparison = Comparison { view: self.view(), continues };
         let document = Document::trusted(&cell.value);
         let mut differences = comparison.differences(collection, found.id, document, &row.input).await?;
-        // Relations that are left to be written are those of an earlier row.
+        // The pending relations belong to an earlier row.
         differences.retain(|name| !(found.begun && collection.field_named(name).is_some_and(can_wait)));
-        // What a long list leaves out is only known when all of it is written.
+        // The records that a long list omits are only known once all of it is written.
         if differences.is_empty() && !(continues && self.batch.on_conflict == OnConflict::Update) {
             self.written.there += 1;
             return Ok(());
@@ -376,7 +376,7 @@ impl<'a> BatchImport<'a> {
         Ok(())
     }
 
-    /// Whether another record leads to this one.
+    /// Whether another record refers to this one.
     async fn is_needed(&mut self, id: DocumentId) -> Result<bool, TransactionError> {
         let own = self.collection.id;
         let references = foreign_keys(self.catalog).into_iter().filter(|holder| holder.target == own);
@@ -391,7 +391,7 @@ impl<'a> BatchImport<'a> {
         });
         let scan = |index| {
             let range = KeyRange::prefix(&relation_prefix(self.database, index, id));
-            // It may lead to itself.
+            // It may refer to itself.
             Scan { range, reverse: false, limit: 2 }
         };
         let scans: Vec<Scan> = references.chain(links.flatten()).map(scan).collect();
@@ -412,7 +412,7 @@ impl<'a> BatchImport<'a> {
         Input::Object(fields.iter().filter(is_part).cloned().collect())
     }
 
-    /// A create's input as one of an update: lists of records become what the row says.
+    /// Converts a create input to an update input that replaces lists of related records with the row's.
     fn as_update(&self, input: &Input) -> Input {
         let Input::Object(fields) = input else { return input.clone() };
         let field = |(name, value): &(String, Input)| {
@@ -447,7 +447,7 @@ impl<'a> BatchImport<'a> {
         }
     }
 
-    /// Notes why a row is not written; one that refers to what may still come waits.
+    /// Records why a row was not written. A row that refers to a record that may still arrive is deferred.
     fn refuse(&mut self, row: usize, failure: &ApiError, begun: bool) {
         let missing = missing(failure);
         let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
@@ -465,7 +465,8 @@ impl<'a> BatchImport<'a> {
     }
 }
 
-/// Fills the omitted members of embedded values from the stored record, so that a row changes only what it gives.
+/// Fills the omitted members of embedded values from the stored record, so that a row changes only the members that it
+/// specifies.
 fn fill_omitted<'d>(
     catalog: &Catalog,
     fields: &[Field],
@@ -485,18 +486,18 @@ fn fill_omitted<'d>(
     }
 }
 
-/// The collection of the record that a relation should lead to and that is not there.
+/// The collection of a relation's missing target record.
 fn missing(failure: &ApiError) -> Option<String> {
     let extra = |name: &str| failure.extra.iter().find(|(extra, _)| *extra == name).map(|(_, value)| value);
     match failure.code {
         Code::NotFound => extra("type")?.as_str().map(str::to_owned),
-        // A reference inside an embedded value: where it leads is not said.
+        // A reference inside an embedded value: the error does not name its target.
         Code::ReferenceViolation => Some(String::new()),
         _ => None,
     }
 }
 
-/// A record is there under the same key, with other values.
+/// The error for an existing record with the same key but different values.
 fn conflict_error(collection: &Collection, input: &Input, differences: &[String]) -> ApiError {
     let given = |fields: &Vec<&crate::catalog::Field>| {
         fields.iter().all(|field| input.field(&field.name).is_some_and(|value| *value != Input::Null))

@@ -13,7 +13,7 @@ impl Database {
     /// The password hash of a login, if there is such a user and it has a password.
     ///
     /// # Errors
-    /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; node errors.
     pub fn password_of_login<'f>(
         &'f self,
         login: &'f str,
@@ -26,7 +26,7 @@ impl Database {
     /// The password hash of a signed-in user.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` without a valid session token; those of the node.
+    /// `UNAUTHENTICATED` without a valid session token; node errors.
     pub fn password_of_session<'f>(
         &'f self,
         session: &'f Session,
@@ -34,10 +34,10 @@ impl Database {
         Box::pin(async move { Ok(self.begin_read().await?.own_session(session).await?.1.stored_password()) })
     }
 
-    /// Starts a session, after the server has found the password to match.
+    /// Starts a session, after the server has verified the password.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; those of the node.
+    /// `UNAUTHENTICATED` if the password has changed; `FORBIDDEN` if the user is blocked or unverified; node errors.
     pub fn sign_in<'f>(&'f self, matched: &'f StoredPassword) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
@@ -110,7 +110,7 @@ impl Database {
         })
     }
 
-    /// Sets the password, after the server has found the old one to match. Ends the user's other sessions.
+    /// Sets the password, after the server has verified the old one. Ends the user's other sessions.
     ///
     /// # Errors
     /// As [`Database::password_of_session`]; `UNAUTHENTICATED` if the password has changed meanwhile.

@@ -8,7 +8,7 @@ impl Database {
     /// Up to `limit` entries (1 to 1,000) before a sequence number, newest first.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; node errors.
     pub fn audit_log<'f>(
         &'f self,
         session: &'f Session,

@@ -1,4 +1,5 @@
-//! Creating, listing, rotating and revoking API keys. The first key closes all databases for good.
+//! Creating, listing, rotating and revoking API keys. The first key permanently turns on authentication for all
+//! databases.
 //!
 //! A token that rotation has replaced cannot change keys (`FORBIDDEN`): it could otherwise outlive its grace period.
 
@@ -20,7 +21,7 @@ impl Database {
     /// The keys of a scope, by name.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; those of the node.
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin of `scope`; node errors.
     pub fn keys<'f>(
         &'f self,
         session: &'f Session,
@@ -126,10 +127,10 @@ impl Database {
         })
     }
 
-    /// How a client proves that it has the token of the key `name`, of this database or of the cluster.
+    /// The challenge for a client to prove that it has the token of the database or cluster key `name`.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn challenge<'f>(
         &'f self,
         name: &'f str,

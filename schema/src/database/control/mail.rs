@@ -40,7 +40,7 @@ impl Database {
                             attempt.welcome(account)?
                         }
                         Some(account) => {
-                            // Rehearse the sign-up as if the login were free, so that its errors reveal nothing about the login.
+                            // Dry-run the sign-up as if the login were free, so that its errors reveal nothing about the login.
                             self.rehearse_sign_up(normalized, data_json).await?;
                             attempt.offer_reset(account)?
                         }
@@ -55,7 +55,7 @@ impl Database {
     /// Issues a token to mail to a user. `None` if there is nothing to send, which the client must not learn.
     ///
     /// # Errors
-    /// `NOT_FOUND` if the schema has no `@account(login:)`; those of the node.
+    /// `NOT_FOUND` if the schema has no `@account(login:)`; node errors.
     pub fn request_mail<'f>(
         &'f self,
         login: &'f str,
@@ -153,7 +153,7 @@ impl Attempt<'_> {
         if account.user.verified(&self.catalog).is_none() {
             return Err(ApiError::new(Code::UniqueViolation, "This address has an account already: sign in instead."));
         }
-        // Saved even without a mail, so that the answer waits for a commit as that for a new login does.
+        // Saved even without a mail, so that the response waits for a commit, as it does for a new login.
         account.save(&mut self.transaction);
         // The owner must not confirm the earlier sign-up's password by following the wrong mail.
         account.invalidate_mails(MailKind::Verify);
@@ -174,7 +174,7 @@ impl Attempt<'_> {
         Some(mail)
     }
 
-    /// Uses up a token, which proves the address. The caller saves the account.
+    /// Consumes a token, which proves the address. The caller saves the account.
     async fn redeem(&mut self, token: Token, kind: MailKind) -> Result<Account, TransactionError> {
         self.require_passwords()?;
         let now = self.now;

@@ -1,4 +1,4 @@
-//! What admins do with users: list, block, unblock and sign out.
+//! Admin operations on users: list, block, unblock and sign out.
 
 use crate::auth::account::Account;
 use crate::auth::user::User;
@@ -22,7 +22,7 @@ impl Database {
     /// Up to `limit` users (1 to 1,000) in the order of their ids. Empty if the schema has no `@account`.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin; those of the node.
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is an admin; node errors.
     pub fn users<'f>(
         &'f self,
         session: &'f Session,

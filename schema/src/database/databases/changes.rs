@@ -46,7 +46,7 @@ impl Databases {
         })
     }
 
-    /// Replaces a database's quotas with what `update` makes of the current ones, atomically.
+    /// Atomically replaces a database's quotas with the result of `update` on the current ones.
     ///
     /// # Errors
     /// As [`Databases::list`]; `NOT_FOUND`; `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade.
@@ -85,7 +85,7 @@ impl Databases {
         })
     }
 
-    /// Brings back the database that was last dropped under this name, with its keys and users.
+    /// Restores the database that was last dropped under this name, with its keys and users.
     ///
     /// # Errors
     /// As [`Databases::set_quotas`]; `UNIQUE_VIOLATION` if the name is in use again.
@@ -119,7 +119,7 @@ impl Databases {
         })
     }
 
-    /// Writes the entry that `decide` returns, and its audit entry.
+    /// Writes the registry entry that `decide` returns, and its audit entry.
     async fn change(
         &self,
         session: &Session,

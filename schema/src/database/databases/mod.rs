@@ -54,7 +54,7 @@ impl Databases {
         Databases { hosted: Arc::new(hosted), maintenance: Arc::default() }
     }
 
-    /// The database `main`. Until [`Databases::open_main`] has succeeded, it is good only for identifying callers.
+    /// The database `main`. Until [`Databases::open_main`] has succeeded, it can only identify callers.
     pub fn main(&self) -> &Database {
         &self.hosted.main
     }
@@ -62,7 +62,7 @@ impl Databases {
     /// Opens `main` as [`Database::open`] does, and starts the background work for all databases. May be repeated.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn open_main(&self) -> BoxFuture<'_, Result<Database, Error>> {
         Box::pin(async move {
             self.main().load().await?;
@@ -78,7 +78,7 @@ impl Databases {
     /// be returned; it refuses all requests.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn get<'f>(&'f self, name: &'f str) -> BoxFuture<'f, Result<Option<Database>, TransactionError>> {
         Box::pin(async move {
             if name == MAIN_NAME {
@@ -93,10 +93,10 @@ impl Databases {
         })
     }
 
-    /// Whether the local store has seen the first key.
+    /// Whether the local store has seen the first API key.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn is_closed(&self) -> Result<bool, TransactionError> {
         Ok(self.main().node().store()?.snapshot().catalog_version(Marker::Closed.id()) != Version(0))
     }
@@ -104,7 +104,7 @@ impl Databases {
     /// All databases by id, dropped ones included.
     ///
     /// # Errors
-    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is a cluster admin; those of the node.
+    /// `UNAUTHENTICATED` or `FORBIDDEN` unless the caller is a cluster admin; node errors.
     pub fn list<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<Vec<DatabaseInfo>, TransactionError>> {
         Box::pin(async move {
             let mut attempt = self.main().begin_admin_read(session, Scope::Cluster).await?;
@@ -115,7 +115,7 @@ impl Databases {
     /// As [`Databases::list`], from the local store and for the process itself.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn list_local(&self) -> Result<Vec<DatabaseInfo>, TransactionError> {
         self.hosted.list()
     }
@@ -124,7 +124,7 @@ impl Databases {
     /// that was revoked stays revoked.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade; those of the node.
+    /// `BAD_USER_INPUT`; `PRECONDITION_FAILED` during an upgrade; node errors.
     pub fn install_key<'f>(
         &'f self,
         name: &'f str,
@@ -136,16 +136,16 @@ impl Databases {
     /// The keys of all scopes that expire within 14 days and have no successor.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn expiring_keys(&self) -> BoxFuture<'_, Result<Vec<KeyInfo>, TransactionError>> {
         Box::pin(async move { self.hosted.expiring_keys().await })
     }
 
-    /// Does now what background work does periodically: records the use of tokens, removes obsolete credentials and
-    /// purges the dropped databases that are due.
+    /// Runs the periodic cleanup now: records token use, removes obsolete credentials and purges the dropped databases
+    /// that are due.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn clean_up(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             self.hosted.flush_activity().await?;

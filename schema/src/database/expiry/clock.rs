@@ -49,7 +49,7 @@ impl Clock {
         self.unconfirmed.map(|to| ClockJump { from: self.trusted, to })
     }
 
-    /// The cell after a reading of the clock. A jump ends by itself when the clock is set back.
+    /// The cell after a clock reading. A jump clears automatically when the clock is set back.
     pub(super) fn at(self, now: i64) -> Clock {
         if now.abs_diff(self.unconfirmed.unwrap_or(self.trusted)) < HOUR_MICROS {
             self

@@ -1,4 +1,4 @@
-//! The sweeper's transactions. Each is decided on an earlier snapshot, so it checks again what it depends on.
+//! The sweeper's transactions. Each is decided on an earlier snapshot, so it rechecks its preconditions.
 
 use super::clock::Clock;
 use super::queue::{Item, Queue};
@@ -154,7 +154,7 @@ impl Committer<'_> {
 }
 
 impl Candidates<'_> {
-    /// Those that still exist and are still due.
+    /// The candidates that still exist and are still due.
     async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, TransactionError> {
         let mut horizons = Horizons::default();
         horizons.set(self.source, Some(if mutant("ttl-02") { i64::MAX } else { self.until }));

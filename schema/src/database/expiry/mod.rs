@@ -1,7 +1,7 @@
 //! Expiry of records and key-value entries. Only the leader's sweeper reads a clock; readers see its commits.
 //!
-//! The sweeper deletes what is due. If one commit cannot do that, it first commits a horizon that hides all of it.
-//! Every commit checks its own premises, so a round may repeat, crash, or run on a former leader.
+//! The sweeper deletes the items that are due. If one commit cannot do that, it first commits a horizon that hides all
+//! of them. Every commit checks its own preconditions, so a round may repeat, crash, or run on a former leader.
 
 mod clock;
 mod commit;
@@ -41,7 +41,7 @@ pub struct ExpiryStatus {
     pub deleted: u64,
 }
 
-/// What a node keeps in memory for one database.
+/// A node's in-memory expiry state for one database.
 #[derive(Default)]
 pub(super) struct Expiry {
     sweeper: Mutex<Sweeper>,
@@ -52,7 +52,7 @@ impl Database {
     /// The state of expiry in this node's newest snapshot.
     ///
     /// # Errors
-    /// Those of the node, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
+    /// Node errors, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
     pub fn expiry_status(&self) -> BoxFuture<'_, Result<ExpiryStatus, TransactionError>> {
         Box::pin(async move {
             let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
@@ -70,7 +70,7 @@ impl Database {
     /// Accepts the time after a clock jump, so that deletion resumes. Returns false if there was no jump.
     ///
     /// # Errors
-    /// `FORBIDDEN` unless the caller is an admin; those of the node.
+    /// `FORBIDDEN` unless the caller is an admin; node errors.
     pub fn confirm_clock<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<bool, TransactionError>> {
         Box::pin(async move {
             self.transact(self.control_options(), |attempt| {
@@ -88,10 +88,10 @@ impl Database {
         })
     }
 
-    /// Sweeps until nothing that is due can be deleted. The leader also does this by itself.
+    /// Sweeps until no more due items can be deleted. The leader also does this automatically.
     ///
     /// # Errors
-    /// Those of the node.
+    /// Node errors.
     pub fn expire(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             let mut sweeper = self.inner.expiry.sweeper.lock().await;
@@ -101,7 +101,7 @@ impl Database {
         })
     }
 
-    /// Hides what expired while the node was down, before it serves a request.
+    /// Hides the data that expired while the node was down, before it serves a request.
     pub(super) async fn expire_overdue(&self) {
         let _ = runtime::timeout(FIRST_ROUND_TIME_MAX, Box::pin(self.expire_as_leader())).await;
     }

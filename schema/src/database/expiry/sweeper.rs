@@ -19,11 +19,11 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const BATCH: usize = 500;
 /// A horizon moves in steps of at least this, because each step makes concurrent writers retry.
 const HORIZON_STEP_MICROS: i64 = 250_000;
-/// Agreed clocks differ by less. A horizon that is further ahead came from a wrong clock, and is moved back.
+/// Synchronized clocks differ by less. A horizon that is further ahead came from a wrong clock, and is moved back.
 const HORIZON_LEAD_MICROS_MAX: i64 = 120_000_000;
-/// A scan from a queue's start steps over its deleted rows, and is followed by this many times its duration without one.
+/// A scan from a queue's start must skip deleted rows, so the next such scan waits this many times its duration.
 const RESCAN_PAUSE_FACTOR: u32 = 50;
-/// The time until a record that could not be deleted is tried again.
+/// The retry interval for a record that could not be deleted.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 /// Halvings of a batch plus levels of a cascade that are tried for one deletion.
 const SPLITS_MAX: usize = 64;
@@ -163,7 +163,7 @@ impl Pass<'_> {
         let Some(first) = due.first() else { return Ok(POLL_INTERVAL) };
         self.cursor.start = first.key.clone();
         if mutant("ttl-02") {
-            // Gives a client the time to prolong an item.
+            // Gives a client time to extend an item's lifetime.
             runtime::sleep(Duration::from_millis(50)).await;
         }
         match queue {
@@ -242,7 +242,7 @@ impl Pass<'_> {
     }
 }
 
-/// The message of an error that the same deletion would meet again. Other errors are passed on.
+/// The message of an error that a retry of the same deletion would hit again. Other errors are propagated.
 fn as_obstacle(error: TransactionError) -> Result<String, TransactionError> {
     match error {
         TransactionError::Failed(failure) => Ok(failure.message),

@@ -1,7 +1,7 @@
 //! Interactive transactions: a caller reads and writes over many calls, at one snapshot, and then commits.
 //!
-//! Invariant: each read passes the query core and the caller's view, and each write the writer, as those of an operation do.
-//! After a call has failed, the transaction must be dropped or rolled back to a savepoint.
+//! Invariant: each read goes through the query core and the caller's view, and each write through the writer, as in a
+//! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
 mod scan;
 mod write;
@@ -50,7 +50,7 @@ impl Database {
     /// Begins a transaction at the newest snapshot, and confirms the caller in it.
     ///
     /// # Errors
-    /// As [`Database::authenticate`]; those of the node.
+    /// As [`Database::authenticate`]; node errors.
     pub fn begin<'f>(
         &'f self,
         session: &'f Session,
@@ -89,7 +89,8 @@ impl Interactive {
         &self.caller.api.catalog
     }
 
-    /// The catalog with all that rules hide. For naming things alike for every caller; it must not be shown.
+    /// The full catalog, including what rules hide. Used to derive the same names for every caller; it must not be
+    /// shown.
     pub fn whole_catalog(&self) -> &Arc<Catalog> {
         &self.caller.schema.catalog
     }
@@ -104,7 +105,7 @@ impl Interactive {
         self.caller.has_diagnostics()
     }
 
-    /// The time at which it began, which defaults and update times get.
+    /// Its start time, used for defaults and update times.
     pub fn now_micros(&self) -> i64 {
         self.now_micros
     }
@@ -131,7 +132,7 @@ impl Interactive {
         })
     }
 
-    /// Sets a savepoint, and returns its depth: the number of those before it.
+    /// Sets a savepoint, and returns its depth: the number of earlier savepoints.
     ///
     /// # Errors
     /// `TooLarge`.
@@ -159,7 +160,7 @@ impl Interactive {
         }
     }
 
-    /// Commits all writes or none. With `attempts`, a conflict is reported when it is this work's turn to run again.
+    /// Commits all writes or none. With `attempts`, a conflict is reported when it is this caller's turn to retry.
     ///
     /// # Errors
     /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
@@ -190,7 +191,7 @@ impl Interactive {
         if mutant("sql-03") { view.restricted(None) } else { view }
     }
 
-    /// A collection of the caller's API, if that has the operation.
+    /// A collection of the caller's API, if that API offers the operation on it.
     fn offering(&self, id: CollectionId, verb: &str, has: fn(&Collection) -> bool) -> Result<&Collection, ApiError> {
         match self.catalog().collection(id) {
             Some(collection) if has(collection) => Ok(collection),

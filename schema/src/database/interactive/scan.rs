@@ -25,20 +25,20 @@ const TOP_MAX: u32 = 10_000;
 pub struct Query {
     /// Their collection.
     pub collection: CollectionId,
-    /// What all of them satisfy.
+    /// The conditions that all records must satisfy.
     pub criteria: Vec<Criterion>,
-    /// The order that is wanted: see [`Scan::is_ordered`].
+    /// The requested order: see [`Scan::is_ordered`].
     pub order: Vec<SortKey>,
-    /// How many of the first in that order are needed. It is ignored if the scan is not ordered.
+    /// The number of leading records needed. Ignored if the scan is not ordered.
     pub limit: Option<u32>,
 }
 
 /// A scalar or an enum to sort by.
 #[derive(Clone, Debug)]
 pub struct SortKey {
-    /// From the record through embedded values.
+    /// The path from the record through embedded values.
     pub path: Vec<FieldId>,
-    /// Which way.
+    /// The sort direction.
     pub direction: Direction,
     /// Whether nulls come before all values, whatever the direction.
     pub nulls_first: bool,
@@ -89,7 +89,7 @@ impl Interactive {
         Ok(scan)
     }
 
-    /// About how many records a collection has, hidden ones included. For planning; it must not be shown.
+    /// The estimated record count of a collection, hidden ones included. For planning; it must not be shown.
     pub fn estimate(&self, collection: CollectionId) -> u64 {
         let (statistics, database) = (Statistics::of(self.database.node()), self.database.id());
         match statistics.records(database, collection) {
@@ -135,10 +135,10 @@ impl Interactive {
         })
     }
 
-    /// The record of each id that a reference or a write has led to; `None` if it is absent or hidden.
+    /// Fetches records by ids that came from a reference or a write; `None` for an absent or hidden record.
     ///
     /// # Errors
-    /// Those of the transaction.
+    /// Transaction errors.
     pub fn get<'f>(
         &'f mut self,
         collection: CollectionId,
@@ -155,7 +155,7 @@ impl Interactive {
     /// The visible records that a many-to-many field links to each of `records`.
     ///
     /// # Errors
-    /// `FORBIDDEN` unless the caller may read the field on all records; those of the transaction.
+    /// `FORBIDDEN` unless the caller may read the field on all records; transaction errors.
     pub fn links<'f>(
         &'f mut self,
         (collection, field): (CollectionId, FieldId),
@@ -176,26 +176,26 @@ impl Interactive {
 
 struct ScanPlanner<'a> {
     binder: Binder<'a>,
-    /// Of the caller's API.
+    /// The collection in the caller's API.
     collection: &'a Collection,
     limit: Option<u32>,
 }
 
 impl ScanPlanner<'_> {
-    /// The parts that yield the records in this order; `None` if that would take a sort of all of them.
+    /// The parts that yield the records in this order; `None` if that would need a full sort.
     fn ordered(&self, criteria: &[Criterion], order: &[SortKey]) -> Result<Option<VecDeque<Batches>>, ApiError> {
         let mut keys = order.iter().map(|key| self.order_key(key, criteria)).collect::<Result<Vec<_>, _>>()?;
         let whole = self.part(criteria, keys.clone())?;
         if order.is_empty() || whole.plan.access_path.streams() {
             return Ok(Some([whole].into()));
         }
-        // An index has its nulls at the other end, so its values and its nulls are read apart.
+        // An index has its nulls at the other end, so its values and its nulls are read separately.
         if !keys[0].natural_nulls && self.is_indexed(&order[0].path) {
             let with =
                 |is_null| [criteria, &[Criterion::Value(order[0].path.clone(), Operator::IsNull(is_null))]].concat();
             keys[0].natural_nulls = true;
             let mut values = self.part(&with(false), keys)?;
-            // Skipping the nulls is no filter that lacks an index.
+            // Skipping the nulls does not count as an unindexed filter.
             values.plan.access_path.scans &= !criteria.is_empty();
             if values.plan.access_path.streams()
                 && let Some(mut parts) = self.ordered(&with(true), &order[1..])?

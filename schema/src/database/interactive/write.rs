@@ -10,10 +10,10 @@ use vivarium_consensus::Error;
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DocumentId, IndexId};
 
-/// Records that are prepared at once. Between them the transaction's size and deadline are checked.
+/// Records per chunk. The transaction's size and deadline are checked between chunks.
 const CREATED_AT_ONCE: usize = 1_000;
 
-/// What became of a record that was to be created.
+/// The outcome of a conditional create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inserted {
     /// It was created.
@@ -74,8 +74,8 @@ impl Interactive {
         })
     }
 
-    /// Changes each record in its own way, and returns those that were changed: as in a write of several in GraphQL, the
-    /// records that no rule lets the caller update are left out. Unique keys are checked at the end, so records can swap them.
+    /// Applies a separate edit to each record, and returns the updated records. As in a GraphQL bulk update, records
+    /// that the caller may not update are skipped. Unique keys are checked at the end, so records can swap them.
     ///
     /// # Errors
     /// `FORBIDDEN`; `TooLarge`; those of [`Writer::update`].
@@ -105,10 +105,10 @@ impl Interactive {
         })
     }
 
-    /// Those of these visible records that a rule lets the caller delete, ascending.
+    /// The subset of these visible records that the caller may delete, ascending.
     ///
     /// # Errors
-    /// `FORBIDDEN` if it may delete none of the collection; those of the transaction.
+    /// `FORBIDDEN` if it may delete none of the collection; transaction errors.
     pub fn deletable(
         &mut self,
         collection: CollectionId,

@@ -17,7 +17,7 @@ use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, mutant, sometimes};
 
-/// A message takes no further commit once it has reached one of these.
+/// No more commits are added to a message once it reaches one of these limits.
 const CHANGES_MAX: usize = 1_000;
 const BYTES_MAX: usize = 256 << 10;
 const TIME_MAX: Duration = Duration::from_millis(100);
@@ -57,7 +57,7 @@ impl Batch {
         if page.commits.len() > 1 && mutant("feed-01") {
             page.commits.remove(0);
         }
-        // What the selection reads is not watched.
+        // The selection's reads are not watched.
         transaction.read_only();
         let rendered = render(database, &ready, &mut transaction, &page).await;
         let Rendered { data, changes, mut through } =
@@ -134,7 +134,7 @@ fn naming(commit: Version, abort: TransactionError) -> TransactionError {
 }
 
 /// A token below the watermark reads `@history`. A condition on `HISTORY` would drop changes silently, and filters and
-/// selections can reach any readable collection, so the caller needs that right on all of them, without a condition.
+/// selections can reach any readable collection, so the caller needs that right unconditionally on all of them.
 fn check_reach(caller: &Authorization, after: Version, watermark: Version) -> Result<(), ApiError> {
     let Some(policy) = caller.policy().filter(|_| after < watermark) else { return Ok(()) };
     let is_open = |collection: &Collection| {

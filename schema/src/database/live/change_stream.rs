@@ -12,9 +12,9 @@ use vivarium_consensus::{Node, ReadSet};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{self, Instant, mutant, sometimes};
 
-/// A quiet stream sends its position this often, so that the subscriber's token does not grow too old.
+/// An idle stream sends its position this often, so that the subscriber's token does not grow too old.
 const HEARTBEAT: Duration = Duration::from_secs(10);
-/// The least time between two batches of a stream that has caught up. Under load it gathers several commits.
+/// The minimum interval between two batches of a stream that has caught up. Under load it gathers several commits.
 const PAUSE: Duration = Duration::from_millis(10);
 /// How old the token of a stream that has caught up may be when it is sent.
 const TOKEN_AGE_MICROS_MAX: u64 = 60_000_000;
@@ -22,7 +22,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct ChangeStream {
     position: Version,
-    /// What to watch; `None` while there are more changes to read.
+    /// The read set to watch; `None` while there are more changes to read.
     reads: Option<ReadSet>,
     recheck_after: Option<Duration>,
     read_at: Instant,
@@ -90,8 +90,8 @@ async fn read(subscriber: Arc<Subscriber>, after: Version) -> Result<Batch, Inte
     Batch::read(&subscriber, subscriber.authorize(after).await?, after).await
 }
 
-/// Has the leader of an idle database make an empty commit. A new leader judges a token's age by its version, and would
-/// otherwise refuse one that was handed out seconds ago.
+/// Makes the leader of an idle database write an empty commit. A new leader judges a token's age by its version, and
+/// would otherwise refuse one that was issued seconds ago.
 async fn refresh_idle_version(node: &Node, newest: Version) {
     let recent = Version(node.runtime().now_micros().saturating_sub(TOKEN_AGE_MICROS_MAX));
     if newest < recent {

@@ -1,4 +1,5 @@
-//! One subscriber's side of a live query: takes the results of a shared source for as long as it has that source's rights.
+//! One subscriber's side of a live query: receives the results of a shared evaluation for as long as it has the same
+//! rights.
 //!
 //! Invariant: a result is delivered only after the subscriber was authorized in a snapshot that includes it.
 
@@ -27,7 +28,7 @@ pub(super) struct LiveQuery {
     took: Duration,
 }
 
-/// What a subscriber has waited for.
+/// The event that wakes a subscriber.
 enum Event {
     Changed(Message),
     /// Its source no longer serves it at this version.
@@ -57,7 +58,7 @@ impl LiveQuery {
                 Event::Detached(version) => version,
             };
             sometimes("a live query starts over under a new schema or new rights");
-            // Frees its place on a full node.
+            // Frees its slot, in case the node is at its limit.
             self.source = None;
             runtime::sleep(pause_after(self.took)).await;
             let subscriptions = &subscriber.database.inner.subscriptions;

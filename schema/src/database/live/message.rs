@@ -39,7 +39,7 @@ pub enum EndReason {
     Internal,
 }
 
-/// An end that is not yet addressed to a subscriber.
+/// A reason to end a subscription, not yet formatted for a subscriber.
 #[derive(Clone, Debug)]
 pub(super) struct Interruption {
     reason: EndReason,

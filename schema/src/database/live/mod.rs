@@ -55,10 +55,10 @@ enum Producer {
 }
 
 impl Database {
-    /// Starts a subscription at the newest version, and makes its first message.
+    /// Starts a subscription at the newest version, and produces its first message.
     ///
     /// # Errors
-    /// The refusal, as [`Database::execute`] gives it; `RATE_LIMITED` if the node is at a limit of subscriptions.
+    /// The same request errors as [`Database::execute`]; `RATE_LIMITED` if the node is at a limit of subscriptions.
     pub fn subscribe<'f>(
         &'f self,
         request: Request,
@@ -91,7 +91,7 @@ impl Database {
 }
 
 impl Subscription {
-    /// Waits for the next message; the first one is ready at once. Cancelling the call loses nothing.
+    /// Waits for the next message; the first one is ready immediately. Cancelling the call loses nothing.
     ///
     /// # Errors
     /// Why the subscription has ended. Later calls return the same.

@@ -1,4 +1,4 @@
-//! Detects that a node with subscribers is cut off, which they could not tell from an idle database.
+//! Detects that a node with subscribers is cut off, which they could not distinguish from an idle database.
 
 use super::message::Interruption;
 use super::subscription_registry::Counter;

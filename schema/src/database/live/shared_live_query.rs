@@ -1,6 +1,6 @@
-//! A source evaluates one live query for all subscribers with equal rights, whenever a commit writes into what it read.
+//! Evaluates one live query for all subscribers with equal rights, whenever a commit writes into its read set.
 //!
-//! It knows no credential: each subscriber checks its own before it takes a result.
+//! It holds no credential: each subscriber checks its own before it takes a result.
 
 use super::message::{Interruption, Message};
 use super::subscriber::{begin_recent, retrying};
@@ -63,7 +63,7 @@ pub(super) enum LiveQueryState {
 #[derive(Clone)]
 pub(super) struct LiveResult {
     pub(super) message: Message,
-    /// Of the data alone.
+    /// Covers only the data.
     pub(super) digest: Fingerprint,
     /// How long the evaluation took.
     pub(super) took: Duration,

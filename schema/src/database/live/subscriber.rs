@@ -1,4 +1,4 @@
-//! The caller of a subscription, which is authorized for every message and whenever its rights may have changed.
+//! The caller of a subscription, who is authorized again for every message and whenever its rights may have changed.
 
 use super::message::Interruption;
 use crate::database::authorize::{Authorization, Rights};
@@ -27,7 +27,7 @@ pub(super) struct Subscriber {
 pub(super) struct Checked {
     pub(super) rights: Rights,
     pub(super) version: Version,
-    /// The commit that last wrote the subscriber's user record. Its rights may have been others before.
+    /// The commit that last wrote the subscriber's user record. Its rights may have differed before that.
     pub(super) user_version: Option<Version>,
 }
 
@@ -86,7 +86,7 @@ pub(super) async fn begin_recent(
     }
 }
 
-/// Repeats an attempt while the node reopens or lacks a leader. The monitor ends subscriptions if that lasts.
+/// Retries while the node reopens or lacks a leader. The monitor ends subscriptions if that lasts.
 pub(super) async fn retrying<T, F: Future<Output = Result<T, Interruption>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T, Interruption> {

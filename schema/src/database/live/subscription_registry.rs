@@ -1,4 +1,4 @@
-//! What the subscriptions of all databases of a node share: limits, counters, turns to evaluate, and sources.
+//! State shared by all subscriptions on a node: limits, counters, evaluation slots and shared live queries.
 
 use super::message::Interruption;
 use super::monitor::Monitor;
@@ -16,12 +16,12 @@ use vivarium_storage::runtime;
 /// Concurrent evaluations, each of which holds a snapshot and what it has read.
 const SHORT_EVALUATIONS_MAX: usize = 32;
 const LONG_EVALUATIONS_MAX: usize = 8;
-/// An evaluation that took this long last time queues apart, where it delays no short one.
+/// An evaluation that took this long last time uses a separate queue, where it delays no short one.
 const LONG_EVALUATION: Duration = Duration::from_millis(20);
 /// The retry hint of a node that is at a limit.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// The subscriptions of a node, in numbers.
+/// The subscription metrics of a node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LiveMetrics {
     /// Current subscriptions to live queries.
@@ -30,13 +30,13 @@ pub struct LiveMetrics {
     pub change_streams: u64,
     /// Current distinct live queries.
     pub sources: u64,
-    /// What the requests and the latest results of subscriptions occupy.
+    /// The memory used by subscriptions' requests and latest results.
     pub memory_bytes: u64,
     /// Evaluations of live queries so far.
     pub evaluations: u64,
     /// Messages so far.
     pub messages: u64,
-    /// Subscriptions that a limit of the node has refused or ended.
+    /// Subscriptions rejected or ended by a node limit.
     pub refused: u64,
     /// How often the node has ended its subscriptions because it was cut off.
     pub cut_offs: u64,
@@ -60,7 +60,7 @@ pub(in crate::database) struct SubscriptionRegistry {
 #[derive(Clone, Default)]
 pub(super) struct Counter(Arc<AtomicU64>);
 
-/// An amount that counts until it is dropped.
+/// An amount that is reserved until this value is dropped.
 pub(super) struct Reservation {
     counter: Counter,
     amount: u64,
@@ -127,8 +127,8 @@ impl SubscriptionRegistry {
         })
     }
 
-    /// Runs an evaluation when it has its turn. It gets a task of its own, so that a subscriber that is no longer polled
-    /// holds neither a turn nor a snapshot.
+    /// Runs an evaluation when a slot is free. It gets a task of its own, so that a subscriber that is no longer polled
+    /// holds neither a slot nor a snapshot.
     pub(super) fn evaluate<T: Send + 'static>(
         &self,
         expected: Duration,

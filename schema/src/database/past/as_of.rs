@@ -96,7 +96,7 @@ async fn check_existed(
     }
 }
 
-/// The schema that was served at a version before today's.
+/// The schema that was served at an earlier version.
 async fn schema_at(
     database: &Database,
     today: &CompiledSchema,
@@ -136,7 +136,7 @@ fn check(ready: &PreparedOperation) -> Result<(), ApiError> {
     if ready.plan.roots.iter().any(|root| matches!(root.kind, Root::Kv(_))) {
         return Err(ApiError::new(Code::BadUserInput, "Buckets keep no history: read them without @asOf."));
     }
-    // The view hides these records anyway, but an empty list would look like an answer.
+    // The view hides these records anyway, but an empty list would look like a valid result.
     let mut collections = ready.plan.slots.iter().filter_map(|slot| match slot {
         Slot::List(list) => ready.caller.api.catalog.collection(list.collection),
         Slot::Key { collection, .. } => ready.caller.api.catalog.collection(*collection),

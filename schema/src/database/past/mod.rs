@@ -1,4 +1,4 @@
-//! Reads of the past across schema changes. This folder implements part of [`Database`].
+//! Historical reads across schema changes. This folder implements part of [`Database`].
 //!
 //! An admin's `@asOf` uses the catalog of that time. All other reads use today's catalog and rules over upgraded documents.
 
@@ -24,7 +24,7 @@ use vivarium_storage::{CollectionId, IndexId, Space, Version};
 /// Compiled schemas of each kind that are kept besides today's. Compiling one takes tens of milliseconds.
 const COMPILED_MAX: usize = 4;
 
-/// What has been derived from the predecessors of one catalog.
+/// Cached data derived from the predecessors of one catalog.
 #[derive(Default)]
 pub(super) struct PastSchemas {
     timeline: OnceCell<Timeline>,
@@ -87,7 +87,7 @@ impl Database {
         Ok(caller)
     }
 
-    /// Refuses the token of a stream if the collection has taken its name from another one since. The stream would
+    /// Rejects a stream's token if the collection has since taken over another collection's name. The stream would
     /// silently omit that one's last changes and its removal.
     pub(super) async fn check_not_replaced(
         &self,
@@ -119,7 +119,7 @@ impl Database {
 }
 
 impl PreparedOperation {
-    /// Adapts an operation that lists or restores the versions of records to all that is retained.
+    /// Adapts an operation that lists or restores the versions of records to the full retained history.
     pub(super) async fn with_history(
         mut self,
         database: &Database,
@@ -136,7 +136,7 @@ impl PreparedOperation {
         }));
         let caller = database.reach_back(self.caller.clone(), (request, &restored), oldest, transaction).await?;
         let has_all_indexes = Arc::ptr_eq(&caller.schema, &self.caller.schema);
-        // Writes need all indexes, and one that is younger than the data would leave old relatives out.
+        // Writes need all indexes, and one that is younger than the data would miss old related records.
         if self.plan.mutation && !has_all_indexes && self.plan.past_slots.iter().any(|slots| !slots.is_empty()) {
             let message = "After a schema change, a mutation cannot list the relatives of old versions: read the history in a query.";
             return Err(ApiError::new(Code::BadUserInput, message).into());
@@ -149,7 +149,7 @@ impl PreparedOperation {
     }
 }
 
-/// Whether the request or one of the caller's rules has this word. It errs on the side of yes.
+/// Whether the request or one of the caller's rules contains this word. False positives are possible.
 fn may_use(caller: &Authorization, request: &Request, name: &str) -> bool {
     let has_word =
         |text: &str| text.split(|each: char| !each.is_alphanumeric() && each != '_').any(|word| word == name);

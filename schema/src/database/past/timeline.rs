@@ -11,7 +11,7 @@ use std::sync::Arc;
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::{CollectionId, DatabaseId, IndexId, Version};
 
-/// The catalogs that are read. What is older counts as a gap.
+/// Maximum catalogs to read. Older history counts as a gap.
 const CATALOGS_MAX: usize = 2_000;
 
 #[derive(Default)]

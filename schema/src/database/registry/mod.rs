@@ -21,7 +21,7 @@ pub const MAIN: DatabaseId = DatabaseId(1);
 /// Its name.
 pub const MAIN_NAME: &str = "main";
 
-/// How long a dropped database can be brought back.
+/// How long a dropped database can be restored.
 const DROP_RETENTION: u64 = 7 * DAY;
 
 /// A database's limits; `None` is unlimited. The server enforces all but `bytes`.
@@ -31,7 +31,7 @@ pub struct Quotas {
     pub bytes: Option<u64>,
     /// Requests per second on each node.
     pub requests_per_second: Option<u32>,
-    /// Operations that run at once on each node.
+    /// Concurrent operations on each node.
     pub concurrent_operations: Option<u32>,
     /// The cost of one operation.
     pub cost: Option<u64>,
@@ -48,14 +48,14 @@ pub struct DatabaseInfo {
     pub created_at: u64,
     /// When it was dropped.
     pub dropped_at: Option<u64>,
-    /// Whether its cells are being deleted, so that it cannot be brought back.
+    /// Whether its cells are being deleted, so that it cannot be restored.
     pub purging: bool,
     /// Its limits.
     pub quotas: Quotas,
 }
 
 impl DatabaseInfo {
-    /// When a dropped database is deleted for good.
+    /// When a dropped database is permanently deleted.
     pub fn purge_at(&self) -> Option<u64> {
         self.dropped_at.map(|dropped_at| dropped_at + DROP_RETENTION)
     }

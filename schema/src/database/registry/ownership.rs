@@ -6,13 +6,14 @@ use vivarium_consensus::{tombstone_marker, tombstones};
 use vivarium_storage::engine::{RETENTION_PREFIX, catalog_key};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
-/// The prefixes in the meta space that a database's id follows (docs/internals/format.md): pending schema change, its resume
-/// point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit log, retention,
-/// expiry and catalog history. They come before the records, so that a purge first stops what would write or retain those.
+/// The prefixes in the meta space that are followed by a database's id (docs/internals/format.md): pending schema
+/// change, its resume point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit
+/// log, retention, expiry and catalog history. They come before the records, so that a purge first stops the work that
+/// would write or retain those.
 const META_PREFIXES: [u8; 12] =
     [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT, RETENTION_PREFIX, EXPIRY, CATALOG_HISTORY];
 
-/// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are left out, so
+/// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are omitted, so
 /// that a restore cannot revive one that was ended since.
 pub fn backup_filter(only: Option<DatabaseId>) -> impl Fn(Space, &[u8]) -> bool + Send + Sync + 'static {
     let kept: Option<Vec<_>> = only.map(|database| {

@@ -69,7 +69,7 @@ impl Registration {
             let info: DatabaseInfo = meta::decode(&cell.value)?;
             (state.dropped, state.quotas) = (!info.is_live(), info.quotas);
         } else if let Some(counter) = read(&super::key(CLUSTER))? {
-            // An id that was assigned and has no entry is that of a purged database.
+            // An id that was assigned but has no entry belongs to a purged database.
             state.dropped = self.id != MAIN && self.id <= meta::decode(&counter.value)?;
         }
         self.cached.store(Arc::new(state));

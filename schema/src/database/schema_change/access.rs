@@ -1,4 +1,5 @@
-//! The part of access control in a schema change: a live database, members that enforce rules, and rows in the audit log.
+//! Access control in a schema change: requires a live database and members that enforce rules, and writes audit
+//! entries.
 
 use super::{Error, diff};
 use crate::auth::{self, audit};
@@ -29,7 +30,7 @@ pub(super) async fn check_applicable(
     Ok(())
 }
 
-/// Records what `target` opens and closes, in the commit that puts it into service.
+/// Audits the access that `target` grants and revokes, in the commit that activates it.
 pub(super) fn audit_changes(
     (node, database): (&Node, DatabaseId),
     transaction: &mut Transaction,

@@ -21,8 +21,8 @@ use vivarium_storage::runtime::{self, BoxFuture};
 /// How many earlier schemas `only_newer` compares with: more than any fleet of servers lags behind.
 const OUTDATED_MAX: usize = 100;
 
-/// The first pause after a conflict, in which the winning commit gets applied. A place in the leader's retry queue would hold up
-/// other writers while the data is validated again.
+/// The first pause after a conflict, which lets the winning commit be applied. A place in the leader's retry queue
+/// would block other writers while the data is revalidated.
 const BACKOFF: Duration = Duration::from_millis(10);
 
 /// The result of one attempt.

@@ -22,7 +22,7 @@ use vivarium_storage::{Cell, DatabaseId, Document, Key, KeyRange, Space, Version
 
 /// Rows processed before yielding to other tasks.
 const SCAN_ROWS: usize = 256;
-/// A batch ends at this many bytes, however few rows it has.
+/// A batch ends at this many bytes, regardless of its row count.
 const BATCH_BYTES: usize = 1 << 20;
 /// Attempts per batch. Each conflict halves the batch, down to a single document.
 const BATCH_TRIES_MAX: u32 = 50;
@@ -74,7 +74,7 @@ pub(super) struct Backfill<'a> {
     throttle: Throttle<'a>,
 }
 
-/// What is done with the rows of a range.
+/// The action applied to the rows of a range.
 #[derive(Clone, Copy)]
 pub(super) enum Task<'a> {
     /// Migrate records, and add them to every index that is not ready.
@@ -241,7 +241,7 @@ impl<'a> Backfill<'a> {
         Ok(())
     }
 
-    /// Works on the first rows of a range.
+    /// Processes the first rows of a range.
     fn batch<'f>(
         &'f self,
         task: Task<'f>,
@@ -304,7 +304,7 @@ impl<'a> Backfill<'a> {
         for (row, cell) in rows {
             found.extend(pairs::pair(from, row, cell)?);
         }
-        // An entry may outlive a record that it leads to.
+        // An entry may outlive a record that it refers to.
         let end = |collection, id| key::document(self.database, collection, id);
         let ends: Vec<Key> = found.iter().flat_map(|(one, other)| [end(*near, *one), end(*far, *other)]).collect();
         let ends = transaction.get_many(Space::Document, &ends).await?;
@@ -330,8 +330,8 @@ pub(super) fn records(rows: &[(Bytes, Cell)]) -> Result<Vec<Record>, Error> {
     rows.iter().map(record).collect()
 }
 
-/// Cuts a range after its current last row. Writers migrate later rows themselves, so a backfill terminates under any
-/// write load.
+/// Truncates a range after its current last row. Writers migrate later rows themselves, so a backfill terminates under
+/// any write load.
 pub(super) async fn occupied_range(node: &Node, space: Space, mut range: KeyRange) -> Result<Option<KeyRange>, Error> {
     let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();

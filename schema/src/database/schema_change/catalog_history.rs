@@ -11,7 +11,7 @@ use vivarium_storage::engine::{Scan, catalog_key};
 use vivarium_storage::key::successor;
 use vivarium_storage::{Cell, DatabaseId, Key, KeyRange, Space, Version};
 
-/// Obsolete catalogs that one schema change deletes. It adds one.
+/// Maximum obsolete catalogs that one schema change deletes. Each change adds one.
 const PRUNED_MAX: usize = 16;
 
 /// A catalog that was replaced.
@@ -40,7 +40,7 @@ impl Archived {
     }
 }
 
-/// Keeps the catalog that the transaction is about to replace, and deletes obsolete ones.
+/// Archives the catalog that the transaction is about to replace, and deletes obsolete ones.
 pub(super) async fn archive(transaction: &mut Transaction, database: DatabaseId) -> Result<()> {
     let oldest = transaction.oldest_database_version(database);
     let scan = Scan { range: all(database), reverse: false, limit: PRUNED_MAX };

@@ -39,14 +39,15 @@ pub(super) struct Build {
     /// The caller that applied it, for the audit log.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) actor: String,
-    /// The catalog that is applied when all documents fit it.
+    /// The catalog that is applied when all documents conform to it.
     pub(super) target: Catalog,
-    /// The catalog to roll back to if a document does not fit.
+    /// The catalog to roll back to if a document does not conform.
     pub(super) previous: Catalog,
     /// Collections whose documents must be validated and migrated.
     #[serde(rename = "conform")]
     pub(super) to_migrate: Vec<CollectionId>,
-    /// This backfill is part of a rollback: it rebuilds what writes did not maintain during a legacy change.
+    /// This backfill is part of a rollback: it rebuilds the indexes that writes did not maintain during a legacy
+    /// change.
     #[serde(default)]
     pub(super) restores: bool,
     /// The previous catalog is served, and writes are also migrated to the target. If false, the legacy protocol
@@ -81,7 +82,7 @@ pub(super) struct ResumePoint {
     pub(super) next: Key,
 }
 
-/// What is stored under [`history_key`].
+/// The value stored under [`history_key`].
 #[derive(Serialize, Deserialize)]
 struct Entry {
     applied_micros: i64,
@@ -143,7 +144,7 @@ pub(super) fn put_resume_point(transaction: &mut Transaction, database: Database
     transaction.put(Space::Meta, resume_point_key(database), bytes);
 }
 
-/// Puts a catalog into service with its retention, and archives the one that it replaces.
+/// Activates a catalog with its retention, and archives the one that it replaces.
 pub(super) async fn put_catalog(transaction: &mut Transaction, database: DatabaseId, catalog: &Catalog) -> Result<()> {
     catalog_history::archive(transaction, database).await?;
     let sides = link_sides(catalog);

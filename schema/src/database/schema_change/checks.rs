@@ -38,7 +38,7 @@ impl<'a> Checks<'a> {
     }
 
     /// # Errors
-    /// A sentence that names the record and the check that it breaks.
+    /// A message that names the record and the check that it violates.
     pub(super) fn test(&self, collection: &Collection, id: DocumentId, stored: Document<'_>) -> Result<(), String> {
         let computed = compute::read(collection, stored);
         self.checks(collection, computed.as_deref().map_or(stored, Document::trusted))

@@ -77,7 +77,7 @@ fn migrate_writes<'f>(
             let records: Vec<Record> =
                 ids.iter().zip(cells).map(|(id, (before, after))| Record { id: *id, before, after }).collect();
             let Err(invalid) = migrator.records(transaction, collection, &records).await else { continue };
-            // Records that were already invalid are excused, unless their relations changed. All others must be valid.
+            // Records that were already invalid are exempt, unless their relations changed. All others must be valid.
             let unfit = match &invalid {
                 InvalidDocument::Data(..) => migrator.invalid_before(transaction, collection, &records).await?,
                 InvalidDocument::Consensus(_) => BTreeSet::new(),

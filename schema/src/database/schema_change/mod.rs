@@ -39,10 +39,10 @@ pub use apply::apply;
 pub use progress::{Progress, ProgressReport, SchemaChangeStep};
 pub use runner::resume;
 
-/// What a change costs.
+/// The safety class of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum Safety {
-    /// Clients and data stay as they are.
+    /// Clients and data are unaffected.
     Safe,
     /// Existing documents must be read and entries written.
     NeedsBackfill,
@@ -55,9 +55,9 @@ pub enum Safety {
 pub struct Change {
     /// A schema coordinate: "Customer.email".
     pub coordinate: String,
-    /// What happens, as a sentence.
+    /// A description of the change.
     pub description: String,
-    /// What it costs.
+    /// Its safety class.
     pub safety: Safety,
     /// For a removal: an addition that may be a rename of it.
     pub successor: Option<String>,
@@ -69,7 +69,7 @@ impl fmt::Display for Change {
     }
 }
 
-/// How a schema is applied.
+/// Options for applying a schema.
 #[derive(Clone, Debug, Default)]
 pub struct ApplyOptions {
     /// Do everything but commit.
@@ -92,20 +92,20 @@ pub struct ApplyOptions {
 /// The result of applying a schema.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Applied {
-    /// The schema version now (of a dry run: what it would be).
+    /// The resulting schema version; for a dry run, the version that it would have.
     pub version: u32,
-    /// What changed. Empty: nothing did, and the version is the old one.
+    /// The changes. If empty, the version is unchanged.
     pub changes: Vec<Change>,
     /// Documents that index entries were written for.
     pub backfilled: u64,
 }
 
-/// A schema that was applied once.
+/// An entry of the schema history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SchemaVersion {
     /// Its number.
     pub version: u32,
-    /// When, in microseconds.
+    /// When it was applied, in microseconds.
     pub applied_micros: i64,
     /// The SDL.
     pub sdl: String,
@@ -136,7 +136,7 @@ impl Database {
         })
     }
 
-    /// Applies a schema: catalog, then index entries of existing documents, then the indexes may be read.
+    /// Applies a schema: commits the catalog, indexes existing documents, then marks the indexes ready.
     ///
     /// # Errors
     /// `Schema`, `Breaking`, `VersionMismatch`, and `Refused`, which names the invalid records or the outdated members.

@@ -3,7 +3,7 @@
 use crate::database::Size;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What is done with the records of a collection.
+/// The current phase for a collection's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SchemaChangeStep {
     /// Validating records.
@@ -12,7 +12,7 @@ pub enum SchemaChangeStep {
     Fill,
 }
 
-/// How far a schema change has come.
+/// The progress of a schema change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
     /// The type name of the current collection.

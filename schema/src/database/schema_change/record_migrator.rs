@@ -89,7 +89,7 @@ struct Put {
 type Entry = (Key, Vec<u8>);
 
 impl<'a> RecordMigrator<'a> {
-    /// For the collections that are `wanted`.
+    /// Creates a migrator for the `wanted` collections.
     pub(super) fn new(
         database: DatabaseId,
         migration: Migration<'a>,

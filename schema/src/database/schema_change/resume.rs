@@ -72,7 +72,7 @@ impl Drop for ChangeGuard<'_> {
     }
 }
 
-/// What earlier polls saw of a pending change.
+/// The state of a pending change as of earlier polls.
 struct Observation {
     /// The last commit that worked on it.
     touched: Version,

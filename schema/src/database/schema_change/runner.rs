@@ -1,4 +1,4 @@
-//! Runs a stored schema change to its end: backfill, catalog switch or rollback, then cleanup.
+//! Runs a stored schema change to completion: backfill, catalog switch or rollback, then cleanup.
 //!
 //! Every step is an idempotent transaction, so any node can take over at any point.
 
@@ -203,7 +203,7 @@ async fn switch_catalog(
             if let Some(build) = build.filter(|_| history_version > 0) {
                 match validate::check_empty(transaction, database, &build.previous, &build.must_be_empty).await {
                     Err(BackfillError::Consensus(error)) => return Err(error),
-                    // The next run of the backfill meets the record too, and rolls the change back.
+                    // The next run of the backfill finds the record too, and rolls the change back.
                     Err(_) => return Ok(()),
                     Ok(()) => {}
                 }

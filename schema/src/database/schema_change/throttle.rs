@@ -45,7 +45,7 @@ impl<'a> Throttle<'a> {
         }
     }
 
-    /// How many rows the next step has at most.
+    /// The maximum rows of the next step.
     pub(super) fn rows(&self) -> usize {
         if buggify("buggify: a schema change goes on row by row") {
             1

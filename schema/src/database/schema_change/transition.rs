@@ -46,7 +46,7 @@ fn converts(target: &Catalog, id: CollectionId) -> bool {
     })
 }
 
-/// Whether a document of the old fields may not fit the new ones.
+/// Whether a document of the old fields may violate the new ones.
 fn fields_tighter(
     previous: &Catalog,
     target: &Catalog,

@@ -14,11 +14,11 @@ use vivarium_consensus::{Consistency, Node, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, Space, key};
 
-/// Documents that are read at once.
+/// Documents per batch.
 const BATCH_DOCUMENTS: usize = 256;
-/// The most invalid records that a refusal names.
+/// Maximum invalid records named in the error.
 const NAMED_MAX: usize = 3;
-/// Keys that a dry run compares: some 60 MB.
+/// Maximum keys that a dry run compares: about 60 MB.
 const DUPLICATE_KEYS_MAX: usize = 1_000_000;
 
 /// A read-only trial of a migration.

@@ -8,8 +8,8 @@ use crate::suggest::did_you_mean;
 use apollo_parser::{Lexer, Token, TokenKind};
 use std::borrow::Cow;
 
-/// Anything within anything. The library refuses what is nested deeper than 128 of its levels, which are ours give or take
-/// the innermost: what it accepts is read to its end.
+/// Maximum nesting. The library rejects more than 128 of its levels, which match ours except for the innermost, so
+/// every document that it accepts is checked to its end.
 const LEVELS_MAX: usize = 140;
 
 /// Replaces commas with spaces. They are insignificant, but the parser misreads some.
@@ -45,10 +45,10 @@ pub(crate) fn check(text: &str, tokens_max: usize) -> Result<(), Violation> {
     }
 }
 
-/// Why reading ends before the document does.
+/// Why the check stops before the end of the document.
 enum Stop {
     Violation(Violation),
-    /// The library refuses what is here.
+    /// The library rejects this input itself.
     NotOurs,
 }
 
@@ -71,7 +71,7 @@ struct Grammar<'t> {
     level: usize,
 }
 
-/// Whether a variable may stand in a value.
+/// Whether variables are allowed in a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Variables {
     Allowed,
@@ -260,14 +260,14 @@ impl Grammar<'_> {
         self.tokens.get(self.at).map_or(TokenKind::Eof, Token::kind)
     }
 
-    /// The token as it is written; nothing for a string, which is no word whatever it says.
+    /// The token's text; empty for a string, so that its content is never taken for a keyword.
     fn word(&self) -> &str {
         let token = self.tokens.get(self.at).filter(|token| token.kind() != TokenKind::StringValue);
         token.map_or("", Token::data)
     }
 
     fn expected(&self, what: &str) -> Read {
-        /// Characters of a token that a message repeats.
+        /// Maximum characters of a token quoted in a message.
         const SHOWN_MAX: usize = 40;
         let token = self.tokens.get(self.at).filter(|token| token.kind() != TokenKind::Eof);
         let found = token.map_or("the end of the document".to_owned(), |token| {

@@ -1,6 +1,6 @@
-//! Fields of one response key have the same arguments (5.3.2 of the specification): the answer has room for one of them.
+//! Fields with one response key must have the same arguments (5.3.2 of the specification), since they share one result.
 //!
-//! The library compares lists only as far as the shorter one goes. Names and types of such fields it compares rightly.
+//! The library compares lists only up to the shorter one's length. It compares the fields' names and types correctly.
 
 use super::{Violation, offset};
 use apollo_compiler::executable::{Field, Selection, SelectionSet, Value};
@@ -17,7 +17,7 @@ pub(super) struct FieldMergeValidator<'d> {
     mistakes: Vec<Violation>,
 }
 
-/// A field, and the type that it is selected of.
+/// A field, and its parent type.
 type Found<'d> = (&'d Name, &'d Node<Field>);
 
 impl<'d> FieldMergeValidator<'d> {
@@ -29,7 +29,7 @@ impl<'d> FieldMergeValidator<'d> {
         merging.mistakes
     }
 
-    /// Looks at selections that stand in one place of the answer, and at all below them.
+    /// Checks the selections at one response position, and recursively all below them.
     fn merge(&mut self, sets: Vec<&'d SelectionSet>) {
         let mut places: Vec<usize> = sets.iter().map(|set| std::ptr::from_ref(*set).addr()).collect();
         places.sort_unstable();
@@ -80,7 +80,8 @@ impl<'d> FieldMergeValidator<'d> {
         }
     }
 
-    /// Groups of fields that may be of one object: those of each object type, with all of interfaces and unions.
+    /// Groups the fields that may apply to one object: those of each object type, plus all those of interfaces and
+    /// unions.
     fn overlapping(&self, fields: Vec<Found<'d>>) -> Vec<Vec<Found<'d>>> {
         let is_object = |ty: &Name| matches!(self.schema.types.get(ty), Some(ExtendedType::Object(_)));
         let (concrete, general): (Vec<_>, Vec<_>) = fields.into_iter().partition(|(ty, _)| is_object(ty));
@@ -114,7 +115,7 @@ fn same_arguments(one: &Field, other: &Field) -> bool {
     one.arguments.len() == other.arguments.len() && one.arguments.iter().all(same)
 }
 
-/// Whether two values say the same. The fields of an object have no order, and each is there once.
+/// Whether two values are equal. Object fields are unordered and unique.
 fn same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::List(one), Value::List(other)) => {

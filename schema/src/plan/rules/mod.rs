@@ -1,6 +1,5 @@
-//! What the specification refuses and apollo-compiler does not, in the order in which a document is read: its grammar,
-//! then its values and the fields that come together. `schema/tests/database/requests/specification.rs` has
-//! a document for each rule.
+//! Validation rules of the specification that apollo-compiler misses, in the order in which they are checked: grammar,
+//! then values and field merging. `schema/tests/database/requests/specification.rs` has a document for each rule.
 
 mod grammar;
 mod merging;
@@ -16,12 +15,12 @@ pub(crate) use grammar::without_commas;
 /// A violation of the specification.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Violation {
-    /// Where in the text, in bytes.
+    /// The byte offset in the text.
     pub(super) offset: Option<usize>,
     pub(super) message: String,
 }
 
-/// What is wrong with a document that the library finds valid.
+/// The violations in a document that the library accepts.
 pub(super) fn check(schema: &Schema, document: &ExecutableDocument) -> Vec<Violation> {
     let mut mistakes = values::check(document);
     mistakes.extend(merging::FieldMergeValidator::check(schema, document));
@@ -45,7 +44,7 @@ pub(super) fn without_null_defaults(document: &Document) -> Option<Document> {
     for definition in &mut document.definitions {
         let Definition::OperationDefinition(operation) = definition else { continue };
         for variable in &mut operation.make_mut().variables {
-            // One that is never null cannot have it: the library says so.
+            // A non-null variable cannot default to null, which the library reports itself.
             if is_null(&variable.default_value) && !variable.ty.is_non_null() {
                 variable.make_mut().default_value = None;
             }

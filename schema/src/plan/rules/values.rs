@@ -1,5 +1,5 @@
-//! Rules of values that the library does not hold: each field of an object is given once (5.6.3), and each variable is
-//! defined wherever it stands (5.8.3), also in an object that is the value of a scalar.
+//! Value rules that the library does not enforce: object fields are unique (5.6.3), and every variable is defined
+//! (5.8.3), even inside an object literal for a scalar.
 
 use super::{Violation, offset};
 use crate::suggest::did_you_mean;
@@ -8,7 +8,7 @@ use apollo_compiler::executable::{Operation, Selection, SelectionSet, Value};
 use apollo_compiler::{ExecutableDocument, Name, Node};
 use std::collections::BTreeSet;
 
-/// Looks at all values of one operation, with those of the fragments that it spreads.
+/// Checks all values of one operation, including those in the fragments that it spreads.
 struct Values<'d> {
     document: &'d ExecutableDocument,
     operation: &'d Operation,
@@ -26,7 +26,7 @@ pub(super) fn check(document: &ExecutableDocument) -> Vec<Violation> {
         }
         values.directives(&operation.directives);
         values.selections(&operation.selection_set);
-        // A fragment of several operations has its mistakes once.
+        // Report the errors of a fragment once, even if several operations use it.
         for mistake in values.mistakes {
             if !mistakes.contains(&mistake) {
                 mistakes.push(mistake);

@@ -8,7 +8,7 @@ use vivarium_storage::{CollectionId, DocumentId, FieldId, IndexId, Value};
 /// The most key ranges of one access. More are no cheaper than a full scan.
 pub(crate) const RANGES_MAX: usize = 2_000;
 
-/// Sorted streams that are merged into one list: each costs a page of its own.
+/// Maximum sorted streams in one merge: each costs a page of its own.
 pub(super) const STREAMS_MAX: usize = 64;
 
 /// The most records that a merge holds in memory. Beyond that, a top-k sort is used.
@@ -95,7 +95,7 @@ pub(crate) enum ElementBound {
     Parent,
     /// The ids that a subquery over another collection returns.
     Selected(Box<AccessPath>),
-    /// Between two values; nulls are outside.
+    /// Between two values; excludes nulls.
     Range { lower: Option<(Value, bool)>, upper: Option<(Value, bool)> },
     /// Strings with this prefix.
     Prefix(String),
@@ -130,7 +130,7 @@ impl AccessPath {
         if followed { self.residual.as_ref() } else { self.full_filter.as_ref() }
     }
 
-    /// How many sorted streams an access by an index comes in.
+    /// The number of sorted streams that an index access yields.
     pub(crate) fn width(&self) -> usize {
         let Access::Index { elements, .. } = &self.access else { return 1 };
         let values = |element: &Element| match &element.bound {

@@ -77,7 +77,7 @@ fn columns(
             aggregation.field_to_read().is_some_and(|field| element.json.is_empty() && element.path == [field])
         };
         let aggregation = aggregations.iter().position(fields_to_read);
-        // An index may have one field twice: it counts once.
+        // An index may contain a field twice; count it once.
         let aggregation =
             aggregation.filter(|_| !columns.iter().any(|column: &Column| column.aggregation == aggregation));
         let descending = element.direction == Direction::Descending;

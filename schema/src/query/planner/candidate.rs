@@ -54,7 +54,7 @@ impl Candidate {
         matches!(&self.access, Access::Index { unique: true, elements, rest, .. } if rest.is_empty() && elements.iter().all(is_value))
     }
 
-    /// The entries of an index come in the order that is wanted.
+    /// Whether the index yields entries in the requested order.
     pub(super) fn is_ordered_index(&self) -> bool {
         self.ordered && self.width == 1 && matches!(self.access, Access::Index { .. })
     }
@@ -192,7 +192,7 @@ impl<'a> PathEnumerator<'a> {
             Access::Documents { .. } => false,
             _ => true,
         };
-        // An order that an index serves stops early, unless a filter lets too little through.
+        // An order that an index serves stops early, unless a filter rejects too many records.
         let scans = !bound && (residual.is_some() || !ordered);
         let full_filter = match &access {
             Access::Intersection(_) => self.residual(&[]),

@@ -7,9 +7,9 @@ use super::filter_to_index_range::conjuncts;
 use super::optimizer::cheapest;
 use crate::filter::Predicate;
 
-/// Accesses that are intersected: a further one mostly costs more than it saves.
+/// Maximum accesses in an intersection: another one usually costs more than it saves.
 const PARTS_MAX: usize = 4;
-/// Branches of one `or` that are united, each with an access of its own.
+/// Maximum branches of one `or` in a union, each with its own access.
 const BRANCHES_MAX: usize = 16;
 /// The most `or` conjuncts that are considered for a union. The others stay in the residual filter.
 const UNIONS_MAX: usize = 4;
@@ -54,7 +54,7 @@ impl<'a> PathEnumerator<'a> {
         Some(whole)
     }
 
-    /// For each `or`: a union of one access a branch, and a merge if all branches can be read in order.
+    /// For each `or`: a union of one access per branch, and a merge if all branches can be read in order.
     pub(super) fn unions(&self) -> Vec<Candidate> {
         let mut candidates = Vec::new();
         let alternatives = |(at, conjunct): (usize, &&'a Predicate)| match conjunct {
@@ -152,7 +152,7 @@ impl<'a> Branch<'a> {
         Some((self.enumerator.access_path(cheapest.clone()), cost::gathering(cheapest)))
     }
 
-    /// The cheapest access whose records come in the order that is wanted.
+    /// The cheapest access whose records come in the requested order.
     fn sorted(&self) -> Option<AccessPath> {
         let at = cheapest(&self.candidates, Candidate::streams)?;
         Some(self.enumerator.access_path(self.candidates[at].clone()))
@@ -164,7 +164,7 @@ fn ids_only(part: AccessPath, gathering: f64) -> AccessPath {
     AccessPath { residual: None, ordered: false, cost: gathering, ..part }
 }
 
-/// The predicates of which one has to hold.
+/// The disjuncts: at least one must hold.
 fn disjuncts(branches: &[Predicate]) -> Vec<&Predicate> {
     let mut all = Vec::with_capacity(branches.len());
     for branch in branches {

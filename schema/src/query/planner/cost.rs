@@ -18,9 +18,9 @@ const PREFIX_SELECTIVITY: f64 = 0.02;
 pub(super) const DEFAULT_SELECTIVITY: f64 = 0.1;
 /// The weight of the worst case, when a residual filter decides how early a scan stops.
 const WORST_CASE_WEIGHT: f64 = 0.05;
-/// Following relations for one record, in entries of an index.
+/// The cost of following relations for one record, in index entries.
 const FOLLOW: f64 = 10.0;
-/// A document fetched by key, in entries of an index.
+/// The cost of fetching a document by key, in index entries.
 const FETCH: f64 = 4.0;
 /// A document read by a collection scan.
 const SCAN: f64 = 3.0;
@@ -41,7 +41,7 @@ pub(super) struct ResidualWork {
     pub(super) selectivity: f64,
 }
 
-/// What reading a candidate's records costs.
+/// The cost of reading a candidate's records.
 pub(super) fn cost(candidate: &Candidate, left: &ResidualWork, requirements: &Requirements<'_>) -> f64 {
     let Candidate { rows, startup_cost, ordered, .. } = *candidate;
     if let Access::Union { parts, merged: true } = &candidate.access {

@@ -23,7 +23,7 @@ pub(super) struct IndexablePredicate {
     pub(super) whole: bool,
 }
 
-/// The predicates that all have to hold.
+/// The conjuncts: all must hold.
 pub(super) fn conjuncts(root: &Predicate) -> Vec<&Predicate> {
     match root {
         Predicate::All(parts) => parts.iter().flat_map(conjuncts).collect(),
@@ -68,7 +68,7 @@ pub(super) fn extract_indexable(
                 whole,
             });
         }
-        // The whole of a JSON field has no index.
+        // A whole JSON field cannot be indexed.
         Predicate::Json { field, path: json, test } if !json.is_empty() => {
             if let Some((bound, whole)) = bound_of_json(test) {
                 indexable.push(IndexablePredicate {

@@ -10,7 +10,7 @@ use vivarium_storage::FieldId;
 /// The most elements of a suggested index. Further ones add little selectivity.
 const ELEMENTS_MAX: usize = 4;
 
-/// What an index could do for a condition, the best first.
+/// How an index can serve a condition, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Use {
     Equal,
@@ -70,7 +70,7 @@ impl IndexAdvisor<'_> {
         (!fields.is_empty()).then_some(fields)
     }
 
-    /// Adds what an index could do for a condition; `None` where there is nothing.
+    /// Adds how an index could serve a condition; `None` if it cannot.
     fn uses(&self, fields: &[Field], within: &str, predicate: &Predicate, uses: &mut Vec<(Use, String)>) -> Option<()> {
         let named = |id: &FieldId| fields.iter().find(|field| field.id == *id);
         let path = |id: &FieldId| Some(format!("{within}{}", named(id)?.name));
@@ -119,7 +119,7 @@ impl IndexAdvisor<'_> {
             && index.elements.len() >= fields.len()
     }
 
-    /// What an index's element is called.
+    /// The name of an index element.
     fn path(&self, path: &[FieldId], json: &[String]) -> Option<String> {
         let mut fields = self.collection.fields.as_slice();
         let mut names: Vec<&str> = Vec::with_capacity(path.len() + json.len());
@@ -146,7 +146,7 @@ impl IndexAdvisor<'_> {
     }
 }
 
-/// What an index could do for a test of a value.
+/// How an index could serve a test of a value.
 fn test_use(test: &Test) -> Option<Use> {
     let use_of = |operator: &Operator| match operator {
         Operator::Equal(_) | Operator::In(_) | Operator::IsNull(true) => Some(Use::Equal),

@@ -1,6 +1,6 @@
 //! Encodes the bounds on an index's elements as key ranges.
 //!
-//! They are ascending and disjoint, and together hold all entries that fit and no others.
+//! They are ascending and disjoint, and together hold exactly the matching entries.
 
 use super::access_path::{Element, ElementBound};
 use vivarium_storage::{DocumentId, KeyRange, Value, ValueRef, key};

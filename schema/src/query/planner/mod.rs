@@ -35,7 +35,7 @@ pub struct Planner<'a> {
     pub statistics: &'a Statistics<'a>,
     /// Index entries that an unordered access path may collect before the reader falls back to an ordered one.
     pub gather_max: usize,
-    /// The policy of the view that the plans will be read through. Its rules join each filter.
+    /// The policy of the view that the plans will be read through. Its rules are added to each filter.
     pub policy: Option<&'a Policy>,
 }
 

@@ -13,7 +13,7 @@ use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, FieldId};
 
-/// What an access path has to deliver.
+/// The requirements for an access path.
 pub(crate) struct Requirements<'a> {
     pub(crate) filter: Option<&'a Filter>,
     pub(crate) order: &'a Order,

@@ -89,7 +89,7 @@ enum Sum {
 /// A sum or an average.
 #[derive(Clone, Debug)]
 pub(crate) enum Total {
-    /// Of no values, or not asked for.
+    /// There were no values, or it was not requested.
     Nothing,
     Value(Value),
     /// Overflowed its type; this is an approximation.
@@ -104,7 +104,7 @@ impl Total {
         matches!(self, Total::Nothing | Total::Value(_)).then(|| self.compared())
     }
 
-    /// What it is compared as.
+    /// The value used for comparisons.
     pub(crate) fn compared(&self) -> ValueRef<'_> {
         match self {
             Total::Nothing => ValueRef::Null,
@@ -229,7 +229,7 @@ impl Accumulator {
         }
     }
 
-    /// How many different values there were.
+    /// The number of distinct values.
     pub(super) fn distinct(&self) -> u64 {
         match &self.distinct {
             Distinct::Unused => 0,
@@ -238,7 +238,7 @@ impl Accumulator {
         }
     }
 
-    /// The least and the greatest, as the field's type has them. `direction`: of the encodings.
+    /// The minimum and maximum, in the field's type. `direction` is that of the encodings.
     pub(super) fn extremes(
         &self,
         plan: &FieldAggregate,
@@ -301,13 +301,13 @@ fn wide(sum: i128) -> Value {
     Decimal::try_from_i128_with_scale(sum, 0).map_or(Value::Float(nearly), Value::Decimal)
 }
 
-/// A number as a double: keys of indexes hold floats as whole or decimal numbers where these are the same.
+/// A number as a double. Index keys store floats as integers or decimals when these are equal.
 fn float(value: &ValueRef<'_>) -> f64 {
     match value {
         ValueRef::Float(value) => *value,
         #[allow(clippy::cast_precision_loss, reason = "the key of a double is exact")]
         ValueRef::Int(value) => *value as f64,
-        // The shortest decimal of a double leads back to it.
+        // The shortest decimal form of a double round-trips.
         ValueRef::Decimal(value) => value.to_string().parse().expect("the digits of a Decimal are a number"),
         other => unreachable!("{other:?} is no number"),
     }

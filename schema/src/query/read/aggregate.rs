@@ -19,7 +19,7 @@ use vivarium_storage::{Document, DocumentId, FieldId, KeyRange};
 
 /// Entries that are aggregated between deadline checks: about two milliseconds of work.
 const ENTRIES: usize = 5_000;
-/// Entries of all parents that are read at once.
+/// Maximum entries per read, over all parents.
 const ENTRIES_AT_ONCE: usize = 1_000_000;
 
 impl Reader<'_> {

@@ -21,7 +21,7 @@ pub(crate) struct ActualStats {
     pub(crate) batches: u64,
 }
 
-/// When the reading of a part began, and how many batches had been read by then.
+/// The time and the batch count at the start of a step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StepStart {
     pub(crate) at: Instant,

@@ -28,7 +28,7 @@ enum State {
     Window,
     /// The candidates of an unordered access path have to be collected.
     Gathering,
-    /// They are, in descending order.
+    /// The candidates have been collected, in descending order.
     Fetching(CandidateIds),
     Ended,
 }
@@ -51,7 +51,7 @@ impl Batches {
         self.is_new
     }
 
-    /// The next records, which may be none although more follow; `None` at the end.
+    /// The next records; `None` at the end. A batch may be empty even if more follow.
     pub(crate) async fn next(&mut self, reader: &mut Reader<'_>) -> Result<Option<Vec<Record>>, TransactionError> {
         let (size, plan) = (self.size, &mut self.plan);
         let outputs = Outputs { records: true, ..Outputs::default() };

@@ -1,6 +1,6 @@
 //! Translates a cursor into a key of an index or a collection.
 //!
-//! Its record need not have a row there: the filter of this page may leave it out.
+//! Its record need not have a row there: the filter of this page may exclude it.
 
 use super::Reader;
 use super::ordered_range::OrderedRange;
@@ -62,7 +62,7 @@ impl Reader<'_> {
         if !place.shared {
             return Ok(place);
         }
-        // The unique key may by now belong to another record than the cursor's.
+        // The unique key may now belong to a different record than the cursor's.
         let found = self.view.unique(access_path.index(), std::slice::from_ref(&place.at)).await?;
         let ids: Vec<DocumentId> = found.into_iter().flatten().collect();
         let records = self.records(access_path.collection, &ids).await?;

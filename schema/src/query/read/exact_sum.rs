@@ -40,7 +40,7 @@ impl DecimalSum {
         self.mantissas[scale as usize] += i128::from(mantissa);
     }
 
-    /// The sum, exactly, with no zero at the end; `None` when it has more digits than a Decimal.
+    /// The exact sum without trailing zeros; `None` if it has more digits than a Decimal.
     pub(super) fn total(&self) -> Option<Decimal> {
         let Parts { negative, whole, digits } = self.parts();
         let scale = digits.iter().rposition(|digit| *digit != 0).map_or(0, |last| last + 1);
@@ -51,8 +51,8 @@ impl DecimalSum {
         decimal(negative, mantissa, scale)
     }
 
-    /// The sum divided by a count that is not zero: to ten digits behind the point, or to as many as the sum has,
-    /// or to as many as fit; rounded half to even.
+    /// The sum divided by a non-zero count, rounded half to even. The scale is 10 or the sum's if greater, reduced to
+    /// fit.
     pub(super) fn average(&self, count: u64) -> Option<Decimal> {
         let Parts { negative, whole, digits } = self.parts();
         let count = u128::from(count);
@@ -80,7 +80,7 @@ impl DecimalSum {
         decimal(negative, mantissa, places).map(|average| average.normalize())
     }
 
-    /// The sum with as many digits as a Decimal has, the others left out; the nearest double where no Decimal is as large.
+    /// The sum truncated to a Decimal's precision; the nearest double if it exceeds the Decimal range.
     pub(super) fn nearly(&self) -> Value {
         let Parts { negative, whole, digits } = self.parts();
         let (mut mantissa, mut scale) = (whole, 0);
@@ -101,7 +101,7 @@ impl DecimalSum {
         if negative { -size } else { size }
     }
 
-    /// Which of two sums is greater, to the last digit.
+    /// Compares two sums exactly.
     pub(super) fn compare(&self, other: &DecimalSum) -> Ordering {
         let (one, other) = (self.parts(), other.parts());
         let size = |parts: &Parts| (parts.whole, parts.digits);
@@ -119,7 +119,7 @@ impl DecimalSum {
     }
 
     fn parts(&self) -> Parts {
-        // Carried from the last digit to the point, so that every digit lies between 0 and 9.
+        // Propagate carries from the last digit to the decimal point, so that every digit is between 0 and 9.
         let mut carried = [0; SCALE_MAX];
         let mut carry = 0;
         for place in (1..=SCALE_MAX).rev() {
@@ -149,15 +149,15 @@ fn decimal(negative: bool, mantissa: u128, scale: usize) -> Option<Decimal> {
     Decimal::try_from_i128_with_scale(mantissa, u32::try_from(scale).expect("at most 28")).ok()
 }
 
-/// Bits of one place of a sum of floats.
+/// Bits per limb of a float sum.
 const PLACE_BITS: usize = 32;
-/// Places that hold every double, 2^-1074 to 2^1024, and what many of them add up to.
+/// Enough limbs for every double, 2^-1074 to 2^1024, and for sums of many of them.
 const PLACES: usize = (1074 + 1024) / PLACE_BITS + 4;
 
-/// A sum of doubles as one wide number in binary, rounded once: when it is asked for.
+/// A sum of doubles as one wide binary number, rounded only when the total is read.
 #[derive(Clone, Debug)]
 pub(super) struct FloatSum {
-    /// From the least: place n counts 2^(32 n - 1074). Each has room for 2^31 values before it is carried.
+    /// Least significant first: limb n has weight 2^(32 n - 1074). Each can absorb 2^31 values without a carry.
     places: Box<[i64; PLACES]>,
 }
 
@@ -192,14 +192,14 @@ impl FloatSum {
         }
         let Some(top) = carried.iter().rposition(|place| *place != 0) else { return 0.0 };
         let word = |place: usize| u128::try_from(carried[place]).expect("carried places are not negative");
-        // The 64 highest bits and more, and whether anything lies below.
+        // At least the 64 highest bits, and whether any lower bit is set.
         let mut high = 0u128;
         for back in 0..3 {
             high = (high << PLACE_BITS) | if top >= back { word(top - back) } else { 0 };
         }
         let below = (0..top.saturating_sub(2)).any(|place| carried[place] != 0);
         let bits = 128 - high.leading_zeros();
-        // The lowest bit of `high` counts 2^base.
+        // The lowest bit of `high` has weight 2^base.
         let base = i32::try_from(PLACE_BITS * top).expect("a few thousand") - 64 - 1074;
         // A double has 53 bits, and none below 2^-1074.
         let dropped = (i32::try_from(bits).expect("at most 96") - 53).max(-1074 - base).max(0);
@@ -212,7 +212,7 @@ impl FloatSum {
         if negative { -size } else { size }
     }
 
-    /// The places of the sum times `sign`, each carried to the next; what is carried out of the last.
+    /// Writes the limbs of the sum times `sign` with carries propagated, and returns the final carry.
     fn carry(&self, sign: i64, carried: &mut [i64; PLACES]) -> i64 {
         let mut carry = 0;
         for (place, out) in self.places.iter().zip(carried.iter_mut()) {
@@ -229,7 +229,8 @@ fn scaled(mantissa: u64, exponent: i32) -> f64 {
     #[allow(clippy::cast_precision_loss, reason = "53 bits, or a power of two")]
     let mut size = mantissa as f64;
     let mut left = exponent;
-    // In steps that are doubles themselves; exact, for the product of the first ones is no smaller than the result.
+    // Scale by factors that are doubles themselves. This is exact, because no intermediate product is smaller than the
+    // result.
     while left > 0 && size.is_finite() {
         let step = left.min(1000);
         size *= f64::powi(2.0, step);

@@ -14,7 +14,7 @@ use vivarium_storage::key::{self, Direction};
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{Document, Value, ValueRef};
 
-/// Bytes that every entry of an index begins with.
+/// The length of the prefix of every index entry.
 const INDEX_BYTES: usize = 8;
 
 /// The aggregates of all matching records, or of one group.
@@ -29,7 +29,7 @@ pub struct AggregateRow {
     encoded: Vec<u8>,
 }
 
-/// The statistics of one field, as far as they were asked for.
+/// The requested statistics of one field.
 #[derive(Debug)]
 pub struct AggregationResult {
     /// Values that are not null.
@@ -116,7 +116,7 @@ impl<'b> Aggregator<'b> {
             buckets,
             encoded: Vec::new(),
             sorted,
-            // Only looked at where an index covers each key.
+            // Only used if an index covers every key.
             key_columns: (0..bound.keys.len()).map(|at| place(at).unwrap_or_default()).collect(),
             ends: Vec::new(),
         };
@@ -140,7 +140,7 @@ impl<'b> Aggregator<'b> {
     /// Counts the current record in its group and returns the group's position.
     fn assign_group(&mut self, budget: &mut AggregateBudget) -> Result<usize, TransactionError> {
         if self.bound.groups.is_some() && self.groups.get(self.last).is_none_or(|group| *group.key != *self.key) {
-            // A planted bug: a group whose keys come again after those of another one begins anew.
+            // Planted bug: a group whose key recurs after another group's is started again.
             self.last = match self.places.get(self.key.as_slice()) {
                 Some(place) if !mutant("agg-01") => *place,
                 _ => {
@@ -239,7 +239,7 @@ impl<'b> Aggregator<'b> {
         Ok(())
     }
 
-    /// Appends a key, or the beginning of the bucket that it lies in.
+    /// Appends a key, or the start of its time bucket.
     fn push_key(&mut self, at: usize, key: &GroupKey, value: ValueRef<'_>) {
         let Some(bucket) = key.bucket else { return key::encode(value, Direction::Ascending, &mut self.key) };
         let number = match value {
@@ -290,7 +290,7 @@ impl Column {
         if self.descending { Direction::Descending } else { Direction::Ascending }
     }
 
-    /// Whether an element is that of null.
+    /// Whether an encoded element is null.
     fn is_null(&self, element: &[u8]) -> bool {
         const NULL: u8 = 0x02;
         element == [if self.descending { !NULL } else { NULL }]
@@ -312,7 +312,7 @@ fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, TransactionE
         let direction = column.map_or(Direction::Ascending, Column::direction);
         let fields_to_read = plan.field_to_read().is_some();
         let count = if fields_to_read { accumulator.count } else { group.count };
-        // No two records have one id.
+        // Ids are unique.
         let distinct = if fields_to_read { accumulator.distinct() } else { group.count };
         let (sum, average) = (accumulator.sum(plan), accumulator.average());
         Ok(AggregationResult { count, distinct, sum, average, extremes: accumulator.extremes(plan, direction)? })
@@ -322,7 +322,7 @@ fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, TransactionE
     Ok(AggregateRow { keys, count: group.count, aggregations, encoded: group.key.into_vec() })
 }
 
-/// The groups that are asked for, in order.
+/// The requested page of groups, in order.
 fn page(groups: &Grouping, mut rows: Vec<AggregateRow>) -> Vec<AggregateRow> {
     let wanted = groups.offset.saturating_add(groups.first);
     let compare = |one: &AggregateRow, other: &AggregateRow| {

@@ -12,11 +12,11 @@ use vivarium_storage::key::successor;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DocumentId, Key, KeyRange, Value, ValueRef, key};
 
-/// Entries that are collected at once.
+/// Entries per read.
 const ENTRIES: usize = 10_000;
 /// Entries that an intersection reads for each id that it might eliminate: the cost of fetching that document.
 const NARROWING: usize = 4;
-/// Entries of a further index that are read however few ids there are.
+/// The minimum entries read from each further index, regardless of the number of ids.
 const NARROWING_MIN: usize = 16;
 
 /// The ids that an access yields.
@@ -80,7 +80,7 @@ impl Reader<'_> {
         Ok(matching)
     }
 
-    /// All ids that an access leads to, before any filter.
+    /// All ids that an access yields, before any filter.
     pub(super) async fn all_candidate_ids(
         &mut self,
         access_path: &AccessPath,
@@ -164,7 +164,7 @@ impl Reader<'_> {
                 continue;
             };
             candidates.complete &= found.complete;
-            // A planted bug: what only one of the indexes leads to counts.
+            // Planted bug: ids that only one index yields are kept.
             if mutant("idx-11") {
                 candidates.ids.extend(found.ids);
                 candidates.ids.sort_unstable();
@@ -212,7 +212,7 @@ impl Reader<'_> {
         if elements.iter().any(has_null) || self.view.has_writes() {
             return self.entries(index, ranges, most).await;
         }
-        // Each range holds the one key that it begins with.
+        // Each range contains only its start key.
         let keys: Vec<Key> = ranges.into_iter().map(|range| range.start).collect();
         Ok(self.view.unique(index, &keys).await?.into_iter().flatten().collect())
     }

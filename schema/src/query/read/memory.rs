@@ -18,7 +18,7 @@ impl MemoryBudget {
         MemoryBudget { kept: 0, bytes_max }
     }
 
-    /// Records and sort keys that stay until the answer is written.
+    /// Charges records and sort keys that are held until the response is written.
     ///
     /// # Errors
     /// `QUERY_TOO_COMPLEX` when they do not fit.

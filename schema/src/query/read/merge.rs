@@ -16,7 +16,7 @@ const ID_BYTES: usize = size_of::<DocumentId>();
 
 /// A page of merged parts.
 pub(crate) struct Merged {
-    /// The page's records: the sort key of each, and which part it is of.
+    /// The page's records, each with its sort key and the index of its part.
     pub(crate) rows: Vec<(Vec<u8>, usize, Record)>,
     pub(crate) page: Page,
 }
@@ -50,7 +50,7 @@ pub(super) fn input_outputs(outputs: Outputs) -> Outputs {
     Outputs { records: reads, cursors: reads, ..outputs }
 }
 
-/// Merges pages of all parts. `distinct`: they are parts of one collection, and a record of several counts once.
+/// Merges pages of all parts. `distinct`: they are parts of one collection, and a record in several parts counts once.
 pub(super) fn merge(parts: Vec<Pages>, distinct: bool, window: &Window) -> Merged {
     let Window { backward, offset, count, .. } = *window;
     let mut rows: Vec<(Vec<u8>, usize, Record)> = Vec::new();

@@ -30,7 +30,7 @@ use vivarium_storage::{CollectionId, DocumentId};
 pub use groups::{AggregateRow, AggregationResult};
 pub use selection::{Page, Selection};
 
-/// Documents that are read and filtered at once.
+/// Documents per read and filter batch.
 pub(crate) const BATCH: usize = 1_000;
 
 /// Executes select plans for one operation.
@@ -51,7 +51,7 @@ impl<'a> Reader<'a> {
     /// Reads a select without `via`. The selection has one page.
     ///
     /// # Errors
-    /// `QUERY_TOO_COMPLEX` beyond the memory budget; the deadline; those of the transaction.
+    /// `QUERY_TOO_COMPLEX` beyond the memory budget; the deadline; transaction errors.
     pub async fn read(&mut self, plan: &SelectPlan) -> Result<Selection, TransactionError> {
         assert!(plan.via.is_none(), "a select over a relation is read for its parents");
         let pages = self.root_page(plan, plan.outputs).await?;
@@ -114,7 +114,7 @@ impl<'a> Reader<'a> {
         self.view.unless_mutant(is_active).visible(collection, ids).await
     }
 
-    /// Those of the records that a filter lets through.
+    /// The records that match a filter.
     pub(crate) async fn matching(
         &mut self,
         filter: Option<&Filter>,

@@ -12,14 +12,14 @@ use vivarium_storage::{CollectionId, DocumentId};
 
 /// Index entries that can be skipped in the time of fetching and sorting one document.
 const ENTRIES_PER_FETCH: usize = 16;
-/// Entries that are read at once at least.
+/// The minimum entries per read.
 const BATCH_MIN: usize = 64;
 
-/// A set of ids that is looked for along an ordered index.
+/// A search for a set of ids along an ordered index.
 pub(super) struct OrderedIdScan<'a> {
     /// Ascending.
     ids: &'a [DocumentId],
-    /// Entries that may still be read: beyond, it is quicker to read all of the records and sort them.
+    /// The remaining entry budget. Beyond it, reading and sorting all the records is faster.
     left: usize,
     gave_up: bool,
 }
@@ -53,7 +53,7 @@ impl Reader<'_> {
         Ok(Some((records, page)))
     }
 
-    /// Reads on until there are enough of the records.
+    /// Reads until enough of the records are found.
     pub(super) async fn slice_of_ids(
         &mut self,
         stream: &mut RangeScan,

@@ -11,7 +11,7 @@ pub(super) struct OrderedRange {
     pub(super) prefix: Vec<u8>,
     pub(super) range: KeyRange,
     pub(super) reverse: bool,
-    /// Something in the prefix is null, so that unique entries have ids in their keys.
+    /// The prefix contains a null, so unique entries have ids in their keys.
     pub(super) null: bool,
 }
 

@@ -138,7 +138,7 @@ impl Reader<'_> {
             }
         }
         let [after, before] = places;
-        // In the direction of the keys, whatever that of the list is.
+        // In key order, regardless of the list's direction.
         let (low, high) = if ordered.reverse { (&before, &after) } else { (&after, &before) };
         let mut range = ordered.range.clone();
         if let Some(low) = low {
@@ -190,7 +190,7 @@ impl Reader<'_> {
         Ok((records, page))
     }
 
-    /// Reads on until there are enough matching records.
+    /// Reads until there are enough matching records.
     async fn read_slice(
         &mut self,
         stream: &mut RangeScan,

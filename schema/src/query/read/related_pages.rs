@@ -82,7 +82,7 @@ impl Reader<'_> {
         let scans: Vec<Scan> = parents.iter().map(scan).collect();
         let rows = self.view.entries(access_path.index(), &scans).await?;
         let may_be_hidden = access_path.residual.is_some();
-        // Entries that are skipped or only counted shape the page too, so they must be visible.
+        // Entries that are skipped or only counted affect the page too, so they must be visible.
         let (mut ids, mut unfetched) = (Vec::new(), Vec::new());
         let mut pages = Vec::with_capacity(parents.len());
         for (rows, scan) in rows.iter().zip(&scans) {
@@ -185,7 +185,7 @@ impl Reader<'_> {
             all.extend(ranges);
         }
         let mut found = self.view.ids_in_ranges(access_path.index(), all, usize::MAX).await?.into_iter();
-        // Which parents each record is under, by record.
+        // Each record with its parents, sorted by record.
         let mut pairs: Vec<(DocumentId, usize)> = Vec::new();
         for (parent, ranges) in under.into_iter().enumerate() {
             pairs.extend(found.by_ref().take(ranges).flatten().map(|id| (id, parent)));

@@ -13,7 +13,7 @@ pub struct Selection {
     pub(crate) aggregates: Vec<AggregateRows>,
 }
 
-/// What surrounds a window. A field is only meaningful if the select's outputs asked for it.
+/// The page info of a window. A field is meaningful only if the select's outputs requested it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Page {
     pub(crate) start: usize,
@@ -36,7 +36,7 @@ pub(crate) struct AggregateRows {
 }
 
 impl Selection {
-    /// What surrounds a parent's window.
+    /// The page info of a parent's window.
     pub fn page(&self, parent: usize) -> Page {
         self.pages.pages[parent]
     }

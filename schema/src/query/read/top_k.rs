@@ -33,7 +33,7 @@ impl<'a> TopK<'a> {
         self.list.window.offset + self.list.window.count
     }
 
-    /// Records that are kept at most.
+    /// The maximum number of buffered records.
     pub(super) fn most(&self) -> usize {
         self.wanted().saturating_mul(2) + SLACK
     }

@@ -1,4 +1,4 @@
-//! Fields with rules: closed ones are not in the API, and conditional ones are output only.
+//! Fields with rules: inaccessible ones are not in the API, and conditional ones are output only.
 
 use super::fixture::{App, INVALID};
 

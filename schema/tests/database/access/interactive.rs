@@ -1,4 +1,4 @@
-//! Interactive transactions refuse by themselves what the caller's API does not offer.
+//! Interactive transactions themselves reject operations that the caller's API does not offer.
 
 use super::fixture::App;
 use std::time::Duration;

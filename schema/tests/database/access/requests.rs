@@ -1,4 +1,4 @@
-//! What surrounds an operation: idempotency keys, cursors, plans and the plan cache.
+//! Access rules and request handling: idempotency keys, cursors, plans and the plan cache.
 
 use super::fixture::{App, INVALID};
 use crate::fixtures::server::{json, request};

@@ -1,4 +1,4 @@
-//! The API of a set of roles has only what they may name.
+//! The API of a set of roles has only the types and fields that they can access.
 
 use super::fixture::{App, BLOG, Client};
 use insta::assert_snapshot;

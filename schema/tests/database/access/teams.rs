@@ -1,4 +1,4 @@
-//! The multi-tenant example does what its comments say.
+//! The multi-tenant example behaves as its comments describe.
 
 use super::fixture::{App, INVALID};
 use vivarium_schema::sdl;

@@ -68,7 +68,7 @@ fn oversized_and_deeply_nested_schemas_are_refused() {
 fn malformed_sdl_never_panics() {
     let whole =
         std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/everything.graphql")).unwrap();
-    // Every prefix, and every text with one character missing, every so often: none may panic.
+    // Sampled prefixes, and texts with one character removed: none may panic.
     for at in
         (0..whole.len()).filter(|at| at % 17 == 0 && whole.is_char_boundary(*at) && whole.is_char_boundary(at + 1))
     {

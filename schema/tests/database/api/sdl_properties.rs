@@ -1,5 +1,5 @@
-//! Chains of random schemas, each applied after the one before: every one that is accepted has a valid API, and no
-//! number ever means two things.
+//! Chains of random schemas, each applied after the one before: every one that is accepted has a valid API, and no ID
+//! is ever reused.
 
 use proptest::prelude::*;
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ fn text((collections, relations, embedded, colours): &SchemaSpec) -> String {
     out + &format!("enum Colour {{ {colours} }}\n")
 }
 
-/// What each number has meant so far, over all catalogs of a chain.
+/// The meaning of each ID so far, over all catalogs of a chain.
 #[derive(Default)]
 struct IdUses(BTreeMap<String, String>);
 
@@ -158,7 +158,7 @@ proptest! {
             meanings.catalog(&catalog);
             let json = serde_json::to_vec(&catalog).unwrap();
             prop_assert_eq!(&serde_json::from_slice::<Catalog>(&json).unwrap(), &catalog);
-            // What is applied is converted already.
+            // An applied catalog has no conversions.
             let catalog = Catalog { conversions: Vec::new(), ..catalog };
             let again = sdl::declare(&format!("{text}# again"), Some(&catalog)).unwrap();
             prop_assert_eq!(Catalog { version: catalog.version, sdl: text, ..again }, catalog.clone());

@@ -53,7 +53,7 @@ impl Host {
         self.node().runtime().skew(ahead.as_micros().try_into().unwrap());
     }
 
-    /// Creates the first key.
+    /// Creates the first key, which turns on authentication.
     pub async fn close(&self) -> Session {
         key(&self.main, Scope::Cluster, "root", "admin").await
     }

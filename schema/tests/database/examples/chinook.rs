@@ -1,4 +1,4 @@
-//! The Chinook data set: declared, imported and queried; answers are those of `expected.json`.
+//! The Chinook data set: declared, imported and queried; responses must match `expected.json`.
 //!
 //! It is not in this repository:
 //! `VIVARIUM_CHINOOK=folder cargo test -p vivarium-schema --test database chinook -- --ignored`.
@@ -70,7 +70,7 @@ fn chinook_answers_as_expected() {
     });
 }
 
-/// Where two answers differ first.
+/// The first difference between two responses.
 fn difference(found: &Value, wanted: &Value, place: &str) -> Option<String> {
     match (found, wanted) {
         (Value::Object(one), Value::Object(other)) if one.keys().eq(other.keys()) || one.len() == other.len() => {

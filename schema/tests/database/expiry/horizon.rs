@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Of ten documents, the cart `old` expires within an hour, and takes the items `old` and `part` along. Returns its id.
+/// Of ten documents, the cart `old` expires within an hour, and cascades to the items `old` and `part`. Returns its id.
 async fn fill(db: &Database) -> String {
     create(db, "Tag", "t", "").await;
     for (name, fields) in

@@ -1,4 +1,4 @@
-//! The past under today's rules and credentials.
+//! Historical reads under today's rules and credentials.
 
 use super::as_of;
 use crate::live::fixture::*;

@@ -1,4 +1,4 @@
-//! `@asOf`, and what schema changes do to the past.
+//! `@asOf`, and the effect of schema changes on historical reads.
 
 mod access;
 mod as_of;

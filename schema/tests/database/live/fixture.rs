@@ -31,7 +31,7 @@ const PATIENCE: Duration = Duration::from_secs(8);
 
 pub struct Subscriber {
     pub subscription: Subscription,
-    /// Of the last message.
+    /// The version of the last message.
     pub version: Version,
 }
 

@@ -1,4 +1,4 @@
-//! A subscription that exceeds a limit is refused or ended, and the others go on.
+//! A subscription that exceeds a limit is refused or ended, and the others continue.
 
 use super::fixture::*;
 use super::queries::{NAMES, RANK};

@@ -35,7 +35,7 @@ async fn open() -> Server {
     server
 }
 
-/// The code, the fields, the place and the message of each error.
+/// The code, the fields, the input path and the message of each error.
 async fn reported(server: &Server, query: &str, variables: Value) -> Vec<(Value, Value, Value, String)> {
     let answer = server.ask(query, variables).await;
     let errors = answer["errors"].as_array().unwrap_or_else(|| panic!("{answer:#}")).clone();
@@ -86,7 +86,7 @@ fn check_and_unique_violations_are_reported_together() {
             ("CHECK_VIOLATION", json!(["age"]), json!(["data", "age"])),
             ("CHECK_VIOLATION", json!(["name"]), json!(["data", "name"])),
             ("UNIQUE_VIOLATION", json!(["email"]), json!(["data", "email"])),
-            // The computed key is taken: what it is computed of can be changed.
+            // The computed key is a duplicate: the error names its source field, which the client can change.
             ("UNIQUE_VIOLATION", json!(["nick"]), json!(["data", "nick"])),
         ];
         assert_eq!(found, expected);

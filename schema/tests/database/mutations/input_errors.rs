@@ -1,4 +1,4 @@
-//! What is wrong with one input, found at once: values, checks, keys, and records that are not there.
+//! All errors of one input, reported together: values, checks, keys, and missing records.
 
 use crate::fixtures::server::{Server, json as body, request, run};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ type Tag @collection { id: ID! slug: String! @unique }
 type Line @collection { id: ID! sku: String! @unique amount: Int! @check(expr: { gte: 1 }) order: Order! @relation(inverse: "lines") }
 "#;
 
-/// The code and the place of each error.
+/// The code and the input path of each error.
 async fn errors(server: &Server, query: &str, data: Value) -> Vec<String> {
     let response = server.send(request(query, json!({ "data": data }))).await;
     let answer = body(&response);

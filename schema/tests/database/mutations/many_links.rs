@@ -60,7 +60,7 @@ fn names(names: &[&str]) -> Value {
     json!({ "totalCount": names.len(), "nodes": nodes })
 }
 
-/// Rows in the space of indexes: tombstones, and all that belongs to the database.
+/// Rows in the index space: tombstones, and all rows of the database.
 async fn rows(server: &Server) -> (usize, usize) {
     let deadline = runtime::now() + Duration::from_secs(30);
     let mut transaction = server.database.node().begin(Consistency::Strong, deadline).await.unwrap();
@@ -71,7 +71,7 @@ async fn rows(server: &Server) -> (usize, usize) {
     (found[0].len(), found[1].len())
 }
 
-/// Waits until nothing dead is left, and says how many rows there are.
+/// Waits until no dead links remain, and returns the number of rows.
 async fn swept(server: &Server) -> usize {
     let deadline = runtime::now() + Duration::from_secs(60);
     loop {

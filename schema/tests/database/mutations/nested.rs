@@ -4,7 +4,7 @@ use crate::fixtures::server::{Server, run};
 use crate::fixtures::shop;
 use serde_json::{Value, json};
 
-/// What a mutation's only field answers.
+/// The result of a mutation's only field.
 async fn done(server: &Server, field: &str) -> Value {
     let data = server.data(&format!("mutation {{ it: {field} }}"), json!({})).await;
     data["it"].clone()
@@ -85,9 +85,9 @@ fn related_records_are_changed_deleted_and_created_in_one_update() {
         let changed = json!({ "number": "20003", "status": "PAID", "total": "7.20", "lines": { "nodes": [{ "position": 1, "quantity": 7 }] } });
         assert_eq!(orders[1], changed);
         assert_eq!(orders[2]["total"], "1.00");
-        // Lines go with their order.
+        // Lines are deleted with their order.
         assert_eq!(server.data("{ orderLines { totalCount } }", json!({})).await["orderLines"]["totalCount"], 4);
-        // To the one side, and over links.
+        // Through a to-one relation, and through links.
         let order = r#"updateOrder(by: { number: 20001 }, data: { customer: { update: { country: "FR", reviews: { deleteMany: { stars: { gte: 1 } } } } } }) { order { customer { country reviews { totalCount } } } }"#;
         let order = done(&server, order).await["order"].take();
         assert_eq!(order["customer"], json!({ "country": "FR", "reviews": { "totalCount": 0 } }));
@@ -144,7 +144,7 @@ fn contradictory_nested_writes_are_refused_with_their_path() {
                 "NOT_FOUND",
                 at(&["connect", "0"]),
             ),
-            // Two that are alike.
+            // Two duplicates.
             (
                 "{ create: [{ number: 7, shipTo: ADDRESS, total: \"1\" }, { number: 7, shipTo: ADDRESS, total: \"1\" }] }",
                 "UNIQUE_VIOLATION",

@@ -145,7 +145,7 @@ fn a_read_version_guards_relations_that_are_replaced() {
         let payload = "mutation { updateCategory(by: { slug: \"plants\" }, data: { title: \"Plants\" }) { category { _meta { readVersion } } commit { version } } }";
         let payload = server.data(payload, json!({})).await["updateCategory"].take();
         assert_eq!(payload["category"]["_meta"]["readVersion"], payload["commit"]["version"]);
-        // The record's own version is the same now, and what others link after it counts.
+        // The record's own version is unchanged, but links that others add later count as a change.
         let read = &payload["commit"]["version"];
         assert_eq!(update(ferns, "{ parent: { connect: { slug: \"plants\" } } }", &Value::Null).await, None);
         assert_eq!(update(plants, none, read).await.unwrap()["code"], "PRECONDITION_FAILED");
@@ -165,7 +165,7 @@ fn an_idempotency_key_applies_a_mutation_once() {
         assert_eq!(first.version, again.version);
         let error = server.error(query, json!({ "slug": "other" })).await;
         assert_eq!(error["extensions"]["code"], "BAD_USER_INPUT");
-        // An outbox may give the variables back with their keys in another order.
+        // An outbox may return the variables with their keys in another order.
         let update = "mutation($a: String, $b: String) @idempotent(key: \"k2\") { updateCategory(by: { slug: \"once\" }, data: { title: $a }, if: { title: { ne: $b } }) { commit { version } } }";
         let sent = |variables: &str| Request { variables: Some(variables.to_owned()), ..request(update, json!({})) };
         let first = server.send(sent(r#"{"a":"A","b":"A"}"#)).await;

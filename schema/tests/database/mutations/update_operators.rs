@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 const ADA: &str = r#"updateCustomer(by: { email: "ada@example.org" }"#;
 
-/// Changes a customer, and answers what it is like then.
+/// Updates a customer, and returns its new state.
 async fn changed(server: &Server, arguments: &str, selection: &str) -> Value {
     let query = format!("mutation {{ {ADA}, {arguments}) {{ customer {{ {selection} }} }} }}");
     server.data(&query, json!({})).await["updateCustomer"]["customer"].take()
@@ -71,7 +71,7 @@ fn json_and_values_are_merged() {
     run(async {
         let server = shop::open().await;
         changed(&server, r#"data: { preferences: { a: 1, b: { c: [1], d: true } }, address: null }"#, "id").await;
-        // The examples of RFC 7396, in one.
+        // The examples of RFC 7396, combined.
         let patch = r#"merge: { preferences: { a: null, b: { c: { e: null, f: 2 }, d: null }, g: [null] } }"#;
         let merged = changed(&server, patch, "preferences").await;
         assert_eq!(merged["preferences"], json!({ "b": { "c": { "f": 2 } }, "g": [null] }));
@@ -183,7 +183,7 @@ fn an_upsert_updates_what_is_there_and_creates_what_is_not() {
         let taken = r#"upsertCustomer(by: { email: "up@example.org" }, create: { email: "up@example.org", name: "U" }, update: { email: "ada@example.org" })"#;
         let (code, path, _) = refused(&server, taken).await;
         assert_eq!((code.as_str(), path), ("UNIQUE_VIOLATION", json!(["update", "email"])));
-        // By an id that a client has made.
+        // By a client-generated id.
         let known = server.data(r#"{ customer(by: { email: "ada@example.org" }) { id } }"#, json!({})).await;
         let mut id = known["customer"]["id"].as_str().unwrap().to_owned();
         let at = id.len() - 3;

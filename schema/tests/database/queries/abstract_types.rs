@@ -167,7 +167,7 @@ fn abstract_types_follow_schema_changes() {
                 "Safe Authored: Note belongs to it. Existing cursors of its lists become invalid."
             ]
         );
-        // A field that is required from now on is filled first, and shared by all only then.
+        // A field that becomes required is backfilled first, and only then shared by all members.
         let plain = "interface Authored {\n  id: ID!\n";
         let more = BLOG
             .replace(plain, "interface Authored { id: ID! votes: Int!\n")

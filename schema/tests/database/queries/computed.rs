@@ -1,4 +1,4 @@
-//! Computed fields: what they give, that they are found, sorted and kept unique like any other, and how they change.
+//! Computed fields: their values, their use in filters, orders and unique keys, and changes to their expressions.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Values inside values, references from inside lists, and relations of one to one.
+//! Nested embedded values, references inside lists, and one-to-one relations.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! What `X-Explain` tells of an operation, and how many batches reading takes.
+//! What `X-Explain` reports for an operation, and how many batches its reads take.
 
 use crate::fixtures::server::{Server, json as body, request, run};
 use crate::fixtures::shop;
@@ -11,7 +11,7 @@ async fn explained(server: &Server, query: &str, explain: Explain) -> Value {
     body(&server.send(request).await)
 }
 
-/// A plan without what depends on the machine: each step as a line.
+/// A plan without machine-dependent values: one line per step.
 fn lines(node: &Value, depth: usize, out: &mut String) {
     let mut line = format!(
         "{:indent$}{} | {}",
@@ -130,7 +130,7 @@ type Track @collection @index(fields: ["album", "number"]) {
 }
 "#;
 
-/// Fetching children costs a batch of entries and one of documents a level, whatever the width.
+/// Fetching children costs a batch of entries and one of documents per level, regardless of the width.
 #[test]
 fn a_level_is_two_batches_whatever_its_width() {
     run(async {

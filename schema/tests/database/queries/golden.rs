@@ -1,4 +1,4 @@
-//! Requests against a small shop: each file of `tests/golden/queries` is an operation, its plan and its answer.
+//! Requests against a small shop: each file of `tests/golden/queries` is an operation, its plan and its response.
 //!
 //! After a wanted change: `UPDATE_GOLDEN=1 make test EXE=database T=queries::golden`, then read the difference.
 
@@ -7,7 +7,7 @@ use crate::fixtures::shop;
 use serde_json::Value;
 use std::path::Path;
 
-/// What a file's operation is asked with: `# variables: {...}` on its first line.
+/// The variables of a file's operation: `# variables: {...}` on its first line.
 fn variables(text: &str) -> Value {
     let first = text.lines().next().unwrap_or_default();
     first.strip_prefix("# variables: ").map_or(Value::Null, |json| serde_json::from_str(json).unwrap())

@@ -59,14 +59,14 @@ fn numbers(list: &Value) -> Vec<i64> {
     list["nodes"].as_array().unwrap().iter().map(|node| node["number"].as_i64().unwrap()).collect()
 }
 
-/// The numbers of the tasks that fit, ordered by what is due and by number where that is equal.
+/// The numbers of the matching tasks, ordered by due date and then by number.
 fn expected(tasks: i64, fits: impl Fn(i64) -> bool) -> Vec<i64> {
     let mut all: Vec<i64> = (0..tasks).filter(|number| fits(*number)).collect();
     all.sort_by_key(|number| ((number * 37) % 101, *number));
     all
 }
 
-/// What a plan is, and which records the list has, whichever way it is read.
+/// Checks a list's plan, and that its records are the same however it is read.
 async fn check(server: &Server, tasks: i64, filter: &str, path: &str, fits: impl Fn(i64) -> bool) {
     let query = format!(
         "{{ tasks(where: {{ {filter} }}, first: 1000) {{ totalCount nodes {{ number }} }} \
@@ -158,7 +158,7 @@ fn a_disjunction_unites_indexes_without_duplicates() {
     });
 }
 
-/// Pages of a list in some order, in both directions, are the list; and each is read from sorted streams.
+/// Checks that paging in both directions yields the whole list, and that each page is read from sorted streams.
 async fn walk(server: &Server, list: &str, path: &str) {
     let whole = server.data(&format!("{{ tasks({list}, first: 1000) {{ nodes {{ number }} }} }}"), json!({})).await;
     let whole = numbers(&whole["tasks"]);
@@ -223,7 +223,7 @@ fn plans_fall_back_when_they_collect_too_many_ids() {
     });
 }
 
-/// A record has an entry for each of its lines: a few records may be more entries than are gathered.
+/// A record has an entry for each of its lines, so a few records can exceed the gather limit.
 #[test]
 fn entries_of_one_record_do_not_hide_that_there_are_more() {
     run(async {
@@ -265,7 +265,7 @@ fn bulk_writes_and_relations_reach_the_same_records() {
                 json!({ "data": data }),
             )
             .await;
-        // From notes to tasks and from tasks to notes: through whichever end leads to fewer.
+        // From notes to tasks and from tasks to notes: starting at the more selective end.
         let query = r#"{
             notes(where: { task: { kind: { eq: 99 }, owner: { eq: "ada" } } }, first: 100) { totalCount }
             tasks(where: { notes: { some: { or: [{ text: { eq: "n1" } }, { text: { eq: "n2" } }] } }, state: { eq: "done" } }) { totalCount }
@@ -274,7 +274,7 @@ fn bulk_writes_and_relations_reach_the_same_records() {
         }"#;
         let found = server.data(query, json!({})).await;
         assert_eq!(found["notes"]["totalCount"], 10);
-        // n1 is 1 modulo 4, n2 is 2: of what is done (odd) only the first.
+        // n1 is 1 modulo 4 and n2 is 2, so only the first has tasks that are done (odd).
         assert_eq!(found["tasks"]["totalCount"], 15);
         let odd_of_bo = |fits: fn(i64) -> bool| (0..60).filter(|n| n % 6 == 1 && fits(*n)).count();
         assert_eq!(found["none"]["totalCount"], odd_of_bo(|n| n % 4 != 1));

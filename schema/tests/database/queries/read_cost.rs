@@ -1,4 +1,4 @@
-//! What an operation reads: no more than it has to, and no more than it may.
+//! An operation reads no more than it needs, and no more than its limits allow.
 
 use crate::fixtures::server::{Server, run};
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ fn numbers(list: &Value) -> Vec<usize> {
 #[test]
 fn offsets_and_counts_read_only_index_entries() {
     run(async {
-        // Every record and its document would be more.
+        // Reading every record with its document would exceed this limit.
         let server = open(Limits { rows_read_max: 2 * ROWS as u64 + 50, ..Limits::default() }).await;
         let query = "query($offset: Int!) { rows(first: 10, offset: $offset, orderBy: { number: DESC }) \
             { totalCount nodes { number } } }";

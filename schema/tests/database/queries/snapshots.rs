@@ -45,7 +45,7 @@ fn the_next_page_starts_after_the_cursor_at_the_newest_version() {
         let second = page(&server, &cursor(&first)).await;
         assert_eq!(second["nodes"], json!([{ "name": "Bob" }, { "name": "Dee" }]));
         assert_eq!((&second["totalCount"], &second["pageInfo"]["hasPreviousPage"]), (&json!(5), &json!(true)));
-        // The record that the cursor came from moves, and its place stays.
+        // The cursor's record moves, but the cursor keeps its position.
         let moves = "mutation { updateCustomer(by: { email: \"dee@example.org\" }, data: { name: \"Al\" }) { customer { name } } }";
         server.data(moves, json!({})).await;
         let third = page(&server, &cursor(&second)).await;
@@ -86,7 +86,7 @@ fn pages_of_one_snapshot_do_not_see_what_is_written_meanwhile() {
     });
 }
 
-/// Clients cache pages by the cursor that they begin behind.
+/// Clients cache pages by their `after` cursor.
 #[test]
 fn a_cursor_stays_the_same_while_its_record_stays_where_it_is() {
     run(async {
@@ -97,7 +97,7 @@ fn a_cursor_stays_the_same_while_its_record_stays_where_it_is() {
         let changed = server.data(change, json!({})).await;
         assert_eq!(cursor(&changed["updateCustomer"]["query"]["customers"]), first);
         assert_eq!(cursor(&page(&server, &Value::Null).await), first);
-        // One that names a snapshot names another now.
+        // A cursor that carries a snapshot now carries a different one.
         let pinned = cursor(&page_of_one_snapshot(&server, &Value::Null).await);
         server.data(&change.replace("Eva", "Eve"), json!({})).await;
         assert_ne!(cursor(&page_of_one_snapshot(&server, &Value::Null).await), pinned);
@@ -122,7 +122,7 @@ fn a_payload_edge_has_the_cursor_of_its_list() {
     });
 }
 
-/// The same place at another version, as a node gives it that has read its page there.
+/// The same position at another version, as issued by a node that read its page at that version.
 fn moved(cursor: &Value, version: u64) -> Value {
     let mut bytes = URL_SAFE_NO_PAD.decode(cursor.as_str().unwrap()).unwrap();
     bytes[9..17].copy_from_slice(&version.to_be_bytes());
@@ -142,7 +142,7 @@ fn the_next_page_waits_until_this_node_has_the_version_of_the_one_before() {
             let late = body(&server.send(hurried).await);
             let extensions = &late["errors"][0]["extensions"];
             assert_eq!((&extensions["code"], &extensions["retryable"]), (&json!("DEADLINE_EXCEEDED"), &json!(true)));
-            // A strong read sees all versions that there are.
+            // A strong read sees all existing versions.
             assert_eq!(server.data(PAGE, after.clone()).await["customers"]["totalCount"], 5);
             let change = r#"mutation { updateCustomer(by: { email: "eve@example.org" }, data: { name: "Eve" }) { commit { version } } }"#;
             let (second, _) = tokio::join!(server.data(&next, after), server.data(change, json!({})));

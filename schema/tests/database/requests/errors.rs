@@ -150,7 +150,7 @@ fn filters_that_cannot_be_meant_are_refused() {
     });
 }
 
-/// What is left out by mistake would change or delete too much.
+/// A condition omitted by mistake would change or delete too much.
 #[test]
 fn mutations_refuse_empty_conditions() {
     run(async {
@@ -402,7 +402,7 @@ fn limits_are_kept_before_anything_is_read() {
 fn cost_is_bounded_by_the_records_that_exist() {
     run(async {
         let limits = |cost_max: u64| Limits { cost_max, ..Limits::default() };
-        // Room for 101 + 100 * 100 + 100 * 100 * 100 records, in a shop of some dozens.
+        // The pages allow 101 + 100 * 100 + 100 * 100 * 100 records, but the shop has a few dozen.
         let deep = "{ customers(first: 100) { nodes { orders(first: 100) { nodes { lines(first: 100) { nodes { quantity } } } } } } }";
         let server = shop::with(limits(100)).await;
         let answer = server.ask(deep, json!({})).await;
@@ -418,7 +418,7 @@ fn cost_is_bounded_by_the_records_that_exist() {
         let error = small.error(deep, json!({})).await;
         assert_eq!(error["extensions"]["code"], "QUERY_TOO_COMPLEX");
         assert!(error["message"].as_str().unwrap().contains("limits.cost_max"), "{error:#}");
-        // A record that is referred to again and again brings its lists each time.
+        // A record that is referenced repeatedly counts its lists each time.
         let again = "{ orders(first: 100) { nodes { customer { orders(first: 100) { nodes { lines(first: 100) { nodes { quantity } } } } } } } }";
         let answer = server.ask(again, json!({})).await;
         let orders = list(
@@ -452,7 +452,7 @@ fn messages_say_what_may_have_been_meant() {
             ("{ node(id: \"a\") { email } }", "select it in ... on Customer { email }"),
             ("{ createCustomer { commit { version } } }", "send it as a mutation"),
             ("mutation { customers { totalCount } }", "send it as a query"),
-            // Words of other APIs.
+            // Terms of other APIs.
             ("{ customers(limit: 1) { totalCount } }", "Did you mean first?"),
             ("{ customers(where: { name: { like: \"a\" } }) { totalCount } }", "Did you mean contains?"),
             // The form of a value.
@@ -462,7 +462,7 @@ fn messages_say_what_may_have_been_meant() {
             ("{ customers(orderBy: name) { totalCount } }", "as in { name: ... }"),
             ("{ customers }", "as in customers { ... }"),
             ("{ customers { totalCount { a } } }", "`totalCount` is of type `Int`"),
-            // Names that stand in the document itself.
+            // Names defined in the document itself.
             ("{ ...Feilds } fragment Fields on Query { __typename }", "Did you mean Fields?"),
             ("{ ... on Qeury { __typename } }", "There is no type `Qeury`. Did you mean Query?"),
             ("query ($n: Integer) { customers(first: $n) { totalCount } }", "There is no type `Integer`."),
@@ -497,7 +497,7 @@ fn operations_and_variables_that_are_misspelt_are_named() {
             assert_eq!(error["extensions"]["code"], "OPERATION_RESOLUTION_FAILURE");
             assert!(error["message"].as_str().unwrap().contains(hint), "{error:#}");
         }
-        // A condition would be left out in silence.
+        // A condition would be silently dropped.
         let answer = body(&server.send(named(Some("List"))).await);
         assert_eq!(answer["data"]["customers"]["totalCount"], 5);
         assert!(answer["extensions"]["warnings"].to_string().contains("Did you mean most?"), "{answer:#}");

@@ -50,7 +50,7 @@ fn documents_that_the_specification_refuses_do_nothing() {
             "{ probes(where: {json: {eq: [{a: [$nope]}]}}) { totalCount } }",
             "mutation { createProbe(data: {no: 10, json: {a: $nope}}) { probe { no } } }",
             "query ($a: Int) { ...F } query B { ...F } fragment F on Query { probes(where: {json: {eq: {a: $a}}}) { totalCount } }",
-            // 5.8.5: a default of null is none where null may not be.
+            // 5.8.5: a null default does not count in a non-null position.
             "query ($v: ID = null) { node(id: $v) { id } }",
             "mutation ($v: Int = null) { createProbe(data: {no: $v}) { probe { no } } }",
         ];
@@ -65,7 +65,7 @@ fn documents_that_the_specification_refuses_do_nothing() {
             "mutation { deleteProbes(where: {no: {gt: 1}} maxAffected) { affectedCount } }",
             "{ probes(first: 1 last) { totalCount } }",
             "{ probes(first: 1) @include(if) { totalCount } }",
-            // 2.5: something is selected.
+            // 2.5: a selection set is not empty.
             "{}",
             "{ probes {} }",
             "mutation { deleteProbes(where: {no: {gt: 1}}) {} }",
@@ -92,14 +92,14 @@ fn documents_that_the_specification_allows_are_answered() {
     run(async {
         let server = open().await;
         let cases = [
-            // Fields of one key with the same arguments are one, in whatever order these stand.
+            // Fields with one key and the same arguments merge, regardless of argument order.
             (
                 "{ probes(first: 1, where: {no: {in: [1, 2]}}) { totalCount } probes(where: {no: {in: [1, 2]}}, first: 1) { totalCount } }",
                 json!({}),
                 "/probes/totalCount",
                 json!(2),
             ),
-            // 4.2: introspection is answered beside anything.
+            // 4.2: introspection can be combined with other fields.
             (
                 "query ($v: Float) { __schema { queryType { name } } probes(where: {real: {eq: $v}}) { totalCount } }",
                 json!({ "v": 0.5 }),
@@ -119,10 +119,10 @@ fn documents_that_the_specification_allows_are_answered() {
                 "/deleteProbes/affectedCount",
                 json!(0),
             ),
-            // 2.1.4: commas mean nothing, wherever they stand.
+            // 2.1.4: commas are insignificant everywhere.
             ("{ ,..., on Query ,{ ,a,: ,__typename, } , },", json!({}), "/a", json!("Query")),
             ("{ probes(where: {text: {eq: \"a,b\"}}) { totalCount } }", json!({}), "/probes/totalCount", json!(0)),
-            // 3.5.5: an ID is a whole number of any length.
+            // 3.5.5: an ID is an integer of any length.
             (
                 "mutation { createProbe(data: {no: 20, ref: 9223372036854775808}) { probe { ref } } }",
                 json!({}),
@@ -146,7 +146,7 @@ fn null_for_a_non_null_argument_is_a_field_error() {
         let answer = server.ask(by, json!({ "v": null })).await;
         assert_eq!(answer["data"], json!({ "__typename": "Query", "probe": null }));
         assert_eq!(answer["errors"][0]["path"], json!(["probe"]));
-        // `nodes` itself is never null: it takes the whole answer with it.
+        // `nodes` is non-null, so the null propagates to the whole response.
         let nodes = "query ($v: [ID!] = [\"x\"]) { nodes(ids: $v) { id } }";
         let answer = server.ask(nodes, json!({ "v": null })).await;
         assert_eq!((&answer["data"], &answer["errors"][0]["path"]), (&Value::Null, &json!(["nodes"])));
@@ -192,7 +192,7 @@ fn error_locations_count_characters_as_editors_do() {
             ("{ probes(where: {text: {eq: \"ü😀\"}}) { nope } }", 1, 40),
             ("# a\u{2028}b\u{85}c\r\n{ nope }", 2, 3),
             ("# one\r# two\r{ nope }", 3, 3),
-            // The word that is wrong, not what holds it.
+            // The location is the offending word, not the enclosing construct.
             ("{ ...Nope }", 1, 6),
             ("query ($a: Int, $a: Int) { probes(first: $a) { totalCount } }", 1, 18),
             ("query ($a: String) { probes(first: $a) { totalCount } }", 1, 36),
@@ -215,7 +215,7 @@ fn a_level_of_consistency_may_be_a_variable() {
     });
 }
 
-/// Tokens that mean something, without the `query` that may be left out.
+/// The significant tokens, without the optional `query` keyword.
 fn tokens(text: &str) -> Vec<String> {
     let all = Lexer::new(text).filter_map(Result::ok);
     let ignored = [TokenKind::Whitespace, TokenKind::Comment, TokenKind::Comma, TokenKind::Eof];
@@ -225,7 +225,7 @@ fn tokens(text: &str) -> Vec<String> {
     (0..all.len()).filter(|at| !implied(*at)).map(|at| all[at].clone()).collect()
 }
 
-/// Writes a document of the grammar, whatever it means.
+/// Generates a grammatical document, regardless of its meaning.
 struct Writer {
     rng: Rng,
     out: Vec<String>,
@@ -296,7 +296,7 @@ impl Writer {
         }
     }
 
-    /// One token is lost, doubled, changed for another or moved.
+    /// Drops, duplicates, replaces or moves one token.
     fn spoil(&mut self) {
         let (at, other) = (self.rng.below(self.out.len()), self.rng.below(self.out.len()));
         match self.rng.below(4) {

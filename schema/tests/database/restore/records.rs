@@ -1,4 +1,4 @@
-//! What a restore brings back, and what refuses it.
+//! What a restore brings back, and when it is rejected.
 
 use super::{id, restore};
 use crate::live::fixture::*;

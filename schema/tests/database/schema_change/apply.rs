@@ -83,7 +83,7 @@ async fn many_people(sdl: &str, count: usize) -> TestNode {
     fixture
 }
 
-/// Drives a future until a condition holds after one of its steps, and gives it up there, as a crash would end it.
+/// Polls a future until a condition holds after one of its steps, then drops it to simulate a crash.
 async fn interrupted(working: impl Future, mut now: impl FnMut() -> bool) {
     let mut working = std::pin::pin!(working);
     std::future::poll_fn(|context| {
@@ -359,7 +359,7 @@ fn renames_keep_values_and_links() {
         let titles: Vec<_> =
             rows.iter().map(|(_, cell)| Document::trusted(&cell.value).field(field).to_value()).collect();
         assert_eq!(format!("{titles:?}"), r#"[String("Ann"), String("Bob"), String("Cid")]"#);
-        // The directive may stay: what is renamed already is not renamed again.
+        // The directive may stay: a completed rename is not repeated.
         let again = applied(&mut fixture, &format!("{wanted_sdl}\n# later"), ApplyOptions::default()).await.unwrap();
         assert_eq!(again.changes.len(), 1);
         assert_eq!(fixture.collection("Human").id, people);
@@ -490,7 +490,7 @@ fn cleanup_does_not_rescan_deleted_rows() {
         let entries = key::index(DATABASE, fixture.collection("Person").indexes[0].id);
         let all = fixture.rows(Space::Index, KeyRange::prefix(&entries)).await;
         assert_eq!(all.len(), 3_000);
-        // Given up after one more step each time, until it has come half way.
+        // Interrupt it one step later each time, until it is half done.
         for steps in 1.. {
             let report = ProgressReport::default();
             let mut count = 0;
@@ -536,7 +536,7 @@ fn an_interrupted_change_is_finished_when_the_database_opens() {
         let (mut fixture, _) = fixture().await;
         let wanted_sdl = changed("  age: Int\n", "  age: Int @index\n  shoe: Int! @default(value: 42)\n");
         let report = ProgressReport::default();
-        // The future is dropped at each of its suspensions in turn, as a crash would end it.
+        // The future is dropped at each of its await points in turn, to simulate a crash.
         for steps in 1.. {
             let mut applying =
                 std::pin::pin!(apply(&fixture.node, DATABASE, &report, &wanted_sdl, ApplyOptions::default()));
@@ -559,7 +559,7 @@ fn an_interrupted_change_is_finished_when_the_database_opens() {
         applied(&mut fixture, &wanted_sdl, ApplyOptions::default()).await.unwrap();
         assert_eq!(fixture.catalog.version, 2);
         assert_eq!(column(&fixture, "shoe").await, ["42", "42", "42"]);
-        // What commits after the drop is not lost either: the same schema again says so.
+        // A commit that lands after the drop is not lost either, as applying the same schema again shows.
         let mut transaction = fixture.node.begin(Consistency::Strong, deadline()).await.unwrap();
         transaction.put(Space::KeyValue, Box::new([1]), vec![1]);
         transaction.commit(CommitOptions::default(), deadline()).await.unwrap();

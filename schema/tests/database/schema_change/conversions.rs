@@ -1,4 +1,4 @@
-//! Fields that change their type: every pair of types, with what becomes of values at which conversions go wrong.
+//! Field type changes: every pair of types, with the results for edge-case values.
 
 use crate::fixtures::node::{TestNode, run};
 use insta::assert_snapshot;

@@ -1,4 +1,4 @@
-//! A database whose schema changes while it is read and written: answers follow the catalog, nothing is lost.
+//! A database whose schema changes while it is read and written: responses follow the catalog, nothing is lost.
 
 use crate::fixtures::node::{DATABASE, TestNode, run};
 use serde_json::{Value as Json, json};
@@ -81,7 +81,7 @@ fn a_change_that_needs_an_empty_collection_never_meets_a_record() {
     // The index makes it a change of several commits.
     for target in [FEWER.to_owned(), FEWER.replace(" }", " rank: Int @index }")] {
         run(async {
-            // The write begins ever later, until the change is over before it.
+            // Start the write later each time, until the change finishes before it.
             for head_start in (0..).map(|power| (1_u64 << power) - 1) {
                 let (_node, database) = open().await;
                 apply(&database, NOTES).await;

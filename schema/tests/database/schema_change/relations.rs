@@ -101,7 +101,7 @@ impl Shape {
             && (!self.needs.1 || all(|pair| pair.1))
     }
 
-    /// The same, without fields that are new and no other side of one that was there: those are empty.
+    /// The same shape, without new fields that are not the inverse of an existing one: those start empty.
     fn after(&self, before: &Shape) -> Shape {
         if self.user.contains("inverse") {
             return *self;
@@ -113,7 +113,7 @@ impl Shape {
     }
 }
 
-/// Users and desks that belong together, by number.
+/// Related pairs of users and desks, by number.
 type Pairs = BTreeSet<(u8, u8)>;
 
 async fn ask(database: &Database, query: &str) -> Json {
@@ -199,7 +199,7 @@ async fn fill(database: &Database, shape: &Shape, pairs: &Pairs) {
         };
         mutation += &create(what, number, connect);
     }
-    // What only users say.
+    // Pairs that are connected only from the users' side.
     let is_said = !desk_first && !shape.desk.contains("relation");
     for number in (0..3).filter(|_| is_said && !shape.user.is_empty()) {
         let desks = pairs.iter().filter(|pair| pair.0 == number).map(|pair| pair.1).collect::<Vec<_>>();
@@ -317,7 +317,7 @@ fn two_relations_that_become_one_have_the_links_of_both() {
             (users_side(&database, together).await, desks_side(&database, together).await),
             (both.clone(), both.clone())
         );
-        // Apart again, each has its own: what one loses, the other keeps.
+        // Once split again, each relation has its own links: removing one does not affect the other.
         database.apply_schema(&apart.sdl(true), force()).await.unwrap();
         ask(&database, "mutation { updateUser(by: { name: \"0\" }, data: { desk: { set: [] } }) { user { id } } }")
             .await;
@@ -336,7 +336,7 @@ fn accept(names: &[&str]) -> ApplyOptions {
     ApplyOptions { accept: names.iter().map(|name| (*name).to_owned()).collect(), ..ApplyOptions::default() }
 }
 
-/// What a change that was not accepted breaks, a line each.
+/// The breaking changes of a change that was not accepted, one per line.
 async fn broken(database: &Database, sdl: &str) -> Vec<String> {
     let applied = database.apply_schema(sdl, ApplyOptions::default()).await;
     let Err(Error::Breaking(changes)) = applied else { panic!("{applied:?}") };
@@ -372,7 +372,7 @@ fn references_stay_in_their_field_when_a_list_shows_another_one() {
         let apart = json!({ "docs": { "nodes": [{ "owner": { "name": "A" }, "reader": null }] },
             "users": { "nodes": [{ "docs": { "nodes": [] } }] } });
         assert_eq!(ask(&database, selection).await, apart);
-        // To a field that is there, and back.
+        // To an existing field, and back.
         let back =
             sdl("docs: [Doc!]! @relation(inverse: \"owner\")", "owner: User @relation(inverse: \"docs\") reader: User");
         let together = json!({ "docs": { "nodes": [{ "owner": { "name": "A" }, "reader": null }] },

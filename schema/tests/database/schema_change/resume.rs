@@ -1,4 +1,4 @@
-//! Interrupted schema changes resume by themselves, without blocking requests.
+//! Interrupted schema changes resume automatically, without blocking requests.
 
 use super::cluster::{Cluster, DATABASE, answer, node, soon, until};
 use serde_json::{Value as Json, json};
@@ -24,7 +24,7 @@ async fn fill(database: &Database) {
     }
 }
 
-/// Every index there, and whether it may be read.
+/// Whether each index is ready.
 async fn indexes(database: &Database) -> Vec<bool> {
     database.indexes().await.map(|indexes| indexes.iter().map(|index| index.ready).collect()).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! What creates and updates do and refuse, case by case, with the words that clients read.
+//! Accepted and rejected creates and updates, case by case, with their error messages.
 
 use crate::fixtures::node::{DATABASE, TestNode, run};
 use crate::fixtures::writes::{Names, SHOP, create, create_many, customer, delete, describe, global, show, update};
@@ -370,7 +370,7 @@ fn sequences_rise_across_restarts_and_explicit_values() {
             numbers.push(show(&fixture, "Order", id).await["number"].as_str().unwrap().to_owned());
         }
         assert_eq!(numbers, ["100", "50", "101", "150", "151", "1000", "1001"]);
-        // A restart loses what was reserved and not given out.
+        // A restart loses the numbers that were reserved but not issued.
         fixture.sequences = Sequences::new(fixture.node.clone(), DATABASE);
         let ids = create_many(&fixture, "Order", vec![order(json!(null)); 250]).await.unwrap();
         let first = show(&fixture, "Order", ids[0]).await["number"].clone();

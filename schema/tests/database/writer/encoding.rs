@@ -1,4 +1,4 @@
-//! The bytes of index entries, links and sequences, on record: what `docs/internals/format.md` draws.
+//! Pins the bytes of index entries, links and sequences, as documented in `docs/internals/format.md`.
 
 use crate::fixtures::node::{DATABASE, TestNode, input, run};
 use insta::assert_snapshot;

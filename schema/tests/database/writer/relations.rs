@@ -1,4 +1,4 @@
-//! Writes over every kind of relation: their effects one by one, and their serializability side by side.
+//! Writes over every kind of relation: their effects in isolation, and their serializability under concurrency.
 
 use crate::fixtures::node::{TestNode, deadline, input, run};
 use crate::fixtures::rng::Rng;

@@ -33,7 +33,7 @@ impl Round {
         self.world.policy = Some(policy);
     }
 
-    /// Checks that introspection shows nothing that is closed. The generated operations check that it has all the rest.
+    /// Checks that introspection shows nothing inaccessible. The generated operations check that it has all the rest.
     pub(super) async fn check_api(&self) {
         let query = "{ __schema { types { name fields { name } inputFields { name } } } }".to_owned();
         let answer = self.servers[0].ask(&RequestText { query, variables: Json::Null }).await;

@@ -11,7 +11,7 @@ use crate::schema::SCHEMA;
 use crate::seeds;
 use crate::server::run;
 
-/// Rounds of an ordinary run. Each has about 500 operations.
+/// Rounds of a default run. Each has about 500 operations.
 const ROUNDS: u64 = 1;
 const RULE_SETS: usize = 4;
 /// For each set of rules.

@@ -1,4 +1,4 @@
-//! Two databases that differ only in what a caller may not read answer it with equal bytes.
+//! Two databases that differ only in what a caller may not read return byte-identical responses to it.
 //!
 //! The model predicts no response body here, so this also covers what it omits: messages, extensions and cursors.
 
@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use vivarium_schema::{Code, Response, Session};
 
-/// Rounds of an ordinary run. Each has one caller and about 250 operations.
+/// Rounds of a default run. Each has one caller and about 250 operations.
 const ROUNDS: u64 = 2;
 const TURNS: usize = 5;
 /// For each turn: writes drawn for the twin. Only those that the caller cannot notice are made.
@@ -195,7 +195,7 @@ fn differ_in_cause(responses: &[Response; 2]) -> bool {
     responses.iter().all(|response| !response.errors.is_empty()) && one != other
 }
 
-/// Everything that determines the caller's answers, in a form that can be compared.
+/// Everything that determines the caller's responses, in a form that can be compared.
 fn view_of(world: &World) -> impl PartialEq + use<> {
     let mut visible = world.visible().into_owned();
     visible.links.retain(|_, pairs| !pairs.is_empty());

@@ -57,7 +57,7 @@ impl Generator<'_> {
         if object.fields.is_empty() {
             return free("id").then(|| ("id".to_owned(), Predicate::Id(self.id_operators(object, rng))));
         }
-        // Fields of which there are many should not crowd out the relations.
+        // Numerous scalar fields should not crowd out the relations.
         let relations: Vec<&Field> = object.fields.iter().filter(|field| field.is_relation()).collect();
         let declared = if depth > 0 && !relations.is_empty() && rng.percent(35) {
             *rng.pick(&relations)

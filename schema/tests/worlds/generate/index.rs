@@ -9,7 +9,7 @@ use vivarium_oracle::order::{Direction, OrderKey};
 impl Generator<'_> {
     /// A filter and an order along one of the indexes of a collection.
     pub fn along_an_index(self, object: &Object, rng: &mut Rng) -> (Option<Where>, Vec<OrderKey>) {
-        // Every reference to one has an index, too.
+        // Every to-one reference has an index too.
         let mut indexes = object.indexes.clone();
         let references = object.fields.iter().filter(|field| matches!(field.kind, Kind::Reference { .. }));
         indexes.extend(references.map(|field| vec![field.name.clone()]));
@@ -112,7 +112,7 @@ impl Generator<'_> {
         order
     }
 
-    /// A condition on what a path leads to: a few values, or bounds.
+    /// A condition on the value at a path: a few values, or bounds.
     fn on_path(self, object: &Object, path: &[&str], equal: bool, rng: &mut Rng) -> Predicate {
         let declared = object.field(path[0]);
         let field = declared.name.clone();

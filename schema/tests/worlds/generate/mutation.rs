@@ -53,7 +53,7 @@ impl Write {
         for _ in 0..count {
             let mut change = change(generator, object, None, 0, rng)?;
             change.values.retain(|(name, _)| name != "author");
-            // Most are of one item, which then has more than are counted at once.
+            // Most belong to one item, which then has more than one count batch holds.
             if rng.percent(95) {
                 let item = generator.world.all("Item").next().map(|(id, _)| Value::Reference(id.clone()));
                 change.values.retain(|(name, _)| name != "item");
@@ -74,7 +74,7 @@ impl Write {
         Some(Write::of(generator, object, Action::Update(id, change, edits), rng))
     }
 
-    /// Updates after which records have each other's unique key; now and then the last one is left out.
+    /// Updates that exchange unique keys between records; the last one is sometimes omitted.
     pub fn exchange(generator: Generator<'_>, object: &Object, rng: &mut Rng) -> Option<Vec<Write>> {
         let computed = |key: &&Vec<String>| !key.iter().any(|name| object.field(name).computed);
         let keys: Vec<&Vec<String>> = object.keys.iter().filter(computed).collect();
@@ -121,7 +121,7 @@ impl Write {
         Some(Write::of(generator, object, action, rng))
     }
 
-    /// By an id or by a unique key of one field; half of the records are there.
+    /// By an id or by a unique key of one field; half of the records exist.
     pub fn upsert(generator: Generator<'_>, object: &Object, rng: &mut Rng) -> Option<Write> {
         let known = generator.id(object, rng)?;
         let mut create = change(generator, object, None, 1, rng)?;
@@ -170,12 +170,12 @@ impl Write {
     }
 }
 
-/// How many records a write of several may change: often too few.
+/// The `maxAffected` of a bulk write: often too low.
 fn max_affected(rng: &mut Rng) -> usize {
     if rng.percent(20) { 1_000 } else { rng.below(6) }
 }
 
-/// What an update does to numbers and lists that `change` leaves alone.
+/// Increments and list changes for the fields that `change` does not set.
 fn edits(generator: Generator<'_>, object: &Object, change: &WriteInput, rng: &mut Rng) -> UpdateOperators {
     let mut edits = UpdateOperators::default();
     for declared in &object.fields {
@@ -260,7 +260,7 @@ fn on_conflict(
     OnConflict { key, update, fields, filter }
 }
 
-/// A record that is created through a relation, under an id that the client has made.
+/// A record that is created through a relation, with a client-generated id.
 fn nested(
     generator: Generator<'_>,
     object: &Object,
@@ -445,7 +445,7 @@ fn one(generator: Generator<'_>, object: &Object, declared: &Field, rng: &mut Rn
     }
     let number = |number: usize| Value::scalar(scalar::int(i64::try_from(number).unwrap()));
     Value::scalar(match (object.name.as_str(), declared.name.as_str()) {
-        // Unique ones: mostly new.
+        // Unique fields mostly get new values.
         (_, "serial") => return number(rng.below(5_000)),
         ("Note", "number") => return number(rng.below(12)),
         ("Shelf", "code") | ("Label", "name") => {

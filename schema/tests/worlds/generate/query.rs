@@ -16,7 +16,7 @@ pub struct QueryGenerator<'a> {
     pub(super) rng: Rng,
     /// The source of unique aliases and list numbers.
     pub(super) counter: usize,
-    /// Fields with arguments that stand without an alias already.
+    /// Fields with arguments that already appear without an alias.
     bare: BTreeSet<(String, String)>,
     /// Selections that may still be drawn: some shapes would never end.
     left: usize,
@@ -281,7 +281,7 @@ impl<'a> QueryGenerator<'a> {
                     let path = self.rng.some(&["a".to_owned(), "0".to_owned(), "b".to_owned()], 2);
                     self.with_arguments(&object.name, name, Arguments::Path(path), Vec::new())
                 }
-                // Another selection of it may stand without an alias, and with a path.
+                // Another selection of it may appear without an alias, and with a path.
                 Kind::Scalar if declared.of == "JSON" => self.aliased(name),
                 Kind::Scalar | Kind::Enum if self.rng.percent(20) => self.aliased(name),
                 Kind::Scalar | Kind::Enum => leaf(name),

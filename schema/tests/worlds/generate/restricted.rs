@@ -28,7 +28,7 @@ impl<'a> Restricted<'a> {
         Restricted { world, visible, policy: world.policy.as_ref().expect("the caller is not an admin"), rng }
     }
 
-    /// A query whose cursors are of visible records. A few name what the API lacks.
+    /// A query whose cursors belong to visible records. A few use names that the API lacks.
     pub fn query(mut self) -> Operation {
         loop {
             let world = self.source(50);

@@ -90,7 +90,7 @@ fn with_forms(&(comparable, answered, other): &(&str, &str, &str)) -> Scalar {
     Scalar { comparable: Comparable::Text(comparable.to_owned()), json: json!(answered), forms }
 }
 
-/// The number, how it is answered, another way to write it.
+/// The number, its output form, and another input form.
 const FLOATS: [(f64, &str, &str); 10] = [
     (f64::MIN, "-1.7976931348623157e308", "-1.7976931348623157e308"),
     (-1.5, "-1.5", "-15e-1"),
@@ -130,7 +130,7 @@ const DATE_TIMES: [(&str, &str, &str); 7] = [
     ("9999-12-31T23:59:59.999999", "9999-12-31T23:59:59.999999Z", "9999-12-31T23:59:59.999999Z"),
 ];
 
-/// Microseconds, how they are answered, how they are written.
+/// Microseconds, the output form, and the input forms.
 const DURATIONS: [(i64, &str, &[&str]); 7] = [
     (-500_000, "-PT0.5S", &["-PT0.5S", "-PT0.500S"]),
     (0, "PT0S", &["PT0S", "P0D", "-PT0S"]),
@@ -159,7 +159,7 @@ const BYTES: [(&[u8], &str); 7] = [
     (&[255], "/w=="),
 ];
 
-/// A JSON document. Whole numbers and short strings: how numbers compare across their kinds is tested elsewhere.
+/// A JSON document. Integers and short strings: how numbers compare across their kinds is tested elsewhere.
 fn document(rng: &mut Rng, depth: usize) -> Scalar {
     scalar::json(&random_json(rng, depth))
 }

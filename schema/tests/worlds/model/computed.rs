@@ -80,7 +80,7 @@ fn total(record: &Document) -> Value {
     Value::scalar(scalar::big_int(total))
 }
 
-/// `cost * 2 + count(tags)`: of two digits after the point, as `cost` is.
+/// `cost * 2 + count(tags)`: with scale 2, like `cost`.
 fn costs(record: &Document) -> Value {
     let Value::Scalar(cost) = field(record, "cost") else { panic!("cost is required") };
     let kept = cost.json.as_str().unwrap();
@@ -114,7 +114,7 @@ fn level(record: &Document) -> Value {
     Value::scalar(scalar::int(floor.filter(|floor| *floor < 1000).map_or(0, |floor| floor + 1)))
 }
 
-/// `max(prices)`: as it stands in the list, the first of those that are equal.
+/// `max(prices)`: the first of equal maxima, in its stored form.
 fn best(record: &Document) -> Value {
     let mut best: Option<&Value> = None;
     for price in items(field(record, "prices")) {

@@ -158,7 +158,7 @@ impl World {
         Ok(created)
     }
 
-    /// References inside embedded values lead to records.
+    /// Checks that the targets of references inside embedded values exist.
     pub(super) fn check_embedded_references(&self, change: &WriteInput) -> Result<(), ErrorCode> {
         let is_own = |value: &Value| matches!(value, Value::Reference(_));
         let inside = change.values.iter().map(|(_, value)| value).filter(|value| !is_own(value));
@@ -337,7 +337,7 @@ impl World {
     }
 }
 
-/// The two ends of a link, the first of the relation first.
+/// The two ends of a link, in the relation's order.
 fn pair(forward: bool, here: &str, there: &str) -> (Id, Id) {
     if forward { (here.to_owned(), there.to_owned()) } else { (there.to_owned(), here.to_owned()) }
 }

@@ -107,7 +107,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// A record as an object of the answer.
+    /// A record as an object of the response.
     pub fn record(self, object: &'a Object, id: &Id, sets: &[&[Selection]]) -> Json {
         let values = self.world.get(&object.name, id).expect("a record is there");
         self.object(&object.name, sets, |merged| match merged.name() {
@@ -172,7 +172,7 @@ impl<'a> Evaluator<'a> {
                 let edge = |id: &Id| {
                     self.object(&format!("{}Edge", object.name), &merged.below(), |merged| match merged.name() {
                         "cursor" => cursor(id),
-                        // Of searches only.
+                        // Only searches have a score.
                         "score" => Json::Null,
                         "node" => self.record(self.world.collection_of(object, id), id, &merged.below()),
                         name => panic!("an edge has no {name}"),
@@ -220,7 +220,7 @@ impl<'a> Evaluator<'a> {
         })
     }
 
-    /// The part of a list that the arguments ask for.
+    /// The part of a list that the arguments select.
     pub fn page(self, object: &'a Object, list: &List, mut all: Vec<RecordRef<'a>>) -> Page<'a> {
         all.retain(|record| list.filter.as_ref().is_none_or(|filter| filter.matches(*record)));
         let keyed = sort(all.iter().copied(), &list.order);
@@ -255,7 +255,7 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// An object of the answer: selections are collected as the specification says, then each is answered.
+    /// A response object: collects the selections as the specification says, then resolves each.
     fn object(self, of: &str, sets: &[&[Selection]], answer: impl Fn(&FieldSet<'_>) -> Json) -> Json {
         let mut collected: Vec<FieldSet<'_>> = Vec::new();
         let is_record = SCHEMA.collections().any(|object| object.name == of);

@@ -51,7 +51,7 @@ impl World {
         self.records.get(collection)?.get(id)
     }
 
-    /// The record at the other end of a relation to one.
+    /// The target of a to-one relation.
     pub fn related(&self, object: &Object, id: &str, name: &str) -> Option<Id> {
         let relation = object.field(name);
         match &relation.kind {
@@ -64,7 +64,7 @@ impl World {
         }
     }
 
-    /// The records at the other end of a relation to many, in no order that counts.
+    /// The targets of a to-many relation, in no particular order.
     pub fn relatives(&self, object: &Object, id: &str, name: &str) -> Vec<Id> {
         let relation = object.field(name);
         match &relation.kind {
@@ -79,7 +79,7 @@ impl World {
         self.all(collection).filter(|(_, record)| refers(record)).map(|(id, _)| id.clone()).collect()
     }
 
-    /// The one record that refers somewhere with a field; of several, the one that did so last.
+    /// The record whose field refers to an id; of several, the one that was set last.
     pub fn referrer(&self, collection: &str, name: &str, id: &str) -> Option<Id> {
         let key = [name.to_owned()];
         self.referring(collection, name, id).into_iter().max_by_key(|holder| self.claimed(collection, holder, &key))
@@ -169,7 +169,7 @@ impl World {
         Ok(())
     }
 
-    /// Sets a reference or empties it.
+    /// Sets or clears a reference.
     pub fn set_reference(
         &mut self,
         object: &Object,
@@ -186,7 +186,7 @@ impl World {
         self.write(object, holder, record, &permit, &[])
     }
 
-    /// Deletes records and does to others what `onDelete` says.
+    /// Deletes records and applies `onDelete` to others.
     pub fn delete(&mut self, object: &Object, ids: &[Id]) -> Result<(), ErrorCode> {
         if ids.iter().any(|id| self.get(&object.name, id).is_none()) {
             return Err("NOT_FOUND");

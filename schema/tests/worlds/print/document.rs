@@ -37,7 +37,7 @@ pub struct Printer<'a> {
     fragments: BTreeMap<String, String>,
     /// Arguments that are written already.
     arguments: BTreeMap<String, String>,
-    /// How many of a hundred values are variables.
+    /// The percentage of values that become variables.
     variables_percent: usize,
     /// Empty values are never variables: a mutation's filter accepts them only as literals.
     inlines_empty_values: bool,
@@ -138,7 +138,7 @@ impl<'a> Printer<'a> {
         format!(" @{name}(if: {value})")
     }
 
-    /// The arguments of a field. Copies of one selection have the same: their texts are, too.
+    /// The arguments of a field, cached so that copies of one selection print identically.
     fn cached_arguments(&mut self, field: &Field) -> String {
         let key = match &field.arguments {
             Arguments::None => return String::new(),
@@ -264,7 +264,7 @@ impl<'a> Printer<'a> {
                     return self.variable(of, inner);
                 }
                 match inner.as_ref() {
-                    // One element stands for a list of it.
+                    // A single element is coerced to a list.
                     Literal::List(items) if of.starts_with('[') && items.len() == 1 && self.rng.percent(20) => {
                         match &items[0] {
                             Literal::Typed(_, inner) => self.value(inner),

@@ -91,7 +91,7 @@ pub fn print_mutation(writes: &[Write], style: u64) -> RequestText {
     printer.finish("mutation", &body)
 }
 
-/// The arguments of a write of several.
+/// The arguments of a bulk write.
 fn bulk_arguments(name: &str, filter: &Where, max_affected: usize) -> Vec<(&'static str, Literal)> {
     let filter = Literal::typed(format!("{name}Where!"), where_literal(SCHEMA.object(name), filter));
     vec![("where", filter), ("maxAffected", Literal::typed("Int!", Literal::number(max_affected)))]
@@ -178,7 +178,7 @@ fn data(object: &Object, id: Option<&Id>, change: &WriteInput) -> Literal {
 fn literal(value: &Value) -> Literal {
     match value {
         Value::Null => Literal::Null,
-        // Which form is taken changes nothing; the value itself decides, so that a run can be repeated.
+        // The choice of form has no effect. It depends only on the value, so that a run is reproducible.
         Value::Scalar(scalar) => scalar.forms[scalar.json.to_string().len() % scalar.forms.len()].clone(),
         Value::List(items) => Literal::List(items.iter().map(literal).collect()),
         Value::Object(values) => {

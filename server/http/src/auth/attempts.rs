@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 /// Distinct attempts of one event that are logged between flushes. The bound is per event, so that a flood of refusals
 /// cannot hide a sign-in.
 const DISTINCT_MAX: usize = 200;
-/// Texts that a client can influence are cut to this length.
+/// Client-controlled strings are truncated to this length.
 const TEXT_BYTES_MAX: usize = 200;
 
 /// One attempt. It must hold no secret.
@@ -58,7 +58,7 @@ impl AttemptLog {
         }
     }
 
-    /// Logs the counts and starts anew.
+    /// Logs the counts and resets them.
     pub fn flush(&self) {
         let events = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         for (event, Counts { repeats, omitted }) in events {

@@ -22,11 +22,11 @@ pub enum Privilege {
 /// The caller of one request.
 #[derive(Clone)]
 pub struct Caller {
-    /// What the request claims. The database checks it again in each transaction.
+    /// The identity that the request claims. The database checks it again in each transaction.
     pub session: Session,
     /// The result of authentication, regardless of `Vivarium-As`.
     pub principal: Arc<Principal>,
-    /// Whether its roles hold for the whole cluster.
+    /// Whether its roles apply to the whole cluster.
     pub cluster_wide: bool,
     /// The name of the selected database.
     pub database_name: Arc<str>,
@@ -71,7 +71,7 @@ impl Privilege {
         matches!(self, Privilege::Admin | Privilege::ClusterAdmin)
     }
 
-    /// What grants it, for messages.
+    /// The credential that grants it, for messages.
     pub fn credential(self) -> &'static str {
         match self {
             Privilege::Any => "a valid token",

@@ -16,9 +16,9 @@ use ureq::http::Uri;
 use vivarium_schema::Abort;
 use vivarium_schema::auth::{Mail, MailKind};
 
-/// Deliveries under way for one hook; more are dropped.
+/// Pending deliveries per hook; more are dropped.
 const PENDING_MAX: usize = 64;
-/// The time for one call of a hook.
+/// The timeout of one hook call.
 const CALL_MAX: Duration = Duration::from_secs(10);
 /// The pause before each attempt.
 const BACKOFF: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(10)];
@@ -53,7 +53,7 @@ impl Mailer {
     /// Awaits `mail` in the background and delivers it, if there is one. Failures are logged.
     ///
     /// # Errors
-    /// Why no delivery was started.
+    /// The reason why delivery was not started.
     pub fn send(
         &self,
         database: &str,

@@ -45,7 +45,7 @@ impl PasswordPool {
         self.run(move || hash(&password)).await
     }
 
-    /// Whether a password matches. Without a stored hash it does not, which takes just as long.
+    /// Whether a password matches. Without a stored hash it returns false, in the same amount of time.
     ///
     /// # Errors
     /// `UNAVAILABLE` when the queue is full.

@@ -1,4 +1,4 @@
-//! The outside services of each database: its issuer of JWTs and its mail hook.
+//! The external services of each database: its JWT issuer and its mail hook.
 
 use super::jwt::{IssuerSettings, Verifier};
 use super::mail::{MailHook, Mailer};

@@ -13,7 +13,7 @@ const SHARDS: usize = 16;
 /// With all shards, 57,344 keys in under 2 MiB.
 const SHARD_KEYS_MAX: usize = 3_584;
 
-/// A number of events per period, all of which may come at once.
+/// A number of events per period, all of which may come in one burst.
 #[derive(Clone, Copy, Debug)]
 pub struct Rate {
     events: u32,

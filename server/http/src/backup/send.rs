@@ -58,7 +58,7 @@ pub enum BackupRefusal {
         "A backup needs all shards, and no replica of {0} is reachable. Start one: `vivarium cluster shards` lists the nodes."
     )]
     ShardsUnavailable(ShardSet),
-    /// A continuous backup asks the wrong server, or with a key of another scope.
+    /// A continuous backup connected to the wrong server, or with a key of another scope.
     #[error(
         "The backup was started for another cluster or database. Use the same server, --database and kind of key, or a new folder."
     )]
@@ -126,7 +126,7 @@ pub async fn send(
     }))
 }
 
-/// Lowers the priority of this thread: requests come first where the cores are busy.
+/// Lowers this thread's priority, so that requests take precedence when the CPU is busy.
 fn lower_priority() {
     // Linux only: on other systems this would affect the whole process.
     #[cfg(target_os = "linux")]

@@ -39,7 +39,7 @@ enum Chunks {
 /// A snapshot that contains every commit acknowledged so far by any node.
 ///
 /// # Errors
-/// `Unavailable` and `DeadlineExceeded` while no leader can be asked; `Reopened`, `Stopped`.
+/// `Unavailable` and `DeadlineExceeded` while no leader is reachable; `Reopened`, `Stopped`.
 pub fn snapshot(node: &Node) -> BoxFuture<'_, vivarium_consensus::Result<Arc<Snapshot>>> {
     Box::pin(async move {
         // Beginning a strong transaction waits until the local store has caught up.
@@ -49,7 +49,7 @@ pub fn snapshot(node: &Node) -> BoxFuture<'_, vivarium_consensus::Result<Arc<Sna
 }
 
 impl BackupSource {
-    /// The database `only`, or else all, as of a snapshot that was just taken. Sessions are left out.
+    /// Opens the database `only`, or else all, as of a fresh snapshot. Sessions are excluded.
     ///
     /// # Errors
     /// `ShardsUnavailable`, `Reopened`, `Stopped`.

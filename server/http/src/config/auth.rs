@@ -63,13 +63,13 @@ pub struct RateLimitSettings {
     pub public_subscriptions_max: u32,
     /// The cost of an operation without a credential.
     pub public_cost_max: u64,
-    /// Its duration, in milliseconds.
+    /// The timeout of such an operation, in milliseconds.
     pub public_timeout_ms: u64,
     /// The share of each admission lane that such operations may hold.
     pub public_share_percent: u8,
-    /// Password hashes computed at once. Absent: half of the cores.
+    /// Concurrent password hashes. Default: half of the cores.
     pub hashes_max: Option<u16>,
-    /// Password hashes that may wait; more get 503. Here 0 means that none may.
+    /// Queued password hashes; more get 503. Here 0 means no queue.
     pub hashes_waiting_max: u16,
     /// IPv6 addresses that share this many leading bits count as one address.
     pub ipv6_prefix_bits: u8,

@@ -69,7 +69,7 @@ pub struct TokenFlags {
 
 impl TokenFlags {
     /// # Errors
-    /// When the file is unreadable, or the text is no token.
+    /// When the file is unreadable, or the text is not a token.
     pub fn read(&self) -> Result<Option<Token>, SettingsError> {
         let text = match (&self.token, &self.token_file) {
             (Some(token), _) => token.clone(),
@@ -86,11 +86,11 @@ impl TokenFlags {
     }
 }
 
-/// The token with which `serve` makes a new folder a node of the cluster at the seed addresses.
+/// The token with which `serve` joins a new folder to the cluster at the seed addresses.
 pub(super) fn join_token(cluster: Option<&ClusterOptions>, flags: &TokenFlags) -> Result<Option<Token>, SettingsError> {
     let usage = |message: &str| Err(SettingsError::invalid(message));
     let Some(cluster) = cluster.filter(|cluster| !cluster.others.is_empty()) else {
-        // VIVARIUM_TOKEN alone is no mistake: it may be set for `cluster join`.
+        // VIVARIUM_TOKEN alone is not an error: it may be set for `cluster join`.
         return match flags.token_file {
             Some(_) => usage("--token-file is for joining or founding a cluster: list its nodes with --join."),
             None => Ok(None),
@@ -164,7 +164,7 @@ pub(super) fn with_seeds(
     }
 }
 
-/// Adds the zone. The empty name is that of nodes without one.
+/// Adds the zone. Nodes without a zone have the empty name.
 pub(super) fn with_zone(
     cluster: Option<ClusterOptions>,
     zone: Option<String>,
@@ -180,7 +180,7 @@ pub(super) fn with_zone(
 }
 
 /// # Errors
-/// When the name is too long, or two names that look alike could differ.
+/// When the name is too long, or has characters that could make different names look alike.
 pub fn check_zone(zone: &str) -> Result<(), SettingsError> {
     if zone.len() <= ZONE_BYTES_MAX && zone.chars().all(|letter| letter.is_ascii_graphic()) {
         return Ok(());

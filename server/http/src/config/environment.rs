@@ -10,11 +10,11 @@ use toml::{Table, Value};
 /// The tables of the file that hold such settings.
 const SECTIONS: [&str; 6] = ["auth", "http", "limits", "rate_limits", "sql", "storage"];
 
-/// Sets in `file` what the variables set. Returns the names that begin like a setting's and are none: other programs
-/// share the environment, so they are no error.
+/// Applies the variables to `file`. Returns the names that have a setting's prefix but match no setting: other programs
+/// share the environment, so these are not errors.
 ///
 /// # Errors
-/// When a value does not fit its setting.
+/// When a value is invalid for its setting.
 pub(super) fn overlay(
     file: &mut Table,
     variables: impl Iterator<Item = (OsString, OsString)>,
@@ -46,8 +46,8 @@ fn setting(name: &str) -> Option<(&'static str, String)> {
     SECTIONS.iter().find_map(|section| Some((*section, rest.strip_prefix(section)?.strip_prefix('_')?.to_owned())))
 }
 
-/// The first reading of `text` that the setting takes: a TOML value, a bare string, a list with commas, or 0 or 1 as a
-/// boolean. The error is that of the first.
+/// The first interpretation of `text` that the setting accepts: a TOML value, a bare string, a comma-separated list, or
+/// 0 or 1 as a boolean. If none does, returns the first error.
 fn parse(section: &str, key: &str, text: &str) -> Result<Value, toml::de::Error> {
     let check = |value: Value| {
         let setting = Table::from_iter([(key.to_owned(), value.clone())]);

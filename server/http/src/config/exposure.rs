@@ -98,7 +98,7 @@ impl Settings {
     /// Checks the conditions of an exposed server that are known before its folder opens.
     ///
     /// # Errors
-    /// A list of all that is missing.
+    /// Lists every missing safeguard.
     pub fn check_exposure(&self) -> Result<(), SettingsError> {
         self.check_sql()?;
         let conditions = [

@@ -46,7 +46,7 @@ pub(super) struct LogFile {
 }
 
 impl ConfigFile {
-    /// Reads the file, if there is one, and puts the environment's settings over it.
+    /// Reads the file, if there is one, and overrides it with the environment's settings.
     pub(super) fn load(path: Option<&Path>) -> Result<ConfigFile, SettingsError> {
         let mut table = path.map(ConfigFile::read).transpose()?.unwrap_or_default();
         for name in environment::overlay(&mut table, std::env::vars_os())? {
@@ -65,7 +65,7 @@ impl ConfigFile {
     }
 }
 
-/// What one request may ask for. Absent: the database's own default.
+/// Per-request limits. An omitted limit takes the database's default.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct LimitsFile {

@@ -49,11 +49,11 @@ pub enum LogFormat {
     Json,
 }
 
-/// How requests are bounded before they reach the database.
+/// Limits that apply to requests before they reach the database.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HttpSettings {
-    /// Bytes of a request's body. 1 MiB holds some thousand records.
+    /// The maximum size of a request body. 1 MiB holds a few thousand records.
     pub body_bytes_max: usize,
     /// Connections held open at once: each costs a file and some buffers.
     pub connections_max: usize,
@@ -63,17 +63,17 @@ pub struct HttpSettings {
     pub requests_max: usize,
     /// Requests that may wait in each admission queue; more get 503.
     pub requests_waiting_max: usize,
-    /// Long queries executed at once; more wait. Absent: as many as fit in half of the memory.
+    /// Concurrent long queries; more wait. Default: as many as fit in half of the memory.
     pub long_queries_max: Option<usize>,
-    /// How long a connection may be silent, in milliseconds.
+    /// The idle timeout of a connection, in milliseconds.
     pub idle_ms_max: u64,
     /// How long a request may take to arrive in full, in milliseconds.
     pub arrival_ms_max: u64,
-    /// How long a stop waits for requests under way, in milliseconds.
+    /// How long shutdown waits for in-flight requests, in milliseconds.
     pub drain_ms_max: u64,
     /// Requests slower than this are logged as warnings, in milliseconds.
     pub slow_ms: u64,
-    /// Bytes of buffered responses beyond which large ones are refused. Absent: a quarter of the memory.
+    /// Bytes of buffered responses beyond which large ones are refused. Default: a quarter of the memory.
     pub answers_bytes_max: Option<u64>,
     /// Names besides localhost and loopback addresses that a `Host` header may hold.
     pub hosts: Vec<String>,
@@ -81,7 +81,7 @@ pub struct HttpSettings {
     pub origins: Vec<String>,
     /// All clients come through a proxy that terminates TLS.
     pub behind_proxy: bool,
-    /// The proxies in a row that append to `X-Forwarded-For`.
+    /// The number of chained proxies that append to `X-Forwarded-For`.
     pub proxy_hops: usize,
     /// TLS for clients.
     pub tls: TlsFiles,
@@ -168,7 +168,7 @@ impl StorageSettings {
 /// Four of the largest commits may wait for the disk before the log applies backpressure.
 const LOG_QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// How the log is written and what is in it.
+/// The log's format and filter.
 #[derive(Clone, Debug)]
 pub struct LogSettings {
     /// Text or JSON.
@@ -186,12 +186,12 @@ pub struct Settings {
     pub listen: SocketAddr,
     /// Cluster networking; `None` for a standalone node.
     pub cluster: Option<ClusterOptions>,
-    /// With it, a new folder joins or founds the cluster at the seed addresses.
+    /// If set, a new folder joins or founds the cluster at the seed addresses.
     pub join_token: Option<Token>,
     /// A schema to apply before serving.
     pub schema: Option<PathBuf>,
-    /// Schema coordinates at which the schema may break clients or lose data. Not in the configuration file: what stays
-    /// there would let later changes pass.
+    /// Schema coordinates at which the schema may break clients or lose data. Not in the configuration file, where a
+    /// leftover entry would let later changes through.
     pub accept: Vec<String>,
     /// Apply the schema file again whenever it changes.
     pub dev: bool,
@@ -199,7 +199,7 @@ pub struct Settings {
     pub until_input_ends: bool,
     /// Logging.
     pub log: LogSettings,
-    /// Bounds of requests before they reach the database.
+    /// Limits that apply to requests before they reach the database.
     pub http: HttpSettings,
     /// The SQL port.
     pub sql: SqlSettings,
@@ -207,14 +207,15 @@ pub struct Settings {
     pub auth: AuthSettings,
     /// Limits of callers other than admins.
     pub rate_limits: RateLimitSettings,
-    /// Bounds of operations.
+    /// Limits of operations.
     pub limits: Limits,
     /// Storage resources.
     pub storage: StorageSettings,
 }
 
 impl Settings {
-    /// Puts flags before the file before the defaults. `data_default` differs between `serve` and `demo`.
+    /// Merges the settings: flags override the file, which overrides the defaults. `data_default` differs between
+    /// `serve` and `demo`.
     ///
     /// # Errors
     /// When the file is unreadable or invalid, or an exposed server lacks a safeguard.
@@ -265,7 +266,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// How the node is opened.
+    /// The options for opening the node.
     pub fn node(&self) -> NodeOptions {
         NodeOptions {
             dir: self.data.clone(),
@@ -320,15 +321,15 @@ impl Settings {
 }
 
 impl HttpSettings {
-    /// How long a connection may be silent.
+    /// The idle timeout of a connection.
     pub fn idle_max(&self) -> Duration {
         Duration::from_millis(self.idle_ms_max)
     }
-    /// Between the pings of a WebSocket. The third interval without a pong ends it.
+    /// The WebSocket ping interval. The socket closes after three intervals without a pong.
     pub fn ping_interval(&self) -> Duration {
         Duration::from_millis((self.idle_ms_max / 3).clamp(1, 25_000))
     }
-    /// The longest silence of a streamed response.
+    /// The keep-alive interval of a streamed response.
     pub fn keep_alive_interval(&self) -> Duration {
         Duration::from_millis((self.idle_ms_max / 5).clamp(1, 15_000))
     }
@@ -336,7 +337,7 @@ impl HttpSettings {
     pub fn arrival_max(&self) -> Duration {
         Duration::from_millis(self.arrival_ms_max)
     }
-    /// How long a stop waits.
+    /// How long shutdown waits for in-flight requests.
     pub fn drain_max(&self) -> Duration {
         Duration::from_millis(self.drain_ms_max)
     }

@@ -8,17 +8,17 @@ use std::net::SocketAddr;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct SqlSettings {
-    /// Where to listen for PostgreSQL's clients. Absent: nowhere.
+    /// The listen address for PostgreSQL clients. The port is disabled by default.
     pub listen: Option<String>,
     /// All clients come through a proxy that terminates TLS.
     pub behind_proxy: bool,
-    /// Sessions at once: each has a thread.
+    /// Concurrent sessions; each has a thread.
     pub connections_max: usize,
-    /// Bytes of one message of a client.
+    /// The maximum size of a client message.
     pub message_bytes_max: usize,
-    /// How long a session may be silent outside a transaction, in milliseconds.
+    /// The idle timeout outside a transaction, in milliseconds.
     pub idle_ms_max: usize,
-    /// How long it may be silent in one, in milliseconds.
+    /// The idle timeout inside a transaction, in milliseconds.
     pub idle_in_transaction_ms_max: usize,
     /// How long a transaction may last, in milliseconds. It holds a snapshot, and history is kept for 15 minutes.
     pub transaction_ms_max: usize,
@@ -52,13 +52,13 @@ impl SqlSettings {
         matches!(self.address(), Ok(Some(address)) if !address.ip().is_loopback() || self.behind_proxy)
     }
 
-    /// The sockets that the port may hold: its sessions, and as many that sign in or cancel a statement.
+    /// The port's socket limit: its sessions, plus as many again for sign-ins and cancel requests.
     pub fn sockets_max(&self) -> usize {
         if self.listen.is_some() { self.connections_max.saturating_mul(2).max(SOCKETS_MIN) } else { 0 }
     }
 }
 
-/// Leaves a port with few sessions room for sign-ins.
+/// Leaves room for sign-ins when the session limit is low.
 const SOCKETS_MIN: usize = 16;
 
 impl Settings {

@@ -4,12 +4,12 @@ use poem::Request;
 use poem::http::header;
 use std::borrow::Cow;
 
-/// The media type of an answer.
+/// The media type of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResponseMediaType {
-    /// `application/json`: a GraphQL error is answered with 200.
+    /// `application/json`: GraphQL errors have status 200.
     Json,
-    /// `application/graphql-response+json`: the status says what happened.
+    /// `application/graphql-response+json`: the status reflects the error.
     GraphqlResponse,
     /// `text/html`: the playground.
     Html,
@@ -31,7 +31,7 @@ impl ResponseMediaType {
 pub enum StreamFormat {
     /// Server-sent events, in the distinct connections mode of GraphQL over SSE.
     EventStream,
-    /// One result a line.
+    /// One result per line.
     Ndjson,
 }
 
@@ -77,8 +77,8 @@ pub fn negotiate(accept: Option<&str>) -> Option<ResponseMediaType> {
         Some(other) => other,
     };
     let mut best: Option<(u16, u8, ResponseMediaType)> = None;
-    // In this order, for a later one wins only when it is better: GraphqlResponse before Json before Html on a tie
-    // of exact names; a wildcard means the type that every client understands.
+    // Earlier entries win ties between exact names: GraphqlResponse, then Json, then Html. A wildcard selects the type
+    // that every client understands.
     for media in [ResponseMediaType::GraphqlResponse, ResponseMediaType::Json, ResponseMediaType::Html] {
         let Some((quality, precision)) = quality_of(accept, |name| precision(name, media)) else { continue };
         let wins = match best {
@@ -97,7 +97,7 @@ pub fn negotiate(accept: Option<&str>) -> Option<ResponseMediaType> {
 
 const EXACT: u8 = 2;
 
-/// The quality in thousandths and the precision of the most exact range that has a precision.
+/// The quality, in thousandths, and the precision of the most specific matching range.
 fn quality_of(accept: &str, precision: impl Fn(&str) -> Option<u8>) -> Option<(u16, u8)> {
     let mut found: Option<(u16, u8)> = None;
     for range in accept.split(',') {
@@ -136,7 +136,7 @@ fn precision(name: &str, media: ResponseMediaType) -> Option<u8> {
     }
 }
 
-/// A quality as in RFC 9110; one that is malformed counts as 1, as if it were not there.
+/// Parses a quality as in RFC 9110. A malformed one counts as 1, like a missing one.
 pub fn thousandths(text: &str) -> u16 {
     match text.trim().parse::<f32>() {
         Ok(quality) if (0.0..=1.0).contains(&quality) => (quality * 1000.0).round() as u16,

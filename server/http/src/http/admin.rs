@@ -12,7 +12,7 @@ use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use vivarium_schema::{Code, OperationKind};
 
-/// An SDL document of thousands of collections.
+/// Enough for an SDL document with thousands of collections.
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Answers a request to the control plane.

@@ -34,7 +34,7 @@ pub struct Admission {
     databases: Mutex<BTreeMap<(DatabaseId, u32), Arc<Lane>>>,
 }
 
-/// The right to run in a lane, until it is dropped.
+/// A slot in a lane, released on drop.
 pub struct Slot<'a> {
     _permit: SemaphorePermit<'a>,
     public: Option<SemaphorePermit<'a>>,
@@ -93,7 +93,7 @@ impl Admission {
     /// Runs an admitted query. `start` is called again after each cancellation, so the query must have no side effects.
     ///
     /// # Errors
-    /// 503 when the next lane's queue is full, or `deadline` passes in it.
+    /// 503 when the next lane's queue is full, or `deadline` passes while waiting.
     pub async fn run_query<'a, F: Future>(
         &'a self,
         mut slot: Slot<'a>,
@@ -148,7 +148,7 @@ impl Lane {
     /// Waits for a slot.
     ///
     /// # Errors
-    /// 503 when the queue is full, or `wait_max` passes in it.
+    /// 503 when the queue is full, or `wait_max` passes while waiting.
     pub async fn enter_within(&self, wait_max: Duration) -> Result<SemaphorePermit<'_>, HttpError> {
         timeout(wait_max, self.enter()).await.map_err(|_| busy())?
     }
@@ -175,7 +175,7 @@ impl Drop for QueueEntry<'_> {
 mod held {
     use super::{Admission, Arc, Duration, HttpError, Lane, Semaphore};
 
-    /// A slot that borrows nothing.
+    /// An owned slot.
     pub struct HeldSlot(Arc<Semaphore>);
 
     impl Admission {

@@ -29,7 +29,7 @@ struct SnapshotRequest {
     holder: Option<u64>,
 }
 
-/// Answers with a backup of all that was acknowledged until now.
+/// Streams a backup of every commit acknowledged so far.
 pub async fn snapshot(
     service: &HttpService,
     caller: &Caller,

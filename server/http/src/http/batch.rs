@@ -1,6 +1,7 @@
 //! A list of operations in one request to `/graphql`. They run in order, each in a transaction of its own.
 //!
-//! Invariant: each operation is admitted and counted like a request, and the batch has the time and the memory of one.
+//! Invariant: each operation is admitted and counted like a request; the whole batch shares one request's time and
+//! memory limits.
 
 use super::accept::ResponseMediaType;
 use super::context::RequestContext;
@@ -18,7 +19,7 @@ use vivarium_schema::Code;
 
 /// Several times what Apollo's link sends by default.
 const OPERATIONS_MAX: usize = 50;
-/// No further operation is started once the answers are this large.
+/// No further operation starts once the responses reach this size.
 const ANSWERS_BYTES_MAX: usize = 16 << 20;
 
 /// Whether a body is a list.
@@ -42,7 +43,7 @@ pub async fn handle(
     let (mut answers, mut version, mut retry_after, mut reservations) = (vec![b'['], None, None, Vec::new());
     for (position, operation) in operations.into_iter().enumerate() {
         let run = async {
-            // The guard has counted the first.
+            // The guard has already counted the first operation.
             if position > 0 {
                 check_bounds(deadline, answers.len())?;
                 guard::charge(context, caller, database)?;
@@ -69,7 +70,7 @@ pub async fn handle(
         answers.push(b',');
     }
     *answers.last_mut().expect("a batch has an operation") = b']';
-    // Its parts have been admitted one by one, and may be those of mutations.
+    // The operations were admitted individually, and may include mutations.
     let reservation = service.response_memory().reserve(answers.len(), true)?;
     let mut response = response::respond(StatusCode::OK, media, answers, context.request_id);
     response.headers_mut().extend(version.map(|version| (VERSION, version.0.into())));

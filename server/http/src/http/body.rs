@@ -1,4 +1,4 @@
-//! Reading a request's body whole, within a bound of bytes and of time.
+//! Reads a whole request body, within size and time limits.
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -6,7 +6,7 @@ use poem::http::header::CONTENT_LENGTH;
 use poem::{Body, Request};
 use std::time::Duration;
 
-/// Why there is no body.
+/// Why reading the body failed.
 #[derive(Debug, PartialEq, Eq)]
 pub enum BodyError {
     /// The declared or the received length exceeds the limit.
@@ -17,7 +17,7 @@ pub enum BodyError {
     Broken(String),
 }
 
-/// The whole body. One that arrives in one piece, as most do, is not copied.
+/// Reads the whole body. A body that arrives in one chunk, as most do, is not copied.
 ///
 /// # Errors
 /// See [`BodyError`].

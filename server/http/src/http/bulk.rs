@@ -24,7 +24,7 @@ use vivarium_schema::{Code, Database, Failure, Session};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 
-/// The largest record that the server stores has 16 MB; JSON may write it in twice as many.
+/// A stored record is at most 16 MB; its JSON may be twice as large.
 const BATCH_BYTES_MAX: usize = 40 << 20;
 /// The upload limit; larger files need the command line.
 const FILE_BYTES_MAX: usize = 64 << 20;
@@ -44,7 +44,7 @@ struct Export {
     links_once: bool,
 }
 
-/// Answers with all records of a collection, a line of JSON each.
+/// Streams all records of a collection as JSON lines.
 pub async fn export(
     database: &Database,
     session: &Session,
@@ -63,7 +63,8 @@ pub async fn export(
         database.recheck_admin(&session).await?;
         Ok::<_, Failure>(Some((part, more.then_some((read, database, session)))))
     }));
-    // Once the answer has begun, an error can only abort the connection. Most causes, such as a missing shard, show at once.
+    // Once the response has begun, an error can only abort the connection. Most errors, such as a missing shard, occur
+    // on the first page.
     let first = parts.try_next().await.map_err(refusal)?;
     let parts = stream::iter(first.map(Ok)).chain(parts.map_err(|failure| std::io::Error::other(failure.message)));
     let mut response = respond(StatusCode::OK, ResponseMediaType::Json, Vec::new(), request_id);
@@ -80,7 +81,7 @@ pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Reque
     write(context, caller, request, |database, batch: BulkBatch| async move { database.bulk_write(&batch).await }).await
 }
 
-/// Replays changes of another database, all or none.
+/// Applies changes from another database atomically.
 pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
     write(context, caller, request, |database, batch: ChangeBatch| async move { database.bulk_change(&batch).await })
         .await

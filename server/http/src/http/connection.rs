@@ -151,13 +151,13 @@ impl Acceptor for Connections {
     }
 }
 
-/// A stream with deadlines. Between the first byte of a request and the first byte of its answer lies at most
-/// `request_max`, unless it is [`TimeoutExemptions`]; between any two bytes otherwise at most `idle_max`.
+/// A stream with deadlines: at most `request_max` from the first byte of a request to the first byte of its response,
+/// unless it is in [`TimeoutExemptions`]; otherwise at most `idle_max` between any two bytes.
 pub struct Connection {
     stream: ClientStream,
     client: SocketAddr,
     exemptions: Arc<TimeoutExemptions>,
-    /// Armed for the earliest moment that a deadline can pass, and set again only when it fires: cheap for a request.
+    /// Armed for the earliest possible deadline and reset only when it fires, which keeps requests cheap.
     timer: Pin<Box<Sleep>>,
     idle_max: Duration,
     request_max: Duration,
@@ -300,7 +300,7 @@ mod tests {
             client.write_all(b"x").await.unwrap();
             connection.read_u8().await.unwrap();
         }
-        // The timer was armed for the idle bound when the connection began; here that moment comes at once.
+        // The timer was armed with the idle timeout when the connection opened; make it fire now.
         connection.timer.as_mut().reset(Instant::now());
         let error = connection.read_u8().await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);

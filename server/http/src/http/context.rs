@@ -1,4 +1,4 @@
-//! What is known of a request before its caller is: its route and client, with their rate limits and audit events.
+//! The context of a request before authentication: its route and client, with their rate limits and audit events.
 
 use super::response::{HttpError, retry_after};
 use super::route::Route;
@@ -25,9 +25,9 @@ pub struct RequestContext<'a> {
     pub request_id: &'a str,
     /// Decides what a caller without a credential may do while there is no key.
     pub origin: Origin,
-    /// The address that limits count by.
+    /// The address that rate limits are keyed by.
     pub address: IpAddr,
-    /// From this machine to a name of loopback, with no sign of a proxy.
+    /// From this machine to a loopback name, with no sign of a proxy.
     is_direct: bool,
 }
 
@@ -72,7 +72,7 @@ impl<'a> RequestContext<'a> {
         })
     }
 
-    /// The context of a connection of the SQL port, which is limited as `/graphql` is.
+    /// The context of a SQL connection, which has the same limits as `/graphql`.
     pub fn of_sql(
         service: &'a HttpService,
         database_name: Arc<str>,
@@ -149,7 +149,7 @@ impl<'a> RequestContext<'a> {
         self.charge(Limit::Failures).err().unwrap_or_else(|| invalid_token().into())
     }
 
-    /// The address that a limit counts by, its rate, and what it counts.
+    /// A limit's address key, its rate, and a description of what it counts.
     fn describe(&self, limit: Limit<'_>) -> (Option<IpAddr>, Rate, &'static str) {
         let (limits, address) = (&self.service.options().rate_limits, Some(self.address));
         match limit {
@@ -170,7 +170,7 @@ impl<'a> RequestContext<'a> {
         }
     }
 
-    /// Refuses a request beyond a limit, unless its client could act as an admin anyway. Quotas hold for all clients.
+    /// Refuses a request over a limit, unless its client could act as an admin anyway. Quotas apply to all clients.
     fn throttle(&self, limit: Limit<'_>, wait: Duration) -> Result<(), HttpError> {
         if !matches!(limit, Limit::Database { .. }) && self.is_unlimited() {
             return Ok(());

@@ -34,7 +34,7 @@ impl Cors {
         (is_listed || self.allows_all() || (self.localhost && is_localhost())).then(|| value.clone())
     }
 
-    /// Whether a request comes from no page, from one of this server, or from an allowed origin.
+    /// Whether a request comes from a non-browser client, the same origin, or an allowed origin.
     pub fn admits(&self, request: &Request) -> bool {
         let headers = request.headers();
         // Behind the page's own proxy `Origin` may differ from `Host`; pages cannot set `Sec-Fetch-Site`.
@@ -55,7 +55,7 @@ impl Cors {
     }
 }
 
-/// Whether a browser asks for permission to send a request.
+/// Whether this is a CORS preflight request.
 pub fn is_preflight(request: &Request) -> bool {
     request.method() == Method::OPTIONS && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
 }

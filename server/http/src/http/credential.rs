@@ -8,7 +8,7 @@ use vivarium_schema::auth::{Token, ViewAs};
 
 /// Longer headers are not parsed. Common proxies have the same bound.
 const HEADER_BYTES_MAX: usize = 8 * 1024;
-/// The beginnings of Vivarium's own tokens.
+/// The prefixes of Vivarium's own tokens.
 const PREFIXES: [&str; 3] = ["vivk_", "vivs_", "vivr_"];
 pub static VIEW_AS: HeaderName = HeaderName::from_static("vivarium-as");
 

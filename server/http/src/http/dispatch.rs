@@ -1,4 +1,4 @@
-//! The way of a request: host check, route, CORS, guard, handler, and the headers that all responses of a route share.
+//! The request pipeline: host check, route, CORS, guard, handler, and the headers that all responses of a route share.
 
 use super::accept::ResponseMediaType;
 use super::context::RequestContext;

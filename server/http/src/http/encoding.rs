@@ -26,9 +26,9 @@ pub enum Encoding {
 /// The trade-off between compression time and size.
 #[derive(Clone, Copy, Debug)]
 pub enum CompressionLevel {
-    /// For an answer that is sent once.
+    /// For a response that is sent once.
     Fast,
-    /// For a file that is sent again and again.
+    /// For a file that is served repeatedly.
     Thorough,
 }
 
@@ -77,7 +77,7 @@ impl Encoding {
                 encoder.finish().expect(written)
             }
             Encoding::Brotli => {
-                // Most of what brotli gains: its best takes twenty times as long.
+                // Gets most of brotli's gain; its highest quality takes twenty times as long.
                 let quality = match effort {
                     CompressionLevel::Fast => 2,
                     CompressionLevel::Thorough => 5,

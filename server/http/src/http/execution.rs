@@ -17,7 +17,7 @@ use tracing::Instrument;
 use vivarium_schema::{Code, Database, Message, OperationKind, Request, Response, Subscription, SubscriptionEnd};
 use vivarium_storage::runtime::BoxFuture;
 
-/// What one operation of a caller may use.
+/// The limits of one operation of a caller.
 pub struct Allowance {
     pub timeout: Duration,
     cost_max: Option<u64>,
@@ -63,7 +63,7 @@ impl Allowance {
 }
 
 impl AdmittedSubscription {
-    /// As [`Subscription::next`], counting the errors of its end.
+    /// As [`Subscription::next`], and counts the errors that end the subscription.
     pub async fn next(&mut self, service: &HttpService) -> Result<Message, SubscriptionEnd> {
         self.subscription.next().await.inspect_err(|end| service.counters().failed(&end.response.errors))
     }

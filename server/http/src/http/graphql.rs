@@ -16,7 +16,7 @@ use poem::{Request, Response};
 use vivarium_schema::{Code, Explain};
 use vivarium_storage::Version;
 
-/// An `Idempotency-Key` is kept with the outcome for a day, so it has a bound.
+/// Limited because an `Idempotency-Key` is stored with the outcome for a day.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
 static PREFER_VERSION: HeaderName = HeaderName::from_static("prefer-version");

@@ -112,7 +112,7 @@ async fn select(context: &RequestContext<'_>) -> Result<Option<Database>, HttpEr
     Ok(Box::pin(state.databases().get(&context.database_name)).await?)
 }
 
-/// A token gets the same answer from a database that does not exist as from one that does not know it.
+/// For a token, a missing database gives the same response as a database that does not know the token.
 async fn unknown_database(context: &RequestContext<'_>, credential: Credential<'_>) -> HttpError {
     let session = match credential {
         Credential::Absent => context.anonymous(),
@@ -147,8 +147,8 @@ async fn session(
         },
         Credential::Unsupported(reason) => reason,
     };
-    // An authenticating proxy may pass its own header on to a database that has neither keys nor rules. Only in such a
-    // database is a foreign page an admin.
+    // An authenticating proxy may forward its own header to a database that has neither keys nor rules. Only in such a
+    // database is a cross-origin page an admin.
     let page = Box::pin(database.identify_local(&Session::anonymous(Origin::ForeignPage))).await;
     if context.origin != Origin::Remote && page.is_ok_and(|page| page.is_admin()) {
         return Ok(context.anonymous());
@@ -170,7 +170,8 @@ async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &s
     })
 }
 
-/// Spares local operations on an open database a transaction. For an operation, the guard's principal only selects limits.
+/// Saves a transaction for local operations on an open database. For an operation, the guard's principal only selects
+/// limits.
 fn is_keyless_operation(context: &RequestContext<'_>, session: &Session) -> bool {
     matches!(context.route.handler, Handler::Graphql | Handler::Kv | Handler::Rest(Resource::Records))
         && context.origin == Origin::Local

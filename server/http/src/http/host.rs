@@ -6,7 +6,7 @@ use poem::http::{StatusCode, Version, header::HOST};
 use std::net::IpAddr;
 use vivarium_schema::Code;
 
-/// Lets a request pass that names this machine or a name that the configuration allows.
+/// Accepts a request whose host is this machine or a configured name.
 ///
 /// A page at `evil.example` may let its name resolve to 127.0.0.1 (DNS rebinding); its requests carry that name.
 ///
@@ -49,7 +49,7 @@ pub fn without_port(value: &str) -> &str {
     }
 }
 
-/// Whether a host is a name or address of loopback.
+/// Whether a host is a loopback name or address.
 pub fn is_local(host: &str) -> bool {
     let host = host.strip_suffix('.').unwrap_or(host);
     if host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost") {

@@ -162,7 +162,7 @@ fn into_response(context: &RequestContext<'_>, request: &Request, outcome: Outco
     Ok(response)
 }
 
-/// `type` tells it from the 404 of an unknown database, which a client must not take for a cache miss.
+/// `type` distinguishes this from the 404 of an unknown database, which a client must not treat as a cache miss.
 fn missing_key() -> HttpError {
     let mut refusal = HttpError::of(Code::NotFound, "The bucket has no such key.");
     refusal.extra.insert("type", "KvEntry".into());

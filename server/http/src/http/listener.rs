@@ -30,7 +30,7 @@ use vivarium_storage::runtime::{Task, Threads};
 
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
-/// How long requests wait for a node that opens, before they are refused.
+/// How long requests wait for the node to open before they are refused.
 const OPENING_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The capacity of the hand-off channels.
 const BACKLOG_MAX: usize = 64;
@@ -67,7 +67,7 @@ impl Listener {
     /// Starts accepting on `threads`. Liveness probes succeed from now on; other connections wait for the HTTP service.
     ///
     /// # Errors
-    /// Those of the operating system when the listener cannot be used.
+    /// An OS error when the listener is unusable.
     pub fn open(
         listener: TcpListener,
         settings: &HttpSettings,
@@ -100,7 +100,8 @@ impl Listener {
         Arc::clone(&self.metrics)
     }
 
-    /// Awaits `opening`. If that waits long, as a node without its log does for its peers, requests get 503 meanwhile.
+    /// Awaits `opening`. If that takes long, as when a node without its log waits for peers, requests get 503
+    /// meanwhile.
     pub async fn refuse_during<T>(&mut self, opening: impl Future<Output = T>, settings: &HttpSettings) -> T {
         let mut opening = pin!(opening);
         if let Ok(opened) = timeout(OPENING_WAIT_MAX, &mut opening).await {
@@ -139,7 +140,7 @@ impl Listener {
     }
 }
 
-/// An acceptor for requests that are answered at once.
+/// An acceptor for requests that are answered immediately.
 fn short_connections(
     incoming: mpsc::Receiver<AcceptedConnection>,
     address: SocketAddr,
@@ -193,7 +194,7 @@ impl Router {
         let (route, tls) = if PROBES.iter().any(|probe| first[..read].starts_with(probe)) {
             (self.probes, None)
         } else if self.tls.is_some() && first[0] != TLS_HANDSHAKE {
-            // The connection closes whether or not the client takes the answer.
+            // The connection closes whether or not the client reads the response.
             let _ = timeout(IDLE_WHEN_FULL, refuse_plaintext(stream)).await;
             return;
         } else {
@@ -212,7 +213,7 @@ async fn refuse_plaintext(mut stream: TcpStream) -> io::Result<u64> {
     tokio::io::copy(&mut stream.take(REFUSED_BYTES_MAX), &mut tokio::io::sink()).await
 }
 
-/// Answers the first request of each connection, and closes it: what comes next may be a request of another kind.
+/// Answers the first request of each connection and closes it, because the next request may not be a probe.
 async fn answer_probes(connections: Connections) {
     let live = |_| {
         let mut response = health::live();

@@ -21,7 +21,7 @@ pub struct Occupancy {
     counts: Counts,
 }
 
-/// What subscriptions are counted by.
+/// The key that subscriptions are counted by.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
     User(DatabaseId, String),

@@ -12,9 +12,9 @@ use vivarium_schema::{Code, surrogate};
 pub struct Operation {
     /// The document; empty if only its hash was sent.
     pub query: String,
-    /// Which of its operations.
+    /// The operation to run.
     pub operation_name: Option<String>,
-    /// A JSON object as text, or nothing.
+    /// The variables as JSON text, if any.
     pub variables: Option<String>,
     /// `extensions.version: true`: the client cannot see headers.
     pub want_version: bool,
@@ -151,7 +151,7 @@ fn object<'a>(member: &str, raw: &'a str) -> Result<&'a str, HttpError> {
     if raw.starts_with('{') { Ok(raw) } else { Err(wrong(format!("\"{member}\" must be a JSON object."))) }
 }
 
-/// A parameter that holds a JSON object; `null` and nothing mean the same.
+/// Parses a parameter that holds a JSON object; `null` is the same as absent.
 fn json_parameter(name: &str, text: Option<String>) -> Result<Option<String>, HttpError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
     let raw: &RawValue = serde_json::from_str(&text)
@@ -175,7 +175,7 @@ fn read_extensions(extensions: Option<&str>) -> Result<(bool, Option<String>), H
     Ok((extensions.version.unwrap_or(false), hash))
 }
 
-/// Apollo's clients look for exactly this message, and then send whole queries.
+/// Apollo clients match this exact message, and then send full queries.
 fn persisted_query_not_supported() -> HttpError {
     HttpError::new(StatusCode::BAD_REQUEST, Code::PersistedQueryNotSupported, "PersistedQueryNotSupported")
 }

@@ -1,4 +1,4 @@
-//! Automatic persisted queries: a node remembers documents by their SHA-256, so that clients can leave them out.
+//! Automatic persisted queries: a node caches documents by their SHA-256, so that clients can omit them.
 //!
 //! Invariant: a document is stored only under its own hash, so no caller can change what another one runs.
 
@@ -14,9 +14,9 @@ use vivarium_schema::Code;
 /// Thousands of documents of the usual size. A client sends an evicted one again.
 const BYTES_MAX: u64 = 16 << 20;
 const DOCUMENTS_EXPECTED: usize = 4_096;
-/// A larger document is run, but not kept.
+/// A larger document is run, but not cached.
 const DOCUMENT_BYTES_MAX: usize = 64 << 10;
-/// What an entry takes beside its text.
+/// The overhead of an entry beyond its text.
 const ENTRY_BYTES: u64 = 128;
 
 /// The documents of this node.
@@ -38,7 +38,7 @@ impl Default for PersistedQueries {
 }
 
 impl PersistedQueries {
-    /// The document with this hash. `sent` is empty if the client left it out.
+    /// The document with this hash. `sent` is empty if the client omitted it.
     ///
     /// # Errors
     /// `PERSISTED_QUERY_NOT_FOUND`; 400 if the hash is not that of `sent`.

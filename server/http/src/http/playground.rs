@@ -78,7 +78,7 @@ struct Encoded {
     tag: &'static str,
 }
 
-/// Made once for each file and encoding: there are few of both.
+/// Cached per file and encoding; there are few of both.
 fn encoded(path: &str, asset: Asset, encoding: Encoding) -> Encoded {
     static MADE: OnceLock<Mutex<BTreeMap<(String, Encoding), Encoded>>> = OnceLock::new();
     let mut made = MADE.get_or_init(Mutex::default).lock().unwrap_or_else(std::sync::PoisonError::into_inner);

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Longer ids are not kept: they end in log lines.
+/// Longer ids are replaced, because ids appear in log lines.
 const ID_BYTES_MAX: usize = 128;
 
 /// Generates ids from a per-process prefix and a counter.
@@ -18,7 +18,7 @@ impl RequestIds {
         RequestIds { prefix: format!("{process:08x}-"), next: AtomicU64::new(1) }
     }
 
-    /// The id that the client gave, if it can stand in a header and a log line; else a new one.
+    /// The client's id, if it is safe in a header and a log line; otherwise a new one.
     pub fn take(&self, given: Option<&str>) -> String {
         match given {
             Some(id) if is_valid(id) => id.to_owned(),

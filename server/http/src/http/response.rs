@@ -13,7 +13,7 @@ use vivarium_schema::{Abort, Code, Failure, Timing};
 /// `Retry-After` of an unavailable node: about one election.
 const UNAVAILABLE_RETRY: Duration = Duration::from_secs(1);
 
-/// A request that does not reach the database.
+/// An error for a request that does not reach the database.
 #[derive(Debug, PartialEq, Eq)]
 pub struct HttpError {
     /// The HTTP status.
@@ -28,7 +28,7 @@ pub struct HttpError {
     pub extra: BTreeMap<&'static str, Value>,
 }
 
-/// The answer's version, for `Prefer-Version` of a later request.
+/// The response's version, for `Prefer-Version` in a later request.
 pub const VERSION: HeaderName = HeaderName::from_static("vivarium-version");
 /// W3C Server Timing, which browsers show in their developer tools.
 pub const TIMING: HeaderName = HeaderName::from_static("server-timing");
@@ -91,7 +91,7 @@ impl HttpError {
         serde_json::to_vec(&body).expect("strings and a bool always have a JSON form")
     }
 
-    /// The refusal as an answer in GraphQL's form.
+    /// The refusal as a GraphQL response.
     pub fn into_response(self, media: ResponseMediaType, request_id: &str) -> Response {
         let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
         let mut response = respond(self.status, media, self.body(request_id), request_id);
@@ -140,13 +140,13 @@ struct RefusalExtensions<'a> {
     extra: &'a BTreeMap<&'static str, Value>,
 }
 
-/// An answer in JSON.
+/// A JSON response.
 pub fn json(status: StatusCode, body: &impl Serialize, request_id: &str) -> Response {
     let body = serde_json::to_vec(body).expect("answers have string keys and no fallible parts");
     respond(status, ResponseMediaType::Json, body, request_id)
 }
 
-/// An answer with the headers that all answers have.
+/// A response with the common headers.
 pub fn respond(status: StatusCode, media: ResponseMediaType, body: Vec<u8>, request_id: &str) -> Response {
     let mut response = Response::builder().status(status).body(body);
     let headers = response.headers_mut();

@@ -48,7 +48,7 @@ pub struct Route {
     pub handler: Handler,
 }
 
-/// What answers a route.
+/// The handler of a route.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Handler {
     Graphql,
@@ -97,7 +97,7 @@ impl Route {
         let below = PREFIXES.into_iter().find(is_above).unwrap_or(below);
         let &(known, privilege, handler) = ROUTES.iter().find(|(known, ..)| *known == below)?;
         let privilege = if handler == Handler::Export && mutant("acc-31") { Privilege::Any } else { privilege };
-        // Metrics and the list of databases belong to no database.
+        // Metrics and the list of databases are not specific to a database.
         let is_global = matches!(handler, Handler::Metrics | Handler::Rest(Resource::Databases));
         (!is_global || split_database(path).1 == path).then_some((Route { path: known, privilege, handler }, database))
     }
@@ -108,7 +108,7 @@ impl Route {
         (base, below.strip_prefix('/').unwrap_or(below))
     }
 
-    /// What follows `/kv/` in a path of that route.
+    /// The part of the path after `/kv/`.
     pub fn below_kv(path: &str) -> &str {
         split_database(path).1.strip_prefix(KV).and_then(|below| below.strip_prefix('/')).unwrap_or_default()
     }

@@ -28,7 +28,7 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// Options of the HTTP service.
 #[derive(Clone, Debug)]
 pub struct ServiceOptions {
-    /// Bounds of requests.
+    /// Request limits.
     pub http: HttpSettings,
     /// The longest that an operation may run.
     pub operation_max: Duration,
@@ -144,7 +144,7 @@ impl HttpService {
     pub fn state(&self) -> &AppState {
         &self.inner.state
     }
-    /// The caller's database, or what to answer while it is not open.
+    /// The caller's database, or a refusal while it is not open.
     pub(super) fn database<'a>(&self, caller: &'a Caller) -> Result<&'a Database, HttpError> {
         caller.database.as_ref().ok_or_else(|| self.not_ready())
     }

@@ -1,6 +1,6 @@
-//! Puts a connection of the SQL port under the certificate, rate limits, admission control and audit log of HTTP.
+//! Applies the HTTP server's certificate, rate limits, admission control and audit log to a SQL connection.
 //!
-//! Invariant: a statement is charged as a request to `/graphql` from the same address is.
+//! Invariant: a statement is charged like a request to `/graphql` from the same address.
 
 use super::context::RequestContext;
 use super::response::HttpError;
@@ -27,7 +27,7 @@ pub struct SqlGuard {
     is_private: bool,
     origin: Origin,
     address: IpAddr,
-    /// Stands for a request's id in the log.
+    /// Takes the place of a request id in the log.
     id: String,
     signed_in: OnceLock<(Caller, Database)>,
 }
@@ -119,7 +119,7 @@ impl Guard for SqlGuard {
             };
             Ok((within_quota, admission.short_lane().hold(wait_max).await?))
         });
-        // The admission forgets the lane of a quota that nothing refers to.
+        // Keep the quota's lane alive: admission control drops unreferenced lanes.
         Ok(Box::new((slots.map_err(failure)?, quota)))
     }
 

@@ -1,6 +1,6 @@
 //! Operations whose results are streamed in the response body, as server-sent events or newline-delimited JSON.
 //!
-//! Invariant: the next message is made only when the connection asks for more of the body.
+//! Invariant: the next message is produced only when the connection polls the body.
 
 use super::accept::{self, ResponseMediaType, StreamFormat};
 use super::context::RequestContext;
@@ -77,7 +77,7 @@ pub async fn handle(
     Ok(respond(format, Body::from_bytes_stream(chunks), request_id))
 }
 
-/// Whether an `EventSource` is reconnecting. It gives up for good at any status but 200.
+/// Whether an `EventSource` is reconnecting. It gives up permanently on any status but 200.
 pub fn is_reconnect(request: &Request) -> bool {
     request.method() == Method::GET
         && request.headers().contains_key(&LAST_EVENT_ID)

@@ -21,7 +21,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 use vivarium_storage::runtime::BoxFuture;
 
-/// How often the files are compared with what was last read.
+/// The interval of checks for changed files.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// Several round trips on a poor mobile network.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);

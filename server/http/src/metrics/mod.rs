@@ -31,7 +31,7 @@ pub struct Metrics {
     pub requests: Counters,
     /// Connections that are open.
     pub connections: Gauge,
-    /// What the disk of the data folder has left.
+    /// Free bytes on the data folder's disk.
     pub disk_free_bytes: Gauge,
     /// Per-operation statistics; too high in cardinality for Prometheus labels.
     pub operations: Arc<QueryStats>,
@@ -48,7 +48,7 @@ pub struct Metrics {
 pub struct SqlMetrics {
     /// Connections that are open.
     pub connections: Gauge,
-    /// Seconds of statements.
+    /// Statement durations, in seconds.
     pub statements: Histogram,
     /// Errors by SQLSTATE.
     pub errors: Family<[(&'static str, &'static str); 1], Counter>,
@@ -142,7 +142,7 @@ impl Default for Metrics {
         let durations = Family::<OperationLabels, Histogram>::new_with_constructor(|| {
             Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS))
         });
-        // Each in a statement of its own: what `get_or_create` gives holds the family's lock until the statement ends.
+        // Separate statements: the guard from `get_or_create` holds the family's lock until the statement ends.
         let queries = durations.get_or_create_owned(&OperationLabels { operation: "query" });
         let mutations = durations.get_or_create_owned(&OperationLabels { operation: "mutation" });
         let requests = Counters { queries, mutations, errors: Family::default() };
@@ -240,7 +240,7 @@ impl RaftGauges {
 
     fn sample(&self, node: &Node) {
         let status = node.status();
-        // None while the node is opened again.
+        // Empty while the node reopens.
         let members = node.members().unwrap_or_default();
         let others = || members.iter().filter(|member| member.node != status.node);
         let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);

@@ -54,9 +54,9 @@ pub struct Execution<'a> {
 /// All executions of one operation.
 #[derive(Clone)]
 pub struct OperationStats {
-    /// The document, with `0` and `""` in place of the numbers and strings in it, without comments.
+    /// The document without comments, with numbers replaced by `0` and strings by `""`.
     pub document: String,
-    /// Only the beginning of the document is kept.
+    /// The document is truncated.
     pub cut: bool,
     /// Which of the document's operations.
     pub name: Option<String>,

@@ -1,4 +1,5 @@
-//! The SDL for surveyed files. A name that the importer would not find by itself is kept in `@table` or `@column`.
+//! Generates the SDL for surveyed files. A name that the importer would not match by itself is kept in `@table` or
+//! `@column`.
 
 use super::survey::FileSurvey;
 use super::values::{Form, Values};
@@ -11,28 +12,28 @@ use vivarium_catalog::{Catalog, sdl};
 
 /// The names that filters use.
 const RESERVED: [&str; 4] = ["and", "or", "not", "isNull"];
-/// What is appended to the names of a collection's types, one after the other, until they clash with no other name.
+/// Suffixes to try on a collection's type names, in order, until no name clashes.
 const SUFFIXES: [&str; 4] = ["", "Record", "Row", "Entry"];
 
-/// Whether the importer would take a title for the record's own id.
+/// Whether the importer would treat a column title as the record's own id.
 pub fn is_id(title: &str) -> bool {
     normalize_name(title) == "id"
 }
 
-/// A collection that takes the cells under these titles as texts.
+/// A collection that reads the columns with these titles as strings.
 pub fn texts(titles: &[String]) -> Catalog {
     let field = |(at, title): (usize, &String)| format!("surveyed{at}: String {}", column(title));
     let fields = Vec::from_iter(titles.iter().enumerate().map(field)).join(" ");
     let declared =
         |fields: &str| sdl::declare(&format!("type Row @collection {{ id: ID! {fields} surveyed: Int }}"), None);
-    // The reader refuses a title that no field has, and one that `@column` cannot hold is such a title.
+    // If `@column` cannot hold a title, fall back to no fields; the reader then refuses the unmatched title.
     declared(&fields).or_else(|_| declared("")).expect("a collection with a plain field is valid")
 }
 
-/// The types for a survey, which can stand behind `earlier`.
+/// The type declarations for a survey, valid when appended to `earlier`.
 ///
 /// # Errors
-/// What is wrong with the last names that were tried.
+/// The validation error for the last names that were tried.
 pub fn declare(survey: &FileSurvey, earlier: &str) -> Result<String, String> {
     let mut reason = String::new();
     for suffix in SUFFIXES {
@@ -89,7 +90,7 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
     format!("{head}{table} {{\n{body}}}\n\n{embedded}")
 }
 
-/// The type of values that `of` rows, objects or elements could have. An embedded type is appended to `embedded`.
+/// The field type for values seen in `of` rows, objects or elements. An embedded type is appended to `embedded`.
 fn field_type(values: &Values, of: u64, name: &str, embedded: &mut String) -> String {
     let ty = match (&values.form, values.scalar()) {
         (_, Some(scalar)) => scalar.name().to_owned(),
@@ -130,12 +131,12 @@ fn comment(values: &Values) -> String {
     hint.map_or_else(String::new, |hint| format!("  # {hint}\n"))
 }
 
-/// JSON's strings are GraphQL's too.
+/// A JSON string is also a valid GraphQL string.
 fn column(title: &str) -> String {
     format!("@column(name: {})", json!(title))
 }
 
-/// `Sample Number` to `sampleNumber`. `fallback` stands before a name that does not begin with a letter.
+/// `Sample Number` to `sampleNumber`. `fallback` is prepended to a name that does not begin with a letter.
 fn camel_case(title: &str, fallback: &str) -> String {
     let word =
         |word: &str| capitalize(&if word.contains(char::is_lowercase) { word.to_owned() } else { word.to_lowercase() });

@@ -1,6 +1,6 @@
 //! Proposes a schema for CSV and JSON files.
 //!
-//! Invariant: the importer's own reader has taken every row of the files under the schema that is proposed.
+//! Invariant: the importer's own reader has accepted every row of the files under the proposed schema.
 
 mod declaration;
 mod error;
@@ -18,10 +18,10 @@ use values::Form;
 use vivarium_catalog::catalog::Scalar;
 use vivarium_catalog::sdl;
 
-/// The SDL for files. Those with one name, or all with a `collection`, share a type.
+/// The SDL for files. Files with the same name share a type, as do all files if `collection` is given.
 ///
 /// # Errors
-/// When a file cannot be read, or no schema takes it without loss.
+/// When a file is unreadable, or no schema can hold it without loss.
 pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions) -> Result<String, InferError> {
     let mut surveys: Vec<FileSurvey> = Vec::new();
     for file in files {
@@ -59,7 +59,7 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
     Ok(sdl.trim_end().to_owned())
 }
 
-/// Reads the files as an import would. A column that it refuses, or asks about, is widened, and the answer is false.
+/// Reads the files as an import would. If a column is rejected or ambiguous, widens its type and returns false.
 fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result<bool, InferError> {
     let catalog = sdl::declare(types, None).expect("the types were declared, and need no others");
     for file in &survey.files {

@@ -11,11 +11,11 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use vivarium_catalog::Catalog;
 
-/// The most columns. Beyond that, the names of members are data.
+/// The column limit. Beyond it, member names are assumed to be data.
 const COLUMNS_MAX: usize = 1_000;
-/// How many lines of titles may stand above a header.
+/// The maximum number of title lines above a header.
 const TITLES_MAX: u64 = 5;
-/// A key is well within what an index takes.
+/// Well below the size limit of an index key.
 const KEY_BYTES_MAX: usize = 1_000;
 
 /// The files of one collection, and what they hold.
@@ -27,14 +27,14 @@ pub struct FileSurvey {
     pub files: Vec<PathBuf>,
     /// How many rows they have.
     pub rows: u64,
-    /// By their titles.
+    /// The values of each column, by title.
     pub columns: Vec<(String, Values)>,
-    /// Hashes of the values in each column that is called like `id`; `None` once one repeats.
+    /// Hashes of the values in each column with a name like `id`; `None` once a value repeats.
     ids: BTreeMap<String, Option<BTreeSet<u64>>>,
 }
 
 impl FileSurvey {
-    /// No files yet.
+    /// An empty survey.
     pub fn new(stem: String) -> FileSurvey {
         FileSurvey { stem, ..FileSurvey::default() }
     }
@@ -79,7 +79,7 @@ impl FileSurvey {
         Ok(())
     }
 
-    /// Whether this column is called like `id`, and tells all rows apart.
+    /// Whether this column has a name like `id` and is unique across all rows.
     pub fn is_key(&self, title: &str) -> bool {
         matches!(self.ids.get(title), Some(Some(ids)) if ids.len() as u64 == self.rows)
     }
@@ -113,7 +113,7 @@ impl FileSurvey {
     }
 }
 
-/// The titles of a table, and the options with which they are its header.
+/// A table's column titles, and the options that make them its header.
 fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), InferError> {
     let titles = |skip: Option<u64>| {
         let options = ReadOptions { skip, ..options.clone() };
@@ -140,7 +140,7 @@ fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOption
     Err(InferError::Refused(message))
 }
 
-/// The titles as `--columns` leaves them.
+/// The titles after applying `--columns`.
 fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
     let name = |(at, title): (usize, &String)| {
         let numbered = format!("{title}#{}", titles[..=at].iter().filter(|other| *other == title).count());
@@ -151,7 +151,7 @@ fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
     titles.iter().enumerate().filter_map(name).filter(|name| !name.is_empty() && seen.insert(name.clone())).collect()
 }
 
-/// The name that `--columns` gives to a title; `None` if it is left out.
+/// The name that `--columns` gives to a title; `None` if the column is skipped.
 fn explicit(title: &str, options: &ReadOptions) -> Option<String> {
     let mut pairs = options.columns.iter().filter_map(|pair| pair.rsplit_once('='));
     match pairs.find(|(given, _)| given.trim() == title).map(|(_, name)| name.trim()) {
@@ -170,7 +170,7 @@ pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Res
 /// The failure for a file that cannot be read as it is.
 pub fn refusal(file: &Path, error: &InputError) -> InferError {
     let kind = if error.option == Some("format") { InferError::Usage } else { InferError::Refused };
-    // The reader's own words would name the fields that a survey makes up.
+    // The reader's message would mention the survey's placeholder fields.
     let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
         Some((_, advice)) => format!("Two columns have the same name. {advice}"),
         None if error.column.as_deref() == Some("") => {

@@ -1,4 +1,4 @@
-//! Files in, SDL out; and drawn files through the importer's reader.
+//! Schema inference on example files, and on generated files that the importer must then accept.
 
 use super::*;
 use crate::read::Rows;

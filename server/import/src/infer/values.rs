@@ -1,6 +1,6 @@
 //! What the values of one column or member have in common.
 //!
-//! Invariant: a scalar stays a candidate only while it gives back every value as it was written.
+//! Invariant: a scalar stays a candidate only while every value round-trips through it.
 
 use crate::read::{ReadOptions, cell::MISSING, datetime, number, tagged};
 use serde_json::{Map, Value};
@@ -22,25 +22,25 @@ const SCALARS: [Scalar; 10] = [
 ];
 /// Objects with more names than this are maps, whose names are data.
 const MEMBERS_MAX: usize = 100;
-/// How deep embedded values may nest, less one for a list.
+/// The maximum nesting depth of embedded values, minus one for a list.
 const DEPTH_MAX: usize = 7;
 
 /// The values seen so far.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    /// How many were not null.
+    /// The number of non-null values.
     pub count: u64,
-    /// What they are.
+    /// Their form.
     pub form: Form,
     /// Some cell has a decimal point, and is exact as a `Decimal`.
     pub has_decimals: bool,
-    /// A narrower type that would lose something, and what.
+    /// A note on a narrower type and what it would lose.
     pub hint: Option<&'static str>,
-    /// A number has more digits than any scalar keeps.
+    /// A number has more digits than any scalar can store.
     pub is_rounded: bool,
 }
 
-/// What values are.
+/// The common form of the values.
 #[derive(Clone, Debug, Default)]
 pub enum Form {
     /// All were null.
@@ -52,7 +52,7 @@ pub enum Form {
     List(Box<Values>, u64),
     /// Objects, with their members in the order of appearance.
     Object(Vec<(String, Values)>),
-    /// Of several forms: only `JSON` holds them.
+    /// Several forms: only `JSON` can hold them.
     Mixed,
 }
 
@@ -62,7 +62,7 @@ impl Values {
         let mut fitting = self.of_text(text, options);
         let is_missing = MISSING.iter().any(|word| word.eq_ignore_ascii_case(text));
         if is_missing {
-            // The importer reads it as null, except in a text.
+            // The importer reads it as null, except in a string field.
             fitting = SCALARS.into_iter().filter(|scalar| !matches!(scalar, Scalar::Uuid | Scalar::Bytes)).collect();
         } else if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") {
             fitting.push(Scalar::Boolean);
@@ -74,7 +74,7 @@ impl Values {
         self.narrow(&fitting);
     }
 
-    /// Adds a value of JSON, which may have a tag of MongoDB or Fauna.
+    /// Adds a JSON value, which may have a MongoDB or Fauna type tag.
     pub fn add_json(&mut self, value: Value, options: &ReadOptions, depth: usize) {
         let tagged = tagged::scalar(&value);
         let mut fitting = match tagged::untagged(value) {
@@ -157,7 +157,7 @@ impl Values {
         }
     }
 
-    /// The scalars that hold a text. Times that are not in UTC count only if the options say how to read them.
+    /// The scalars that can hold a string. Non-UTC times count only if the options specify a time zone.
     fn of_text(&mut self, text: &str, options: &ReadOptions) -> Vec<Scalar> {
         let mut fitting = vec![Scalar::String];
         let is_uuid = text.len() == 36 && text == text.to_ascii_lowercase() && coerces(Scalar::Uuid, text);
@@ -202,7 +202,7 @@ fn plain_number(text: &str, options: &ReadOptions) -> Option<String> {
     if !unsigned.first()?.is_ascii_digit() || matches!(unsigned, [b'0', b'0'..=b'9', ..]) || text == "-0" {
         return None;
     }
-    // `12e3` is a part of a hash as often as it is a number.
+    // `12e3` is as likely to be part of a hash as a number.
     let is_code = text.contains(['e', 'E']) && !text[1..].contains(['.', '+', '-']);
     match options.decimal {
         _ if is_code || text.contains(' ') => None,

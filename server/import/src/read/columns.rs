@@ -52,8 +52,8 @@ impl Targets {
         Targets { collection: collection.name.clone(), all, explicit, aliases: written.filter_map(alias).collect() }
     }
 
-    /// Takes note of a file's titles. Where it names a field itself, as an export does, the field's column means nothing:
-    /// `id` beside `userId` is the record's own.
+    /// Records a file's titles. If the file names a field directly, as an export does, that field's `@column` is
+    /// ignored: `id` beside `userId` is the record's own id.
     pub fn note<'t>(&mut self, titles: impl Iterator<Item = &'t str>) {
         for title in titles {
             self.aliases.retain(|(column, field)| field != title.trim() || column == field);
@@ -72,7 +72,7 @@ impl Targets {
         if field.is_empty() { Some(None) } else { self.find(field).ok() }
     }
 
-    /// The field of a column; `None` for one that is left out.
+    /// The field of a column; `None` for a skipped column.
     ///
     /// # Errors
     /// When the column matches no field.
@@ -168,7 +168,7 @@ fn below(catalog: &Catalog, fields: &[Field], path: &mut Vec<String>, all: &mut 
     }
 }
 
-/// The fields of the keys of a record that a relation leads to.
+/// The key fields of a relation's target record.
 fn keys(catalog: &Catalog, target: &Collection, path: &[String], all: &mut Vec<Target>) {
     let mut add = |names: &[&str], kind: CellType| {
         let names = names.iter().map(|name| (*name).to_owned());

@@ -4,7 +4,7 @@ use super::options::{DateOrder, InputError, ReadOptions};
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
-/// A date: `2024-03-04`, `2012/01/01`, `04.03.2024`, `4 Mar 2024`, also with a time that says midnight.
+/// A date: `2024-03-04`, `2012/01/01`, `04.03.2024`, `4 Mar 2024`, optionally with a time of midnight.
 ///
 /// # Errors
 /// When the date is invalid or ambiguous.
@@ -160,7 +160,7 @@ fn month(name: &str) -> Option<i16> {
     i16::try_from(at + 1).ok()
 }
 
-/// A time of day, midnight where there is none, and its offset if it says one.
+/// A time of day (midnight if absent), and its offset if it has one.
 fn clock(text: &str) -> Option<(Time, Option<Offset>)> {
     if text.is_empty() {
         return Some((Time::midnight(), None));

@@ -14,7 +14,7 @@ pub struct Record {
     /// The line that it begins on, from 1.
     pub line: u64,
     text: String,
-    /// Where each cell ends in `text`, and whether it stood in quotes.
+    /// Where each cell ends in `text`, and whether it was quoted.
     ends: Vec<(usize, bool)>,
     /// The record starts a concatenated file.
     pub begins_file: bool,
@@ -26,24 +26,24 @@ impl Record {
         self.ends.len()
     }
 
-    /// The cells, each with whether it stood in quotes.
+    /// The cells, each with whether it was quoted.
     pub fn cells(&self) -> impl Iterator<Item = (&str, bool)> {
         let begins = std::iter::once(0).chain(self.ends.iter().map(|(end, _)| *end));
         begins.zip(&self.ends).map(|(begin, (end, quoted))| (&self.text[begin..*end], *quoted))
     }
 
-    /// Whether a cell stands in quotes.
+    /// Whether any cell is quoted.
     pub fn has_quotes(&self) -> bool {
         self.ends.iter().any(|(_, quoted)| *quoted)
     }
 
-    /// Whether no cell holds anything: spreadsheets leave such rows behind.
+    /// Whether all cells are empty: spreadsheets leave such rows behind.
     pub fn is_blank(&self) -> bool {
         self.text.trim().is_empty()
     }
 }
 
-/// Why there is no record.
+/// Why reading a record failed.
 #[derive(Debug)]
 pub enum CellError {
     /// The source cannot be read further.
@@ -59,7 +59,7 @@ enum State {
     Begin,
     Plain,
     Quoted,
-    /// Behind a quote within quotes: the cell ends, or another quote follows.
+    /// After a quote inside quotes: the cell ends, or another quote follows.
     Closed,
 }
 
@@ -70,7 +70,7 @@ pub struct Syntax {
     pub delimiter: u8,
     /// A space follows each delimiter.
     pub spaced: bool,
-    /// They have no quotes, but `\n`, `\t` and `\\`, as PostgreSQL's COPY writes them. All but null count as quoted.
+    /// Cells use `\n`, `\t` and `\\` instead of quotes, as in PostgreSQL's COPY. All but null count as quoted.
     pub escaped: bool,
 }
 
@@ -80,7 +80,7 @@ impl From<u8> for Syntax {
     }
 }
 
-/// Reads the next record; `None` at the end. Lines without anything are skipped.
+/// Reads the next record; `None` at the end. Empty lines are skipped.
 ///
 /// # Errors
 /// See [`CellError`].

@@ -9,7 +9,7 @@ use super::open::SAMPLE_BYTES;
 use super::options::{FileFormat, ReadOptions};
 use std::io::Cursor;
 
-/// Lines that may stand above a header: a title, an empty line, a note.
+/// Lines allowed above a header: a title, an empty line, a note.
 const ABOVE_MAX: usize = 10;
 /// Records sampled to detect the decimal separator and the meaning of unnamed columns.
 const SAMPLE_ROWS: usize = 1_000;

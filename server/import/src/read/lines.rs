@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, BufReader, Read};
 
-/// The longest record that is read: the server takes none that is larger.
+/// The maximum record size; the server accepts nothing larger.
 pub const RECORD_BYTES_MAX: usize = 64 << 20;
 
 /// A streaming line reader.
@@ -67,10 +67,10 @@ impl Lines {
         format!("The line has bytes that are invalid in the file's encoding. {way_out}.")
     }
 
-    /// Appends the next line to `out`, without its end, which is returned; `None` behind the last.
+    /// Appends the next line to `out` and returns its line ending separately; `None` after the last line.
     ///
     /// # Errors
-    /// Those of the source, and a line that is longer than any record.
+    /// An I/O error, or a line that exceeds the record size limit.
     pub fn next(&mut self, out: &mut Vec<u8>) -> io::Result<Option<LineEnding>> {
         let begin = out.len();
         loop {

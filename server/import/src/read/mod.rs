@@ -69,12 +69,12 @@ impl ContentHasher {
     }
 }
 
-/// Why a row does not fit.
+/// Why a row is invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowProblem {
     /// The line, from 1.
     pub line: u64,
-    /// The field, dotted; empty when it is the row as a whole.
+    /// The field's dotted path; empty for a problem with the whole row.
     pub field: String,
     /// What is wrong, as a sentence.
     pub reason: String,
@@ -87,10 +87,10 @@ impl RowProblem {
     }
 }
 
-/// What reading the next row may give.
+/// The result of reading the next row.
 pub type NextRow = Result<Row, RowError>;
 
-/// Why there is no row.
+/// Why reading a row failed.
 #[derive(Debug)]
 pub enum RowError {
     /// The file cannot be read further.
@@ -113,9 +113,9 @@ fn merge_ambiguities(open: Vec<(RowProblem, Option<&'static str>)>) -> RowError 
 
 /// A streaming row reader.
 pub enum Rows {
-    /// Of a table.
+    /// From a table.
     Table(Box<Table>),
-    /// Of JSON.
+    /// From JSON.
     Objects(Box<Objects>),
 }
 

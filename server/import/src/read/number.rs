@@ -16,7 +16,7 @@ pub enum DecimalSeparator {
     Unknown,
 }
 
-/// Signs and codes of currencies that programs write beside an amount. None of them is a unit of something else.
+/// Currency symbols and codes that programs write beside an amount. None is also a unit of measure.
 const CURRENCIES: [&str; 30] = [
     "$", "€", "£", "¥", "₹", "₽", "₩", "₺", "₴", "₪", "₫", "฿", "zł", "kr", "Kč", "USD", "EUR", "GBP", "CHF", "JPY",
     "CNY", "INR", "AUD", "CAD", "SEK", "NOK", "DKK", "PLN", "CZK", "BRL",
@@ -133,7 +133,7 @@ pub fn number(text: &str, options: &ReadOptions, separator: DecimalSeparator) ->
 
 /// Expands a result of [`number`] if it is an integer: `1e3` is 1000, `5.0` is 5.
 pub fn whole(number: &str) -> Option<String> {
-    /// More than any field takes.
+    /// More than any field can hold.
     const DIGITS_MAX: i32 = 40;
     let (sign, number) = number.strip_prefix('-').map_or(("", number), |rest| ("-", rest));
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));

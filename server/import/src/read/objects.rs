@@ -1,4 +1,4 @@
-//! JSON objects: one a line, one after the other over several lines, or the elements of one array.
+//! Reads JSON objects: one per line, consecutive multi-line objects, or the elements of one array.
 
 use super::columns::{Target, Targets};
 use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
@@ -42,7 +42,7 @@ impl Objects {
         let mut lines =
             text.sample.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
         let first = lines.next().unwrap_or_default();
-        // A line that opens an object and closes none goes on in the next.
+        // A line that opens an object without closing one continues on the next line.
         let goes_on = first.starts_with(b"{") && lines.next().is_some_and(|second| !second.starts_with(b"{"));
         let layout = if first.first() == Some(&b'[') || goes_on { Layout::Stream } else { Layout::Lines };
         Objects {
@@ -236,7 +236,7 @@ impl Objects {
     }
 }
 
-/// The members of an object, none of them twice.
+/// The members of an object, without duplicates.
 struct Members(Map<String, Value>);
 
 impl<'de> Deserialize<'de> for Members {

@@ -9,12 +9,12 @@ use std::path::Path;
 /// The size of the sample for format detection.
 pub const SAMPLE_BYTES: usize = 64 << 10;
 
-/// A byte that no text in UTF-8 has.
+/// A byte that never occurs in UTF-8.
 const NO_UTF8: u8 = 0xff;
 
-/// A text and its beginning.
+/// A text stream and a sample of its start.
 pub struct Text {
-    /// All of it, in UTF-8 unless a line is wrong.
+    /// The whole text, in UTF-8 except for invalid lines.
     pub reader: Box<dyn Read + Send>,
     /// Its first part.
     pub sample: Vec<u8>,
@@ -72,7 +72,7 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputErro
     }
 }
 
-/// Whether a path is that of a dump of PostgreSQL: by `--format`, by its extension, or as a folder of pg_dump.
+/// Whether a path is a PostgreSQL dump: by `--format`, by its extension, or as a pg_dump folder.
 pub fn is_dump(path: &Path, options: &ReadOptions) -> bool {
     let by_name =
         || matches!(ending(&path.to_string_lossy()).as_deref(), Some("sql" | "dump" | "pgdump" | "backup" | "tar"));

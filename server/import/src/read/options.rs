@@ -91,7 +91,7 @@ pub enum DateOrder {
 pub struct InputError {
     /// The message, as a sentence.
     pub reason: String,
-    /// The option, without its dashes; `None` when the text is simply wrong.
+    /// The option, without its dashes; `None` when the input is invalid under any option.
     pub option: Option<&'static str>,
     /// The column that it is about.
     pub column: Option<String>,

@@ -1,4 +1,4 @@
-//! A table under a header row: each record becomes a line of JSON, its cells values of their fields.
+//! Reads a table with a header row: each record becomes a JSON object, and its cells become field values.
 
 use super::cell::{CellType, normalize_name};
 use super::columns::{Target, Targets};
@@ -54,10 +54,10 @@ pub enum ColumnMapping {
 }
 
 impl Table {
-    /// Reads up to the header, included.
+    /// Reads up to and including the header.
     ///
     /// # Errors
-    /// A header that does not fit, with the option that would help.
+    /// When the header is invalid; names the option that would fix it.
     pub fn begin(text: Text, mut targets: Targets, options: &ReadOptions) -> Result<Table, InputError> {
         let found = dialect::find(&text.sample, &targets, options);
         let backslashes = Backslashes::of(&found, options)?;
@@ -115,7 +115,7 @@ impl Table {
         self.syntax.delimiter.into()
     }
 
-    /// The next record as a row; rows without anything are passed over.
+    /// The next record as a row; blank rows are skipped.
     pub fn next(&mut self) -> Option<NextRow> {
         loop {
             match delimited::next(&mut self.lines, self.syntax) {
@@ -246,7 +246,7 @@ impl Table {
 /// Maps titles to columns, with an error to report if some match no field.
 ///
 /// # Errors
-/// Titles that cannot be those of a header, and two columns for one field.
+/// When the titles cannot be a header, or two columns map to one field.
 fn fields(
     titles: &[String],
     rows: &[Record],
@@ -308,12 +308,12 @@ fn fields(
     if has_fields { Ok((columns, Some(input_error))) } else { Err(input_error) }
 }
 
-/// What backslashes in cells are.
+/// How backslashes in cells are interpreted.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Backslashes {
     /// Literal backslashes.
     Plain,
-    /// They escape what follows, as databases write it.
+    /// Escapes, as in database dumps.
     Escape,
     /// Either may be meant.
     Unknown,
@@ -323,7 +323,7 @@ impl Backslashes {
     /// Databases write tables without quotes, with tabs and with `\N` for null.
     ///
     /// # Errors
-    /// A table that has quotes too.
+    /// When the table has quotes too.
     fn of(found: &Dialect, options: &ReadOptions) -> Result<Backslashes, InputError> {
         match options.format {
             Some(FileFormat::Copy) => return Ok(Backslashes::Escape),
@@ -384,7 +384,7 @@ fn separator(found: &Dialect, columns: &[Column]) -> DecimalSeparator {
     }
 }
 
-/// The header: the record that the dialect was found by.
+/// Reads the header: the record from which the dialect was detected.
 fn header(lines: &mut Lines, found: &Dialect, escaped: bool, options: &ReadOptions) -> Result<Record, InputError> {
     let above = if options.skip.is_some() { 0 } else { found.above };
     let syntax = Syntax { escaped, ..found.delimiter.into() };
@@ -418,7 +418,7 @@ fn is_empty(rows: &[Record], at: usize) -> bool {
     column(rows, at).all(|text| text.trim().is_empty())
 }
 
-/// Puts a value where its path leads. Several columns fill one key or one embedded value.
+/// Inserts a value at its path. Several columns can fill one key or one embedded value.
 pub fn place(tree: &mut Map<String, Value>, path: &[String], value: Value) {
     let Some((first, rest)) = path.split_first() else { return };
     if rest.is_empty() {

@@ -1,4 +1,4 @@
-//! Values that other databases wrap in an object to say their type: MongoDB's Extended JSON, and Fauna's tagged formats.
+//! Unwraps the type tags of other databases: MongoDB's Extended JSON, and Fauna's tagged formats.
 
 use base64::Engine;
 use jiff::Timestamp;
@@ -41,18 +41,18 @@ pub fn record(mut members: Map<String, Value>) -> Map<String, Value> {
     }
 }
 
-/// The id of a document in Fauna's older format, which [`record`] leaves out.
+/// The id of a document in Fauna's older format, which [`record`] omits.
 pub fn document_id(members: &Map<String, Value>) -> Option<Value> {
     let is_old = members.contains_key("ts") && members.get("data")?.is_object();
     members.get("ref")?.get("@ref")?.get("id").filter(|_| is_old).cloned()
 }
 
-/// The column for [`document_id`], beside the members that [`record`] leaves.
+/// The column name for [`document_id`], given the members that [`record`] keeps.
 pub fn id_column(members: &Map<String, Value>) -> &'static str {
     if members.contains_key("id") { "@ref" } else { "id" }
 }
 
-/// The scalar that a tag asks for, where the value inside does not show it.
+/// The scalar that a tag specifies, if the inner value does not imply it.
 pub fn scalar(value: &Value) -> Option<Scalar> {
     value.as_object()?.keys().find_map(|name| match name.as_str() {
         "$numberLong" | "@long" => Some(Scalar::BigInt),
@@ -89,7 +89,7 @@ fn tag(members: &Map<String, Value>) -> Option<Value> {
     })
 }
 
-/// The bytes of a UUID as its text. Those of the older subtype 3 lie in an order that depends on the program.
+/// Formats the bytes of a UUID. The byte order of the older subtype 3 depends on the driver.
 fn uuid(value: &Value) -> Option<Value> {
     let is_uuid = value.get("subType").and_then(Value::as_str).is_some_and(|kind| matches!(kind, "04" | "4"));
     let text = value.get("base64").and_then(Value::as_str).filter(|_| is_uuid)?;

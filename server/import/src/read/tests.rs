@@ -20,7 +20,7 @@ type Team @collection { id: ID! slug: String! @unique }
 
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| vivarium_catalog::sdl::declare(SCHEMA, None).unwrap());
 
-/// What became of a file: its rows, the lines that were refused, and why nothing more was read.
+/// The result of reading a file: its rows, the rejected lines, and why reading stopped.
 #[derive(Debug, Default)]
 struct Outcome {
     rows: Vec<Row>,
@@ -145,7 +145,7 @@ proptest! {
         let outcome = read(Cursor::new(bytes.clone()), name, &options, most);
         prop_assert!(outcome.end.as_deref() != Some("more rows than were asked for"), "{outcome:?}");
         let ends = bytes.iter().filter(|byte| matches!(byte, b'\n' | b'\r')).count() as u64;
-        // Packed bytes may hold more lines than they seem to.
+        // Compressed input may hold more lines than its raw bytes show.
         if !bytes.starts_with(b"\x1f\x8b") && !bytes.starts_with(b"\x28\xb5") && options.encoding.is_none() {
             prop_assert!(outcome.lines().iter().all(|line| (1..=ends + 1).contains(line)), "{outcome:?}");
         }
@@ -183,7 +183,7 @@ proptest! {
         const AHEAD: usize = 256 << 10;
         let line = format!("{},1\n", "x".repeat(long));
         let taken = Arc::new(AtomicUsize::new(0));
-        // A file without end: a reader that wants all of it first never returns.
+        // An endless file: a reader that buffers all input never returns.
         let endless = Endless { line: line.clone().into_bytes(), at: 0, taken: taken.clone() };
         let outcome = read(Cursor::new("need,n\n").chain(endless), "a.csv", &ReadOptions::default(), rows);
         prop_assert_eq!(outcome.rows.len(), rows);
@@ -403,7 +403,7 @@ impl Dialect {
     }
 }
 
-/// A record as an export writes it, without what is absent.
+/// A record as an export writes it, without absent fields.
 fn expected(record: &[Option<Notations>]) -> Map<String, Value> {
     let mut tree = Map::new();
     for (name, notations) in FIELDS.iter().zip(record) {
@@ -483,7 +483,7 @@ proptest! {
 /// Decimal and group separators by locale.
 const LANGUAGES: [(char, &str); 5] = [('.', ","), (',', "."), (',', "\u{202f}"), ('.', "\u{2019}"), (',', " ")];
 
-/// An amount as a language writes it; a round one may stand without decimals.
+/// An amount in a locale's notation; a round amount may omit the decimals.
 fn amount(cents: u32, (mark, apart): (char, &str)) -> String {
     let whole = (cents / 100).to_string();
     let mut text = String::new();
@@ -533,7 +533,7 @@ proptest! {
         records in prop::collection::vec(("[a-z]{1,4}", prop::option::of("[a-z,;| \\\\\t\n\r\"é]{0,8}")), 1..12),
         says_format: bool,
     ) {
-        // A table of tabs without backslashes may have quotes as any other.
+        // A tab-separated table without backslashes may have quotes like any other.
         let has_quotes = records.iter().any(|(_, text)| text.as_ref().is_some_and(|text| text.contains('"') || text.is_empty()));
         let says_format = says_format || has_quotes;
         let cell = |text: &Option<String>| text.as_ref().map_or_else(|| table::NULL.to_owned(), |text| escaped(text));

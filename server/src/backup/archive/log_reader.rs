@@ -41,7 +41,7 @@ impl Manifest {
 
 /// The frames that a log had when it was opened.
 pub struct LogReader {
-    /// What the log is a backup of.
+    /// Identifies the source of the backup.
     pub manifest: Manifest,
     /// The position of the snapshot.
     pub start: Position,
@@ -99,7 +99,7 @@ impl LogReader {
         self.length - self.offset
     }
 
-    /// Reads frames until they are complete up to `time`, or end.
+    /// Reads frames until they cover `time` or the log ends.
     ///
     /// # Errors
     /// [`DecodeError`].

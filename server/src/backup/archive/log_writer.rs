@@ -40,7 +40,7 @@ impl LogWriter {
         LogWriter::open(path, manifest, header, bytes.len() as u64)
     }
 
-    /// Continues a log that was read to its end, and cuts off a torn write.
+    /// Resumes a log that was read to its end, truncating a torn write.
     ///
     /// # Errors
     /// An I/O error.

@@ -91,7 +91,7 @@ impl Generation {
     }
 }
 
-/// Creates the folder if necessary, and keeps other writers out until the result is dropped.
+/// Creates the folder if necessary, and locks it against other writers until the result is dropped.
 ///
 /// # Errors
 /// When the path is a file, the folder is locked, or I/O fails.

@@ -23,7 +23,7 @@ struct Verified {
     #[serde(flatten)]
     period: Period,
     commits: u64,
-    /// Of a last frame that is torn, or still being written.
+    /// The size of a last frame that is torn or still being written.
     incomplete_bytes: u64,
     snapshot: Contents,
 }

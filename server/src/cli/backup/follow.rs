@@ -19,7 +19,7 @@ use vivarium_storage::runtime::{self, Instant, Runtime};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often a lasting failure is reported again, and a failed periodic snapshot is retried.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
-/// Refusals by each node before the command gives up. A restarting local server may briefly have no key to find.
+/// Refusals per node before the command gives up. A restarting local server's key may be briefly unavailable.
 const REFUSALS_MAX: usize = 3;
 
 /// How long the last fetch after a signal may take.
@@ -39,7 +39,7 @@ struct Follower {
     options: Follow,
     runtime: Runtime,
     holder: u64,
-    /// Of the newest generation.
+    /// The manifest of the newest generation.
     manifest: Option<Manifest>,
     /// `None` while a snapshot is needed.
     log: Option<LogWriter>,
@@ -135,7 +135,7 @@ impl Follower {
         Ok(log.last().has_more)
     }
 
-    /// Fetches all that was acknowledged before the signal, and reports how far the backup reaches.
+    /// Fetches every commit acknowledged before the signal, and reports how far the backup reaches.
     fn stop(mut self) -> Result<(), CliError> {
         let error = loop {
             match self.fetch() {
@@ -220,7 +220,7 @@ impl Follower {
             }
             // Another node may still have the entries.
             FetchError::Gap(_) => {}
-            // A backup that never began more likely has a wrong URL than an outage.
+            // If the backup never started, a wrong URL is more likely than an outage.
             FetchError::Failed(failure) if all_were_asked && self.manifest.is_none() => return Err(failure),
             FetchError::Postponed(message) | FetchError::Failed(CliError { exit: Exit::Unreachable, message }) => {
                 if self.outage.reported.is_none_or(|reported| reported.elapsed() >= REMINDER_INTERVAL) {

@@ -1,4 +1,4 @@
-//! The moment that a continuous backup is restored to, and the generation that covers it.
+//! Selects the point in time to restore from a continuous backup, and the generation that covers it.
 
 use super::unusable;
 use crate::backup::Contents;

@@ -132,7 +132,7 @@ impl Add {
     }
 }
 
-/// The token of a member's folder, when it is of the server's cluster.
+/// Reads the token from a member's folder, which must belong to the server's cluster.
 fn token(data: &Path, cluster: &str) -> Result<String, CliError> {
     let dir = data.display();
     match vivarium_consensus::token(data).map_err(|error| failure(data, &error))? {
@@ -161,7 +161,7 @@ impl Cluster {
         self.members.iter().filter(|member| member.part != "LEAVING").count()
     }
 
-    /// The number that the next node will probably get. Only a folder is named after it.
+    /// The number that the next node will probably get. Used only to suggest a folder name.
     fn next_number(&self) -> u64 {
         let numbers = self.members.iter().filter_map(|member| member.node.parse::<u64>().ok());
         numbers.max().map_or(2, |number| number + 1)

@@ -33,7 +33,7 @@ impl Init {
     /// stored.
     ///
     /// # Errors
-    /// Those of the folder; certificates that cannot be read.
+    /// When the folder is unusable or the certificates are unreadable.
     pub fn run(self) -> Result<(), CliError> {
         self.tls.read()?;
         let token = initialise(&self.data, &Runtime::system()).map_err(|error| failure(&self.data, &error))?;

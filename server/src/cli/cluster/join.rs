@@ -39,7 +39,7 @@ impl Join {
     /// Prints the assigned node number; idempotent.
     ///
     /// # Errors
-    /// A wrong token, a member that cannot be reached or refuses, a folder that holds something.
+    /// When the token is wrong, the member is unreachable or refuses, or the folder is not empty.
     pub fn run(self) -> Result<(), CliError> {
         let token = self.token.read()?.ok_or_else(|| {
             let message = "Pass the join token with --token, --token-file or VIVARIUM_TOKEN. `vivarium cluster token` prints it \

@@ -1,5 +1,5 @@
-//! `vivarium cluster`: one file a command. `init`, `join`, `token` and `recover` work on a data folder, the others ask a
-//! server.
+//! `vivarium cluster`, one file per command. `init`, `join`, `token` and `recover` work on a data folder; the others
+//! call a server.
 
 mod add;
 mod init;

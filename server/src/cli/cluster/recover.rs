@@ -1,4 +1,4 @@
-//! `vivarium cluster recover`: for a majority that is lost, and for a log that is damaged where no other node can help.
+//! `vivarium cluster recover`: recovers from a lost majority, or from a damaged log that no other node can replace.
 
 use super::failure;
 use crate::terminal::{CliError, Exit, output};

@@ -21,7 +21,7 @@ impl Token {
     /// Prints the join token.
     ///
     /// # Errors
-    /// A folder without one.
+    /// When the folder has no token.
     pub fn run(self) -> Result<(), CliError> {
         // --new wins rather than conflicts, because images set VIVARIUM_DATA.
         let Some(data) = self.data.filter(|_| !self.new) else {

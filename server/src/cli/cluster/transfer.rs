@@ -35,7 +35,7 @@ impl Transfer {
     /// Waits until another node leads.
     ///
     /// # Errors
-    /// No server, or a node that does not take over.
+    /// When the server is unreachable or the target node does not take over.
     pub fn run(self) -> Result<(), CliError> {
         let to = self.node.map(|node| node.to_string());
         let response: TransferResponse = self.server.client()?.admin(TRANSFER, &json!({ "to": to }))?;

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Starts the nodes, loads the shop, prints a guide, and waits for a signal or for all nodes to exit.
 ///
 /// # Errors
-/// Addresses in use, folders of something else, nodes that do not find each other.
+/// When an address is in use, a folder has foreign contents, or the cluster does not form.
 pub fn run(settings: &Settings, nodes: u16) -> Result<(), CliError> {
     let specs = specs(settings, nodes)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -189,7 +189,7 @@ fn watch(processes: &mut [Process], happened: &Receiver<Event>) {
     }
 }
 
-/// Passes the first signal on; a second one ends this process, and with it the nodes.
+/// Forwards the first signal. A second one exits this process, which also stops the nodes.
 async fn forward_signals(mut signals: ShutdownSignal, events: Sender<Event>) {
     signals.next().await;
     // The receiver may be dropped.

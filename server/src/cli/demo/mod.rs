@@ -157,7 +157,7 @@ fn load_shop(address: SocketAddr) -> Result<(), CliError> {
     )
 }
 
-/// Records of the collection. One that the user's own schema no longer has counts as filled.
+/// Counts the collection's records. A collection that the user removed from the schema counts as non-empty.
 fn count(client: &Client, plural: &str) -> Result<u64, CliError> {
     let body = json!({ "query": format!("{{ {plural} {{ totalCount }} }}") }).to_string();
     let answer = client.graphql(body.as_bytes(), None)?;

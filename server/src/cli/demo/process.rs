@@ -25,13 +25,13 @@ pub struct NodeSpec {
     pub number: u16,
     /// Its data folder.
     pub data: PathBuf,
-    /// Where it answers clients.
+    /// The client address.
     pub listen: SocketAddr,
     /// Where it listens for other nodes.
     pub cluster_listen: SocketAddr,
 }
 
-/// A node that runs.
+/// A running node.
 pub struct Process {
     /// Its folder and addresses.
     pub spec: NodeSpec,
@@ -43,11 +43,11 @@ pub struct Process {
     stopping: Arc<AtomicBool>,
 }
 
-/// What the demo waits for.
+/// An event that the demo waits for.
 pub enum Event {
     /// This node's process exited with the described status.
     Ended(u16, String),
-    /// A signal came.
+    /// A signal arrived.
     Signal,
 }
 
@@ -78,7 +78,7 @@ impl Process {
     /// `events`.
     ///
     /// # Errors
-    /// With the exit code of a process that ended instead.
+    /// With the process's exit code, if it exits before it listens.
     pub fn start(spec: NodeSpec, events: Sender<Event>) -> Result<Process, CliError> {
         let failed = |error: std::io::Error| CliError::new(Exit::File, format!("Cannot start a node: {error}."));
         let program = std::env::current_exe().map_err(failed)?;
@@ -94,7 +94,7 @@ impl Process {
             .env_remove("VIVARIUM_DEV")
             .env_remove("VIVARIUM_TOKEN")
             .env_remove("VIVARIUM_TOKEN_FILE")
-            // The terminal's Ctrl-C is for this process, which then stops its nodes in order.
+            // Only this process receives the terminal's Ctrl-C; it then shuts its nodes down cleanly.
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -54,7 +54,7 @@ pub struct Watch {
     view_as: Option<String>,
 }
 
-/// What outlives a connection.
+/// The state that is kept across reconnects.
 #[derive(Default)]
 struct Progress {
     request: Option<Value>,
@@ -113,7 +113,7 @@ impl Watch {
         Ok(())
     }
 
-    /// Prints what one connection delivers.
+    /// Prints the messages of one connection.
     fn follow(&self, client: &Client, progress: &mut Progress) -> Result<(), CliError> {
         let request = match &mut progress.request {
             Some(request) => request,

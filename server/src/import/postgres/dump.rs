@@ -12,7 +12,7 @@ use vivarium_import::decompress;
 use vivarium_import::read::{self, ReadOptions};
 use vivarium_sql::dump::{Error, Reader, Source};
 
-/// What dumps of one database declare, and their rows.
+/// The declarations and rows from the dumps of one database.
 pub struct Dump {
     /// The tables.
     pub source: Source,
@@ -22,7 +22,7 @@ pub struct Dump {
 }
 
 impl Dump {
-    /// No tables yet. Timestamps without a zone are in `zone`.
+    /// An empty dump. Timestamps without a zone are read in `zone`.
     ///
     /// # Errors
     /// When there is no folder for temporary files.
@@ -33,7 +33,7 @@ impl Dump {
     /// Adds a dump of a database, made with these arguments of pg_dump.
     ///
     /// # Errors
-    /// When pg_dump fails, or writes what cannot be imported.
+    /// When pg_dump fails, or its output cannot be imported.
     pub fn add_database(&mut self, url: &DatabaseUrl, arguments: &[&str]) -> Result<(), CliError> {
         let mut command = Program::connecting("pg_dump", url);
         let (program, output) = Program::start(command.args(["--encoding=UTF8", "--no-owner"]).args(arguments))?;
@@ -43,7 +43,7 @@ impl Dump {
     /// Adds a file, or a folder, in any of pg_dump's formats. pg_restore converts those that are not plain.
     ///
     /// # Errors
-    /// When it cannot be read, or is no whole dump.
+    /// When it is unreadable or is not a complete dump.
     pub fn add_file(&mut self, path: &Path, options: &ReadOptions) -> Result<(), CliError> {
         let unreadable = |error: io::Error| match error.kind() {
             io::ErrorKind::UnexpectedEof => {
@@ -71,7 +71,7 @@ impl Dump {
         })?;
         std::thread::scope(|scope| {
             if let Some((mut bytes, mut input)) = bytes.zip(program.input()) {
-                // An archive that ends early makes pg_restore fail, which is reported.
+                // A truncated archive makes pg_restore fail, which is reported.
                 scope.spawn(move || io::copy(&mut bytes, &mut input));
             }
             program.read(output, |text| self.add_encoded(&file.name, text, options, unreadable))
@@ -115,7 +115,7 @@ fn archive_format(sample: &[u8]) -> Option<&'static str> {
     formats.into_iter().find(|(mark, _)| sample.starts_with(mark)).map(|(_, format)| format)
 }
 
-/// The encoding that a dump names, unless its beginning shows that it has been converted to UTF-8 since.
+/// The encoding that a dump declares, unless its first bytes show that it was later converted to UTF-8.
 fn declared_encoding(sample: &[u8]) -> Option<String> {
     let is_utf8 = sample.utf8_chunks().next().is_some_and(|chunk| !chunk.valid().is_ascii());
     let text = String::from_utf8_lossy(sample);

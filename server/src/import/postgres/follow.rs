@@ -1,6 +1,6 @@
-//! Applies the changes of a PostgreSQL database until a signal comes.
+//! Applies the changes of a PostgreSQL database until a signal arrives.
 //!
-//! Invariant: the slot is never ahead of the position in the database here, so a follower may die at any moment.
+//! Invariant: the slot is never ahead of the position stored in the target, so a follower may crash at any moment.
 
 use super::layout::Layout;
 use super::position::{self, Entry, FollowStage, FollowState};
@@ -18,18 +18,18 @@ use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 use vivarium_sql::dump::{Lsn, Mapping, Message, Name, NetChanges, Plan};
 
-/// How long a follower that has caught up waits before it looks again.
+/// The polling interval once the follower has caught up.
 const POLL: Duration = Duration::from_millis(200);
-/// How often it says what it has applied, and lets the slot forget a log that has nothing for it.
+/// How often to report progress and advance the slot past WAL without relevant changes.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
-/// How long it waits for the session of a follower that was killed to end.
+/// How long to wait for a killed follower's session to end.
 const LOCK_WAIT: Duration = Duration::from_secs(10);
 /// How long either database may be unreachable, and the pause between attempts.
 const OUTAGE_MAX: Duration = Duration::from_secs(600);
 const RETRY: Duration = Duration::from_secs(2);
-/// How long it goes on after a signal, to apply what was committed before.
+/// How long to continue after a signal, to apply earlier commits.
 const GRACE: Duration = Duration::from_secs(60);
-/// Short transactions with up to this many changes are one commit here.
+/// Short transactions are grouped into one commit of up to this many changes.
 const GROUP_CHANGES: usize = 1_000;
 
 /// A connection to the source, with the lock on its slot.
@@ -43,7 +43,7 @@ pub struct Follower<'a> {
     pub(super) slot: Slot,
     pub(super) position: Entry<'a, FollowState>,
     pub(super) layout: Entry<'a, Layout>,
-    /// The log up to here has nothing that is not applied. It may be ahead of the position.
+    /// Everything in the WAL up to here is applied. May be ahead of the stored position.
     seen: Lsn,
     reported_at: Instant,
     /// Transactions since the last report.
@@ -53,7 +53,7 @@ pub struct Follower<'a> {
 /// Copies the source unless an earlier follower has, and follows it.
 ///
 /// # Errors
-/// When the source cannot be followed further, with what to do about it.
+/// When following cannot continue; the message includes advice.
 pub fn follow(
     client: &Client,
     url: &DatabaseUrl,
@@ -104,7 +104,7 @@ impl<'a> Follower<'a> {
             }
             pause.wait(POLL);
         }
-        // The follower that had the lock may have gone on meanwhile.
+        // The follower that held the lock may have advanced meanwhile.
         let (position, layout) = position::read(client, &database)?;
         if position.value.as_ref().map(|state| &state.slot) != stored.as_ref() {
             return Err(busy());
@@ -164,7 +164,7 @@ impl<'a> Follower<'a> {
         Err(failure)
     }
 
-    /// Follows until a signal comes, and then to the end that the log has at that moment.
+    /// Follows until a signal arrives, then catches up to the end of the WAL at that moment.
     fn until(&mut self, signal: &Receiver<()>, mapping: &Mapping) -> Result<(), CliError> {
         let mut is_last = false;
         loop {
@@ -183,13 +183,13 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Applies the next transactions that end up to `end`.
+    /// Applies the next transactions that commit at or before `end`.
     fn round(&mut self, mapping: &Mapping, end: Lsn) -> Result<(), CliError> {
         let applied = self.position.state().lsn;
         self.slot.advance(&mut self.psql, applied)?;
         let (mut transactions, is_all) = self.slot.peek(&mut self.psql, end)?;
         let ignored = self.check_layout()?;
-        // A slot may fall back when PostgreSQL restarts.
+        // A slot may move backwards when PostgreSQL restarts.
         transactions.retain(|transaction| transaction.lsn > applied);
         let mut rest = transactions.as_slice();
         while !rest.is_empty() {
@@ -246,7 +246,7 @@ impl<'a> Follower<'a> {
         })
     }
 
-    /// Returns the tables whose changes do not count.
+    /// Returns the tables whose changes are ignored.
     fn check_layout(&mut self) -> Result<BTreeSet<Name>, CliError> {
         let (now, ignored) = Layout::read(&mut self.psql)?;
         self.layout.value.as_ref().unwrap_or(&Layout::default()).admit(&now)?;
@@ -256,7 +256,7 @@ impl<'a> Follower<'a> {
         Ok(ignored)
     }
 
-    /// Says what was applied, and moves position and slot past a log that had nothing.
+    /// Reports progress, and advances the position and the slot past WAL without relevant changes.
     fn report(&mut self) -> Result<(), CliError> {
         if self.seen > self.position.state().lsn {
             self.position.set(Some(FollowState { lsn: self.seen, ..self.position.state() }))?;

@@ -1,4 +1,4 @@
-//! The shape of the source's tables. The log has rows and no DDL, so a follower compares this after each read of the log.
+//! The shape of the source's tables. The WAL has rows but no DDL, so a follower compares this after each read.
 
 use super::psql::Psql;
 use crate::terminal::{CliError, Exit};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_sql::dump::Name;
 
-/// For each table: schema, name, the name for statements, why it cannot be followed, and the members of [`Table`].
+/// For each table: schema, name, quoted name, why it cannot be followed, and the members of [`Table`].
 const TABLES: &str = "
 SELECT n.nspname, c.relname, c.oid::regclass,
   CASE
@@ -34,10 +34,10 @@ CROSS JOIN LATERAL (
   FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped) a
 WHERE c.relkind IN ('r', 'p', 'm') AND c.relpersistence <> 't' AND n.nspname NOT IN ('pg_catalog', 'information_schema')";
 
-/// The most tables that a message names.
+/// The maximum number of tables listed in a message.
 const NAMED_MAX: usize = 20;
 
-/// The tables that a dump has, by their names in statements.
+/// The tables that a dump includes, by quoted name.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Layout(BTreeMap<String, Table>);
 
@@ -47,15 +47,16 @@ struct Table {
     shape: String,
     /// `TRUNCATE`, `VACUUM FULL` and a rewrite change it.
     file: String,
-    /// Any `ALTER` of a column changes it. Together with `file` that is a rewrite, whose new values are not in the log.
+    /// Any `ALTER` of a column changes it. If `file` changes too, the table was rewritten, and the new values are not
+    /// in the WAL.
     columns: String,
 }
 
 impl Layout {
-    /// Reads the tables, and the names of those that no dump has: materialized views, and the tables of extensions.
+    /// Reads the tables, and the names of those that dumps exclude: materialized views and extension tables.
     ///
     /// # Errors
-    /// When the log does not say enough about the changes of a table; those of psql.
+    /// When the WAL does not identify a table's changed rows, or psql fails.
     pub fn read(psql: &mut Psql) -> Result<(Layout, BTreeSet<Name>), CliError> {
         let (mut layout, mut ignored, mut obstacles) = (Layout::default(), BTreeSet::new(), Vec::new());
         for [schema, name, written, kind, shape, file, columns] in psql.query(TABLES)? {
@@ -84,10 +85,10 @@ impl Layout {
         Err(CliError::new(Exit::Refused, message))
     }
 
-    /// Checks that rows of the tables as they are `now` still mean the same.
+    /// Checks that the tables as they are `now` are still compatible.
     ///
     /// # Errors
-    /// With the tables that were changed, created or dropped.
+    /// Lists the tables that were changed, created or dropped.
     pub fn admit(&self, now: &Layout) -> Result<(), CliError> {
         let is_changed = |name: &&String| match (self.0.get(*name), now.0.get(*name)) {
             (Some(old), Some(new)) => old.shape != new.shape || (old.file != new.file && old.columns != new.columns),

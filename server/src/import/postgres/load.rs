@@ -23,7 +23,7 @@ const BATCH_LINKS: usize = 2_000;
 /// Imports all rows. `name` is the source's, for messages and for the files of rejected rows.
 ///
 /// # Errors
-/// The first row that does not fit, unless they are collected, or a failure of the server.
+/// The first invalid row (unless rejects are collected), or a server failure.
 pub fn load(
     client: &Client,
     (mapping, mut spool): (&Arc<Mapping>, Spool),
@@ -116,7 +116,7 @@ impl Linker<'_> {
         Ok(Summary { seconds: began.elapsed().as_secs_f64(), ..self.summary })
     }
 
-    /// Bisects a batch that is refused, down to the links that do not fit.
+    /// Bisects a refused batch to find the invalid links.
     fn send(&mut self, links: &[(u64, Step)]) -> Result<(), CliError> {
         let batch = ChangeBatch { position: None, steps: links.iter().map(|(_, step)| step.clone()).collect() };
         let reason = match position::send(self.client, &batch) {

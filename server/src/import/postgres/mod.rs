@@ -28,26 +28,26 @@ use vivarium_schema::database::bulk::OnConflict;
 
 /// How a database is imported.
 pub struct PostgresOptions {
-    /// Of these, the encoding and the time zone count.
+    /// Only the encoding and the time zone are used.
     pub read: ReadOptions,
     /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
-    /// Collect rows that do not fit, and go on.
+    /// Collect invalid rows and continue.
     pub keep_going: bool,
     /// Only write the SDL to a file.
     pub dry_run: bool,
-    /// Refuse a source of which something is not carried over.
+    /// Refuse a source that cannot be imported unchanged.
     pub strict: bool,
     /// Apply every later change.
     pub follow: bool,
-    /// Begin to follow anew, whatever is there.
+    /// Restart following from scratch, discarding existing data.
     pub restart: bool,
 }
 
 /// Imports dumps of one database, in their order.
 ///
 /// # Errors
-/// A dump, the server, or a row that does not fit.
+/// When a dump is unusable, the server fails, or a row is invalid.
 pub fn import_files(
     client: &Client,
     files: &[PathBuf],
@@ -63,7 +63,7 @@ pub fn import_files(
 /// Imports the database at a URL.
 ///
 /// # Errors
-/// Either database, or a row that does not fit.
+/// When either database fails, or a row is invalid.
 pub fn import_database(
     client: &Client,
     url: &str,
@@ -80,7 +80,7 @@ pub fn import_database(
         return follow::follow(client, &url, settings, tell);
     }
     if !settings.dry_run {
-        // A dump can take hours, so a server that is not there is reported first.
+        // A dump can take hours, so check first that the server is reachable.
         client.admin::<serde_json::Value>("{ schema { version } }", &serde_json::json!({}))?;
     }
     let mut dump = Dump::new(zone)?;

@@ -1,6 +1,7 @@
-//! How far a follower is, kept in the database that it writes.
+//! A follower's position, stored in the target database.
 //!
-//! Invariant: the position moves in the commit of the steps that lead to it, and only from where this follower has left it.
+//! Invariant: the position advances in the same commit as the steps it covers, and only from the value that this
+//! follower last saw.
 
 use super::layout::Layout;
 use crate::client::Client;
@@ -12,17 +13,17 @@ use serde_json::{Value, json};
 use vivarium_schema::database::bulk::{Action, ChangeBatch, ChangesWritten, Position, Step};
 use vivarium_sql::dump::{Lsn, Plan};
 
-/// The most steps and bytes of one commit. A longer transaction of the source becomes several.
+/// The step and byte limits of one commit. A larger source transaction is split into several.
 const BATCH_STEPS: usize = 5_000;
 const BATCH_BYTES: usize = 8 << 20;
 
-/// What a follower has done.
+/// A follower's stored progress.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowState {
     /// The name of its replication slot.
     pub slot: String,
-    /// What it is doing.
+    /// The current stage.
     pub stage: FollowStage,
     /// Its `--time-zone`.
     pub time_zone: Option<String>,
@@ -32,7 +33,7 @@ pub struct FollowState {
     pub steps: Option<(usize, usize)>,
 }
 
-/// The stages, in their order. One that is interrupted before the last begins anew, because its snapshot is gone.
+/// The stages, in order. A follower interrupted before the last one starts over, because its snapshot is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum FollowStage {
@@ -58,7 +59,7 @@ pub type Entries<'c> = (Entry<'c, FollowState>, Entry<'c, Layout>);
 /// Reads the entries of a source, by the name of its database.
 ///
 /// # Errors
-/// Those of the server.
+/// When the request fails.
 pub fn read<'c>(client: &'c Client, database: &str) -> Result<Entries<'c>, CliError> {
     Ok((Entry::read(client, format!("position/{database}"))?, Entry::read(client, format!("tables/{database}"))?))
 }
@@ -79,7 +80,7 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
     /// Replaces the value.
     ///
     /// # Errors
-    /// When another process has changed it; those of the server.
+    /// When another process has changed it, or the request fails.
     pub fn set(&mut self, next: Option<T>) -> Result<(), CliError> {
         self.commit(Vec::new(), next).map_err(failure)
     }
@@ -94,7 +95,7 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
     fn send(&self, steps: Vec<Step>, next: Value) -> Result<ChangesWritten, SendError> {
         let position = Position { key: self.key.clone(), expected: json!(self.value), next: next.clone() };
         let written = send(self.client, &ChangeBatch { position: Some(position), steps })?;
-        // If the answer to an earlier attempt was lost, this one finds its result.
+        // If the response to an earlier attempt was lost, this attempt finds its result.
         if written.position == next {
             return Ok(written);
         }
@@ -110,10 +111,10 @@ impl Entry<'_, FollowState> {
         self.value.clone().expect("a follower has written its state")
     }
 
-    /// Applies what is left of a plan, in one commit if it can. The last commit leads to `end`.
+    /// Applies the rest of a plan, in one commit if possible. The last commit sets the state to `end`.
     ///
     /// # Errors
-    /// A step that does not fit; those of the server.
+    /// When a step is invalid, or the request fails.
     pub fn apply(&mut self, plan: &Plan<'_>, end: &FollowState) -> Result<(), CliError> {
         let refused = |message: String| CliError::new(Exit::Refused, message);
         let (mut done, count) = self.state().steps.unwrap_or((0, plan.count()));
@@ -150,7 +151,7 @@ impl Entry<'_, FollowState> {
         }
     }
 
-    /// Clears a collection part by part. That can be repeated, so the position stays meanwhile.
+    /// Clears a collection in batches. This is idempotent, so the position is unchanged meanwhile.
     fn clear(&self, mut step: Step) -> Result<(), CliError> {
         loop {
             let sent = self.send(vec![step.clone()], json!(self.value));
@@ -165,7 +166,7 @@ impl Entry<'_, FollowState> {
     }
 }
 
-/// The steps from `from` on, up to the first place behind the limits at which a commit may end.
+/// The steps starting at `from`, up to the first valid commit boundary past the limits.
 fn batch(plan: &Plan<'_>, from: usize, limit: usize) -> Result<Vec<Step>, String> {
     let (mut steps, mut bytes) = (Vec::new(), 0);
     for number in from..plan.count() {

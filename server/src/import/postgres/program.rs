@@ -1,4 +1,4 @@
-//! Runs one of PostgreSQL's client programs, and reads what it writes. The program ends when its handle is dropped.
+//! Runs a PostgreSQL client program and reads its output. The program is killed when its handle is dropped.
 
 use super::url::DatabaseUrl;
 use crate::terminal::{CliError, Exit};
@@ -9,19 +9,19 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// With these, dumps and decoded changes write a value alike, whatever the server's settings are.
+/// These make dumps and decoded changes format values identically, regardless of the server's settings.
 const SETTINGS: &str = "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=3 -c bytea_output=hex \
     -c standard_conforming_strings=on -c search_path= -c statement_timeout=0 -c idle_in_transaction_session_timeout=0";
-/// The seconds after which a connection that is not answered fails.
+/// The connect timeout, in seconds.
 const CONNECT_SECONDS: &str = "10";
-/// As much of a program's messages as a failure quotes.
+/// The maximum amount of standard error that a failure quotes.
 const MESSAGE_BYTES_MAX: u64 = 4 << 10;
 
-/// A program that runs.
+/// A running program.
 pub struct Program {
     name: String,
     child: Child,
-    /// Its standard error. A pipe that nobody reads could fill.
+    /// Its standard error, in a file because an unread pipe could fill up.
     messages: File,
 }
 
@@ -61,16 +61,16 @@ impl Program {
         self.child.stdin.take()
     }
 
-    /// Ends it, unless it has ended already.
+    /// Kills it, unless it has already exited.
     pub fn end(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 
-    /// Waits for its end, once its output has ended.
+    /// Waits for it to exit, after its output has ended.
     ///
     /// # Errors
-    /// What it said, if it failed. [`Exit::Unreachable`] if a connection failed.
+    /// Its error output, if it failed. [`Exit::Unreachable`] if a connection failed.
     pub fn wait(&mut self) -> Result<(), CliError> {
         let status =
             self.child.wait().map_err(|error| CliError::new(Exit::File, format!("{}: {error}.", self.name)))?;
@@ -81,7 +81,7 @@ impl Program {
         let mut last = vec![0; length.min(MESSAGE_BYTES_MAX) as usize];
         let said = self.messages.read_exact_at(&mut last, length.saturating_sub(MESSAGE_BYTES_MAX));
         let said = said.map_or_else(|error| error.to_string(), |()| String::from_utf8_lossy(&last).trim().to_owned());
-        // psql has a status for it; pg_dump has only its words.
+        // psql has an exit status for a lost connection; pg_dump has only its message.
         let is_lost = (self.name == "psql" && status.code() != Some(3)) || said.contains("connection to server");
         Err(CliError::new(
             if is_lost { Exit::Unreachable } else { Exit::Refused },
@@ -89,7 +89,7 @@ impl Program {
         ))
     }
 
-    /// Hands its output to `read`. If that ends early because the program failed, the program's failure is the one returned.
+    /// Passes its output to `read`. If the output ends early because the program failed, returns the program's failure.
     ///
     /// # Errors
     /// Those of [`Program::wait`] and of `read`.
@@ -104,7 +104,7 @@ impl Program {
     }
 }
 
-/// No bytes. Notes that a reader has come this far.
+/// An empty reader that records whether it was reached.
 struct EndMark(Arc<AtomicBool>);
 
 impl Read for EndMark {

@@ -17,10 +17,10 @@ pub struct Psql {
 }
 
 impl Psql {
-    /// Connects. The session has a process group of its own, so that it outlasts Ctrl-C; it ends with its input.
+    /// Connects. The session has its own process group, so that it survives Ctrl-C; it exits when its input closes.
     ///
     /// # Errors
-    /// When psql cannot be run. A connection fails at the first statement.
+    /// When psql cannot be run. A connection failure is reported by the first statement.
     pub fn connect(url: &DatabaseUrl) -> Result<Psql, CliError> {
         Psql::start(Program::connecting("psql", url).process_group(0))
     }
@@ -44,10 +44,10 @@ impl Psql {
         Ok(Psql { program, input, output: BufReader::new(output) })
     }
 
-    /// The rows of a query, with empty texts for nulls.
+    /// The rows of a query, with empty strings for nulls.
     ///
     /// # Errors
-    /// What psql said.
+    /// psql's error output.
     pub fn query<const COLUMNS: usize>(&mut self, query: &str) -> Result<Vec<[String; COLUMNS]>, CliError> {
         self.command(&format!("COPY ({query}) TO STDOUT"))
     }
@@ -67,7 +67,7 @@ impl Psql {
         Ok(rows)
     }
 
-    /// As [`Psql::command`], holding one row at a time. The session is of no use after a failure of `take`.
+    /// As [`Psql::command`], holding one row at a time. The session is unusable after `take` fails.
     pub fn each<const COLUMNS: usize>(
         &mut self,
         statement: &str,
@@ -107,7 +107,7 @@ impl Psql {
     }
 }
 
-/// The failure for an answer that cannot be read.
+/// The failure for an unparsable response.
 pub fn unexpected(what: &str) -> CliError {
     CliError::new(Exit::Refused, format!("Unexpected response from PostgreSQL: {what}"))
 }

@@ -1,4 +1,4 @@
-//! The schema of an import: the server's own if it has the source's tables, or else that with their translation added.
+//! The schema of an import: the server's own if it has the source's tables, otherwise extended with their translation.
 
 use super::PostgresOptions;
 use crate::client::Client;
@@ -45,7 +45,7 @@ pub fn propose(source: &Source, name: &str, settings: &PostgresOptions) -> Resul
 /// Declares the source's tables unless the server has them, and maps the source to them.
 ///
 /// # Errors
-/// With `--strict`, when something is not carried over. When the server's tables do not fit the source's.
+/// With `--strict`, when something is not carried over. When the server's tables do not match the source's.
 pub fn prepare(client: &Client, source: &Source, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     let (catalog, version) = fetch(client)?;
     if Mapping::overlaps(source, &catalog) {
@@ -66,7 +66,7 @@ pub fn prepare(client: &Client, source: &Source, settings: &PostgresOptions) -> 
 /// Maps the source to the server's tables; `None` if it has none of them.
 ///
 /// # Errors
-/// When it has some that do not fit.
+/// When it has some that do not match.
 pub fn existing(client: &Client, source: &Source, settings: &PostgresOptions) -> Result<Option<Mapping>, CliError> {
     let (catalog, _) = fetch(client)?;
     Mapping::overlaps(source, &catalog).then(|| map(source, &catalog, settings)).transpose()
@@ -90,7 +90,7 @@ fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
     Ok((catalog.map_err(unknown)?, version))
 }
 
-/// Translates, and says what is not carried over.
+/// Translates the schema and reports what is not carried over.
 fn translated(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
     let timestamps = if settings.read.time_zone.is_some() { Timestamps::Zoned } else { Timestamps::Unzoned };
     let translation = translate(source, catalog, timestamps).map_err(|reason| CliError::new(Exit::Refused, reason))?;

@@ -1,15 +1,15 @@
-//! A logical replication slot with `test_decoding`. It is read without being consumed, and advanced behind what is applied.
+//! A logical replication slot with `test_decoding`. It is peeked, not consumed, and advanced only past applied changes.
 
 use super::psql::{Psql, unexpected};
 use super::url::DatabaseUrl;
 use crate::terminal::{CliError, Exit};
 use vivarium_sql::dump::Lsn;
 
-/// PostgreSQL ends a read at the first commit behind this many messages.
+/// PostgreSQL ends a read at the first commit after this many messages.
 const MESSAGES_FIRST: u32 = 10_000;
 /// Whole transactions beyond this size are left for the next read.
 const READ_BYTES: usize = 32 << 20;
-/// A transaction is added up in memory.
+/// A transaction is accumulated in memory.
 const TRANSACTION_BYTES_MAX: usize = 512 << 20;
 
 /// A slot, by its name, which needs no escapes in a statement.
@@ -33,7 +33,7 @@ impl Slot {
     /// The slot with this name.
     ///
     /// # Errors
-    /// When it is not one that PostgreSQL takes.
+    /// When the name is not a valid slot name.
     pub fn named(name: &str) -> Result<Slot, CliError> {
         let is_valid = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
         is_valid
@@ -46,12 +46,12 @@ impl Slot {
         &self.0
     }
 
-    /// Takes the lock that keeps other followers of this slot away for as long as the session lasts.
+    /// Takes the session lock that excludes other followers of this slot.
     pub fn lock(&self, psql: &mut Psql) -> Result<bool, CliError> {
         Ok(psql.row(&format!("SELECT pg_try_advisory_lock(hashtextextended('{}', 0))", self.0))? == ["t"])
     }
 
-    /// Creates it. Returns where it begins, and the name of the snapshot there, which lasts as long as the session.
+    /// Creates the slot. Returns its start LSN and the name of its snapshot, which is valid while the session is open.
     pub fn create(&self, url: &DatabaseUrl) -> Result<(Lsn, String, Psql), CliError> {
         let mut psql = Psql::replicate(url)?;
         let created =
@@ -68,10 +68,10 @@ impl Slot {
         psql.query::<1>(&format!("SELECT pg_drop_replication_slot(slot_name) FROM {}", self.row())).map(drop)
     }
 
-    /// Checks that it has every change behind `applied`, and lets it forget the others.
+    /// Checks that the slot has every change after `applied`, and releases the earlier ones.
     ///
     /// # Errors
-    /// When changes are lost; those of psql.
+    /// When changes are lost, or psql fails.
     pub fn advance(&self, psql: &mut Psql, applied: Lsn) -> Result<(), CliError> {
         let found =
             psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
@@ -93,10 +93,10 @@ impl Slot {
         Err(CliError::new(Exit::Refused, format!("The replication slot {} {reason}.\n{advice}", self.0)))
     }
 
-    /// The first transactions in it, and whether they are all that end up to `end`.
+    /// Peeks at the first transactions, and reports whether they include all that commit up to `end`.
     ///
     /// # Errors
-    /// When one is too long; those of psql.
+    /// When a transaction is too large, or psql fails.
     pub fn peek(&self, psql: &mut Psql, end: Lsn) -> Result<(Vec<Transaction>, bool), CliError> {
         let mut limit = MESSAGES_FIRST;
         loop {
@@ -117,7 +117,7 @@ impl Slot {
         }
     }
 
-    /// What the slot costs, and the command that drops it.
+    /// A warning that the slot retains WAL, with the command that drops it.
     pub fn advice(&self, url: &DatabaseUrl) -> String {
         format!(
             "The replication slot {0} makes PostgreSQL keep its log until this command has read it. When you stop following for good:\n  \
@@ -166,7 +166,7 @@ impl Read {
     }
 }
 
-/// Reads a position in the log.
+/// Parses an LSN.
 pub fn lsn(text: &str) -> Result<Lsn, CliError> {
     Lsn::parse(text).ok_or_else(|| unexpected(text))
 }

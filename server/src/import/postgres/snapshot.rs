@@ -1,4 +1,4 @@
-//! The beginning of `--follow`: a new slot, and the rows of exactly the snapshot at which its changes begin.
+//! The initial copy of `--follow`: a new slot, and the rows of the exact snapshot at which its changes begin.
 
 use super::dump::Dump;
 use super::follow::Follower;
@@ -13,10 +13,10 @@ use std::sync::Arc;
 use vivarium_sql::dump::{Mapping, Plan};
 
 impl Follower<'_> {
-    /// Copies the source, in place of what an earlier follower has written. A failure leaves no slot behind.
+    /// Copies the source, replacing an earlier follower's records. A failure leaves no slot behind.
     ///
     /// # Errors
-    /// When the source cannot be followed, or the collections have records of another origin; those of an import.
+    /// When the source cannot be followed, the collections have records of another origin, or the import fails.
     pub fn copy(&mut self, tell: OnSummary<'_>) -> Result<Arc<Mapping>, CliError> {
         Layout::read(&mut self.psql)?;
         let existing = self.existing()?;
@@ -36,7 +36,7 @@ impl Follower<'_> {
             let is_untouched =
                 self.position.state().stage == FollowStage::Reading && self.position.state().steps.is_none();
             let dropped = Psql::connect(self.url).and_then(|mut psql| self.slot.drop(&mut psql));
-            // Without a position, the next follower does not take records for those of an interrupted copy.
+            // Without a position, the next follower does not mistake existing records for an interrupted copy.
             let undone = dropped.and_then(|()| if is_first && is_untouched { self.position.set(None) } else { Ok(()) });
             let slot =
                 undone.map_or_else(|_| self.slot.advice(self.url), |()| "No replication slot is left.".to_owned());
@@ -44,7 +44,7 @@ impl Follower<'_> {
         })
     }
 
-    /// Maps today's tables of the source to those of the server, if it has them.
+    /// Maps the source's current tables to the server's, if it has them.
     pub fn existing(&self) -> Result<Option<Mapping>, CliError> {
         let mut dump = Dump::new(self.settings.zone()?)?;
         dump.add_database(self.url, &["--schema-only"])?;
@@ -65,7 +65,7 @@ impl Follower<'_> {
         let mut dump = Dump::new(self.settings.zone()?)?;
         dump.add_database(self.url, &[&format!("--snapshot={snapshot}")])?;
         drop(exporter);
-        // pg_dump reads a table that is altered meanwhile as the snapshot does not describe it.
+        // If a table was altered meanwhile, pg_dump's output does not match the snapshot.
         layout.admit(&Layout::read(&mut self.psql)?.0)?;
         let mapping = Arc::new(schema::prepare(self.client, &dump.source, self.settings)?);
         self.layout.set(Some(layout))?;

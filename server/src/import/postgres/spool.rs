@@ -11,10 +11,10 @@ use vivarium_sql::dump::{Datum, Row, copy};
 
 /// Rows are compressed in frames of about this size.
 const FRAME_BYTES: usize = 1 << 20;
-/// The fastest level that still saves most of the room.
+/// The fastest level that still saves most of the space.
 const LEVEL: i32 = 1;
 
-/// Rows by their tables. The file has no name, so it goes with the process.
+/// Rows by table. The file is unnamed, so it is deleted when the process exits.
 pub struct Spool {
     file: Arc<File>,
     length: u64,
@@ -32,7 +32,7 @@ pub struct Frames {
 }
 
 impl Spool {
-    /// An empty one.
+    /// An empty spool.
     ///
     /// # Errors
     /// When there is no folder for temporary files.
@@ -55,7 +55,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Takes the rows of a table out.
+    /// Removes and returns the rows of a table.
     ///
     /// # Errors
     /// As [`Spool::add`].

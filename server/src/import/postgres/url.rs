@@ -6,7 +6,7 @@ use crate::terminal::{CliError, Exit};
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-/// A URL as libpq reads it, parted from its password.
+/// A libpq URL, with its password stored separately.
 #[derive(Clone)]
 pub struct DatabaseUrl {
     /// Without the password.
@@ -16,10 +16,10 @@ pub struct DatabaseUrl {
 }
 
 impl DatabaseUrl {
-    /// Takes the password out of `postgres://user:password@host/name?password=...`.
+    /// Extracts the password from `postgres://user:password@host/name?password=...`.
     ///
     /// # Errors
-    /// When it is no such URL, or it is not clear where the password ends.
+    /// When the URL is invalid, or the end of the password is ambiguous.
     pub fn parse(url: &str) -> Result<DatabaseUrl, CliError> {
         let usage = |message: &str| CliError::new(Exit::Usage, message);
         let parts = url.split_once("://").filter(|(scheme, _)| matches!(*scheme, "postgres" | "postgresql"));
@@ -66,7 +66,7 @@ impl DatabaseUrl {
     }
 }
 
-/// Resolves `%41`. A `%` without two digits stands for itself.
+/// Decodes escapes such as `%41`. A `%` without two digits is kept as is.
 fn decode(text: &str) -> Vec<u8> {
     let mut parts = text.split('%');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());

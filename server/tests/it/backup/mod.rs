@@ -15,7 +15,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 
-/// Everything that a record can hold: hidden, written by the server, counted up, linked, embedded.
+/// Every kind of field: hidden, server-written, auto-incremented, linked, embedded.
 const SHOP: &str = r#"
 type Product @collection {
   id: ID!
@@ -41,7 +41,7 @@ enum Unit { CM INCH }
 
 const CREATE: &str = "mutation ($data: ProductCreate!) { createProduct(data: $data) { product { id number } } }";
 
-/// What a client can ask of the shop.
+/// Queries that cover the shop.
 const QUESTIONS: [&str; 4] = [
     "{ products(first: 1000, orderBy: { number: ASC }) { totalCount nodes { id number name price createdAt changedAt notes photo
        size { width height unit } maker { id } tags { nodes { slug } } next { id } } } }",
@@ -80,7 +80,7 @@ fn shop(test_dir: &TestDir) -> Server {
     server
 }
 
-/// The bytes that a server answers all questions with.
+/// A server's raw responses to all the queries.
 fn answers(server: &Server) -> Vec<String> {
     let ask = |query: &&str| {
         let body = json!({ "query": query }).to_string();
@@ -125,12 +125,12 @@ fn a_restored_database_answers_byte_for_byte_and_goes_on() {
         succeed(&["check", "--data", &folder]);
         let server = Server::start(&["--data", &folder]);
         assert_eq!(answers(&server), before);
-        // What is hidden came too: it still is unique, and shows when the schema lets it.
+        // Hidden fields are restored too: they are still unique, and visible once the schema allows it.
         let taken = server.ask(CREATE, json!({ "data": { "name": "a", "secret": "s7" } }));
         assert_eq!(taken["errors"][0]["extensions"]["code"], "UNIQUE_VIOLATION", "{taken}");
         // Idempotency keys survive the restore.
         assert_eq!(server.request("POST", "/graphql", &key, body.as_bytes()).text(), first);
-        // Numbers go on behind those that are taken.
+        // Numbering continues after the numbers in use.
         let new =
             server.data(CREATE, json!({ "data": { "name": "new" } }))["createProduct"]["product"]["number"].take();
         assert!(new.as_str().unwrap().parse::<u64>().unwrap() > 41, "{new}");
@@ -213,7 +213,7 @@ fn a_backup_from_any_node_seeds_a_new_cluster() {
     let copy = |number: usize| {
         let backup = test_dir.text(&format!("{number}.backup"));
         let url = cluster.with(number, |server| server.url.clone());
-        // What was acknowledged by any node before is in it.
+        // The backup has every write that any node acknowledged before it.
         let before = load.acknowledged();
         succeed(&["backup", "--url", &url, "--out", &backup]);
         (backup, before)
@@ -252,7 +252,7 @@ fn a_backup_from_any_node_seeds_a_new_cluster() {
     }
 }
 
-/// A shop's backup in a place.
+/// Creates a backup of the shop in the test's folder.
 fn backup(test_dir: &TestDir) -> PathBuf {
     let server = shop(test_dir);
     succeed(&["backup", "--url", &server.url, "--out", &test_dir.text("whole.backup")]);
@@ -311,8 +311,7 @@ fn a_folder_in_use_or_not_empty_is_left_alone() {
     assert!(!test_dir.path("nowhere").exists());
 }
 
-/// Answers one request with a backup of which the end is missing: the answer ends, or nothing more comes. The receiver
-/// reports when those bytes are sent.
+/// Serves one truncated backup: the response either ends or stalls. The receiver reports when the bytes are sent.
 fn half_a_server(bytes: Vec<u8>, end: Option<Shutdown>) -> (String, std::thread::JoinHandle<()>, Receiver<()>) {
     let (sent, answered) = channel();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -425,7 +424,7 @@ fn a_packed_backup_is_read_and_a_wrapped_one_is_named() {
         flipped[packed.len() / 2] ^= 0x20;
         std::fs::write(&file, flipped).unwrap();
         let words = said(&file, 1);
-        // A length that is damaged may lead behind the end.
+        // A corrupt length may point past the end.
         assert!(words.contains("damaged") || words.contains("truncated"), "{words}");
     }
     let file = test_dir.path("shop.backup.xz");

@@ -1,4 +1,4 @@
-//! Transfers that are under way when their key is revoked.
+//! Transfers that are in progress when their key is revoked.
 
 use crate::harness::cluster::until;
 use crate::harness::{Reply, request};

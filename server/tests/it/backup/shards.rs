@@ -18,7 +18,7 @@ fn state(server: &Server, database: &str) -> (Value, Value) {
     (records["data"].clone(), server.get(&format!("/db/{database}/kv/b"), None).json())
 }
 
-/// Writes records with links, and pairs: enough to lie in most shards.
+/// Writes linked records and key-value pairs, enough to reach most shards.
 fn fill(server: &Server, database: &str) {
     let run = |query: &str, variables: Value| {
         let body = json!({ "query": query, "variables": variables });
@@ -84,7 +84,7 @@ fn a_continuous_backup_has_the_values_of_two_phase_commits_that_its_node_never_g
     let mut follower = Follower::start(dir, &cluster.url(1), "");
     writers.during(1, || follower.await_message("Appending"));
 
-    // Through another node, and until a value has passed the log of node 1 by.
+    // Write through another node, until a value bypasses the log of node 1.
     let has_logged = |text: &str| {
         let has = |file| String::from_utf8_lossy(&std::fs::read(file).unwrap()).contains(text);
         files(&dir.path("node-1/data/log")).into_iter().any(has)

@@ -76,7 +76,7 @@ fn every_format_of_a_dump_gives_the_rows_of_the_shop() {
     let said = target.import(0, &["--from", &postgres.url]);
     assert!(said.contains("view big_orders: left out") && said.contains("30 links"), "{said}");
     target.assert_has_rows_of(&postgres);
-    // Each finds every record there with the same values, or it would be refused.
+    // Each import must find every record unchanged, or it would be refused.
     for (file, arguments) in [
         ("copy.sql", &["--clean", "--create"][..]),
         ("inserts.sql.gz", &["--inserts", "--compress=1"]),

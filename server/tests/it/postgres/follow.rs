@@ -1,4 +1,4 @@
-//! `--follow`: the same rows after any changes and any end of the follower, or a refusal that says what to do.
+//! `--follow`: the rows match after any changes and any interruption, or the command fails with advice.
 
 use super::source::{Postgres, interrupt};
 use super::target::Target;
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// A follower that runs. It is killed when it is dropped.
+/// A running follower, killed on drop.
 struct Follower {
     child: Child,
     lines: Receiver<String>,
@@ -38,7 +38,7 @@ impl Follower {
         self
     }
 
-    /// Ctrl-C, after which everything that was committed is in.
+    /// Sends Ctrl-C, after which every earlier commit is imported.
     fn stop(self) {
         interrupt(&self.child);
         self.end(0, "pg_drop_replication_slot");
@@ -72,7 +72,7 @@ fn position(target: &Target) -> String {
     target.server.get("/kv/vivarium.import/position%2Fpostgres", None).text().to_owned()
 }
 
-/// Transactions of a busy shop. None of them may be applied twice, and none left out.
+/// Transactions of a busy shop. Each must be applied exactly once.
 fn traffic(n: usize) -> String {
     let customer = format!("(SELECT id FROM customers ORDER BY email OFFSET {} LIMIT 1)", n * 7 % 30);
     format!(

@@ -100,7 +100,7 @@ pub fn interrupt(child: &Child) {
     rustix::process::kill_process(rustix::process::Pid::from_child(child), rustix::process::Signal::INT).unwrap();
 }
 
-/// Runs statements through psql, with PostgreSQL's usual ways of writing values.
+/// Runs statements through psql, with PostgreSQL's default output formats.
 pub fn psql(url: &str, statements: &str) -> String {
     let mut command = Command::new("psql");
     command.args([url, "-XqAt", "--set=ON_ERROR_STOP=1", "--pset=null=(null)"]).env("PGPASSWORD", PASSWORD);

@@ -4,7 +4,8 @@ use super::source::{PASSWORD, Postgres, psql};
 use crate::harness::{Server, TestDir, succeed, vivarium};
 use std::process::{Command, Stdio};
 
-/// Every value of the shop, and some reports. A collection holds no schema's name, and no hours beyond a day.
+/// Queries for every value of the shop, and some reports. A collection stores no PostgreSQL schema name, and no hours
+/// beyond a day.
 const QUERIES: [&str; 12] = [
     "SELECT * FROM customers ORDER BY id",
     "SELECT sku, title, price, weight, stock, picture, token, extract(epoch FROM delivery)::float8, warranty, atoms FROM products ORDER BY sku",
@@ -44,7 +45,7 @@ impl Target {
         command
     }
 
-    /// Runs an import that must end with this code, and returns what it said.
+    /// Runs an import that must exit with this code, and returns its messages.
     pub fn import(&self, code: i32, arguments: &[&str]) -> String {
         let output = self.command(arguments).output().unwrap();
         let words = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();

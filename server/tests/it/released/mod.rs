@@ -1,7 +1,7 @@
-//! What earlier releases promised their users: each folder of `released/` is one that a release wrote.
+//! Compatibility with earlier releases: each folder of `released/` was written by one of them.
 //!
-//! Data folders open whole and are undamaged, an export has all that the export of then had, and every type, field, argument
-//! and option is still there. What was wrong may be corrected: then the fixture changes in the same commit, and it says why.
+//! Data folders open undamaged, an export has everything that the old export had, and every type, field, argument and
+//! option still exists. A bug may be fixed: the same commit then updates the fixture and explains why.
 
 use crate::harness::cluster::{free_address, until};
 use crate::harness::{Server, TestDir, run, succeed};
@@ -137,7 +137,7 @@ fn every_option_is_still_there() {
     assert_eq!(gone.collect::<Vec<_>>(), [""; 0]);
 }
 
-/// An export has each record of the one made then, with all that it had: a later release may export more.
+/// Asserts that an export has every record and value of the old one. A later release may export more.
 fn assert_exports(then: &str, server: &Server, test_dir: &TestDir) {
     let out = test_dir.text("export");
     succeed(&["export", "--all", "--with-ids", "--out", &out, "--url", &server.url]);
@@ -208,7 +208,7 @@ fn type_text(of: &Value) -> String {
     }
 }
 
-/// What a client of the API `before` would miss in the one of `now`.
+/// The changes from the API `before` to `now` that would break a client.
 fn broken(before: &str, now: &str) -> Vec<String> {
     let split = |line: &str| {
         let (test_dir, of) = line.split_once(": ").unwrap_or((line, ""));
@@ -236,7 +236,7 @@ fn broken(before: &str, now: &str) -> Vec<String> {
     broken
 }
 
-/// An input may become optional and an output certain; nothing else about a type may change.
+/// An input may become nullable and an output non-null; no other type change is allowed.
 fn is_breaking(was: &str, is: &str, input: bool) -> bool {
     let of = |text: &str| text.split(" = ").next().unwrap().to_owned();
     let (was, is) = (of(was), of(is));

@@ -1,4 +1,4 @@
-//! Access rules over REST: what a role may not see is not there, in answers, errors and the OpenAPI document.
+//! Access rules over REST: data hidden from a role is absent from responses, errors and the OpenAPI document.
 
 use super::client::*;
 use crate::app::{create_key, sign_up};

@@ -32,7 +32,7 @@ impl<'a> Client<'a> {
         client
     }
 
-    /// Sends a body as it stands, as JSON unless a header says otherwise.
+    /// Sends a raw body, as JSON unless a header overrides that.
     pub fn send(&self, method: &str, path: &str, body: &str) -> Reply {
         let mut headers: Vec<(&str, &str)> = self.headers.iter().map(|(name, value)| (*name, value.as_str())).collect();
         if !body.is_empty() && headers.iter().all(|(name, _)| *name != "content-type") {

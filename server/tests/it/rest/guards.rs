@@ -1,4 +1,4 @@
-//! What guards `/graphql` guards REST: hosts, origins, rate limits and quotas; and metrics count it.
+//! The guards of `/graphql` apply to REST too: hosts, origins, rate limits and quotas. So do the metrics.
 
 use super::client::*;
 use crate::app::App;

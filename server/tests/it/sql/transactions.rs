@@ -19,7 +19,7 @@ fn a_block_reads_one_snapshot_and_its_own_writes() {
     assert_eq!(other.rows(BALANCES), "100 100 100");
     other.run("INSERT INTO accounts VALUES (4, 4)");
     assert_eq!(one.rows(BALANCES), "1 100 100");
-    // Its sum has missed the new row.
+    // Its sum missed the new row.
     let commit = one.query("COMMIT");
     assert_eq!((commit.code().as_str(), commit.status().as_str()), ("40001", "I"));
     assert_eq!(one.rows(BALANCES), "100 100 100 4");

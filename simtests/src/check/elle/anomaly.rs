@@ -29,7 +29,7 @@ pub enum Cycle {
     G2Item,
 }
 
-/// What can be wrong with a history.
+/// The classes of anomaly in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// Two appends have the same value: the history is malformed.
@@ -46,7 +46,7 @@ pub enum Class {
     G1b,
     /// A failed transaction's append that a committed one built upon.
     DirtyUpdate,
-    /// Two reads of a list of which neither begins the other.
+    /// Two reads of a list of which neither is a prefix of the other.
     IncompatibleOrder,
     /// Two transactions that read one version of a list and both appended to it.
     LostUpdate,
@@ -95,18 +95,18 @@ impl ExtraOrder {
 /// A class of anomalies that a history has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
-    /// Which.
+    /// Its class.
     pub class: Class,
-    /// How often it was met: cycles count once for each set of transactions that hang together.
+    /// The number of occurrences. Cycles count once per strongly connected component.
     pub count: u64,
     /// The first of them, or the shortest cycle: one sentence for each step.
     pub words: Vec<String>,
-    /// The transactions that it is about; those of a cycle in its order.
+    /// The transactions involved; for a cycle, in cycle order.
     pub transactions: Vec<usize>,
 }
 
 impl Anomaly {
-    /// The steps of a cycle: from one transaction to another, and why. None when it is no cycle.
+    /// The steps of a cycle: source, target and reason. Empty if the anomaly is not a cycle.
     pub fn steps(&self) -> impl Iterator<Item = (usize, usize, &str)> {
         let is_cycle = matches!(self.class, Class::Cycle(..));
         let next = self.transactions.iter().cycle().skip(1);
@@ -128,7 +128,7 @@ pub(super) struct Found {
 }
 
 impl Found {
-    /// Notes an anomaly of these transactions that one sentence tells; it is only made for the first of its class.
+    /// Records an anomaly that one sentence describes. The sentence is only built for the first of its class.
     pub(super) fn report(&mut self, class: Class, transactions: &[usize], sentence: impl FnOnce() -> String) {
         self.report_with(class, 1, || (transactions.to_vec(), vec![sentence()]));
     }

@@ -1,4 +1,4 @@
-//! Names the cycles of a graph: the weakest shape first, with as little beside data as it takes.
+//! Classifies the cycles of a graph: the weakest shape first, using as few non-data edges as possible.
 //!
 //! Cycle detection is exact. Which cycle of a strongly connected component is named is best effort, within a bound.
 
@@ -9,13 +9,13 @@ use super::order::Orders;
 use super::{Class, Cycle, ExtraOrder, Transaction};
 use std::collections::VecDeque;
 
-/// Edges that one search may walk before it takes what it has: a second at most for all searches of a knot.
+/// The number of edges after which a search returns its best result: at most a second per component.
 const SEARCHED_EDGES_MAX: u64 = 2_000_000;
 
-/// What a cycle may go through beside data, weakest first.
+/// The non-data edges that a cycle may use, weakest first.
 const EXTRA_ORDERS: [Kinds; 3] = [0, PR, PR | RT];
 
-/// Finds a shortest cycle in each knot of a graph, and says what it is.
+/// Finds and classifies a shortest cycle in each strongly connected component.
 pub(super) fn classify(graph: &Graph, history: &[Transaction], orders: &Orders<'_>, found: &mut Found) {
     for knot in graph.strong_components(WW | WR | RW | PR | RT | GATE) {
         let among = graph.among(&knot);
@@ -43,7 +43,7 @@ impl Step {
     }
 }
 
-/// Joins what leads into a gate with what leads out of it.
+/// Merges each edge into a gate with the edge out of it.
 fn without_gates(mut steps: Vec<Step>, transactions: usize) -> Vec<Step> {
     let begin = steps.iter().position(|step| step.from < transactions).expect("no cycle consists only of gates");
     steps.rotate_left(begin);
@@ -57,7 +57,7 @@ fn without_gates(mut steps: Vec<Step>, transactions: usize) -> Vec<Step> {
     joined
 }
 
-/// What a cycle is, from its steps alone.
+/// Classifies a cycle by its steps alone.
 fn class(steps: &[Step]) -> Class {
     let has = |kind| steps.iter().any(|step| step.kind == kind);
     let extra_order = if has(RT) {
@@ -80,7 +80,7 @@ fn class(steps: &[Step]) -> Class {
     Class::Cycle(cycle, extra_order)
 }
 
-/// The cycles worth telling of a knot: the weakest shape in data alone, and weaker ones that need more than data.
+/// The cycles to report for a component: the weakest shape with data edges only, and weaker ones that need other edges.
 fn cycles(graph: &Graph) -> Vec<Vec<Step>> {
     let mut cycles = Vec::new();
     let mut shapes: &[Cycle] = &[Cycle::G0, Cycle::G1c, Cycle::GSingle, Cycle::GNonadjacent, Cycle::G2Item];
@@ -100,7 +100,7 @@ fn cycles(graph: &Graph) -> Vec<Vec<Step>> {
     cycles
 }
 
-/// A shortest cycle of a shape, or a short one where there is much to search.
+/// A shortest cycle of a shape, or a short one if the search hits its limit.
 fn shortest(graph: &Graph, shape: Cycle, extra_order: Kinds) -> Option<Vec<Step>> {
     let dependency = WW | WR | GATE | extra_order;
     let (mask, first, no_two_misses) = match shape {
@@ -110,7 +110,7 @@ fn shortest(graph: &Graph, shape: Cycle, extra_order: Kinds) -> Option<Vec<Step>
         Cycle::GNonadjacent => (dependency | RW, RW, true),
         Cycle::G2Item => (dependency | RW, RW, false),
     };
-    // The first edge has to lie in a knot of what may be used: elsewhere no search is needed.
+    // The first edge must be inside a component of the allowed edges; other edges need no search.
     let mut knot = vec![0; graph.nodes()];
     for (number, nodes) in graph.strong_components(mask | first).into_iter().enumerate() {
         nodes.into_iter().for_each(|node| knot[node] = number + 1);
@@ -133,7 +133,7 @@ fn shortest(graph: &Graph, shape: Cycle, extra_order: Kinds) -> Option<Vec<Step>
     best
 }
 
-/// The steps of a cycle: from the last of some nodes to the first for one of the kinds `first`, then along all of them.
+/// The steps of a cycle: from the last of `nodes` to the first by an edge of kind `first`, then along all of them.
 fn steps(graph: &Graph, nodes: &[usize], mask: Kinds, first: Kinds) -> Vec<Step> {
     let weakest = |kinds: Kinds| {
         let order = [WW, WR, PR, RT, RW, GATE];
@@ -148,14 +148,14 @@ fn steps(graph: &Graph, nodes: &[usize], mask: Kinds, first: Kinds) -> Vec<Step>
     std::iter::once(begin).chain(rest).collect()
 }
 
-/// Searches paths breadth first. A place is a node, and whether it was reached by missing a write.
+/// A breadth-first path search. Its state is a node, and whether it was reached by missing a write.
 struct Search<'g> {
     graph: &'g Graph,
     mask: Kinds,
     no_two_misses: bool,
     walked: u64,
     round: u32,
-    /// For each place: in which round it was reached, and from where.
+    /// For each state: in which round it was reached, and from where.
     reached: Vec<(u32, usize)>,
     todo: VecDeque<usize>,
 }
@@ -179,7 +179,7 @@ impl Search<'_> {
                 self.walked += 1;
                 let kinds = kinds & self.mask;
                 let next_place = match (kinds & !RW != 0, kinds & RW != 0, self.no_two_misses) {
-                    // Behind a gate the miss that led into it is still the last step.
+                    // After a gate, the missed write that led into it still counts as the last step.
                     (true, _, true) if kinds == GATE => next * 2 + missed,
                     (true, _, _) => next * 2,
                     (false, true, true) if missed == 1 => continue,

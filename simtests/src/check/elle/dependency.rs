@@ -6,8 +6,8 @@ use super::graph::{Edge, GATE, Kinds, RW, WR, WW};
 use super::observation::{Observation, Observed};
 use super::order::{Orders, Write};
 
-/// Edges, between transactions and gates: a gate follows many and comes before many, so that their product is never
-/// written out. Gates are numbered after the transactions.
+/// Edges between transactions and gates. A gate is an auxiliary node between many predecessors and many successors,
+/// which avoids a quadratic number of edges. Gates are numbered after the transactions.
 pub(super) struct Edges {
     pub(super) nodes: usize,
     pub(super) list: Vec<Edge>,
@@ -27,7 +27,7 @@ impl Edges {
     }
 }
 
-/// Adds what follows from the lists.
+/// Adds the dependencies that the lists imply.
 pub(super) fn add_dependencies(orders: &Orders<'_>, observed: &Observed, edges: &mut Edges) {
     let mut by_list = observed.observations.clone();
     by_list.sort_by_key(|seen| seen.list);
@@ -43,7 +43,7 @@ pub(super) fn add_dependencies(orders: &Orders<'_>, observed: &Observed, edges: 
 
 /// The committed writers of a list in its order.
 struct Writers {
-    /// For each place in the order, the last writer before it and the first from it on.
+    /// For each position in the order, the last writer before it and the first at or after it.
     around: Vec<(Option<usize>, Option<usize>)>,
 }
 

@@ -5,7 +5,8 @@ use super::*;
 use crate::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A transaction in short: `1: r x 1 2, a x 3` by process 1; `1!` failed, `1?` unknown; `@3-5` when.
+/// Parses a transaction in shorthand: `1: r x 1 2, a x 3` by process 1; `1!` failed, `1?` unknown; `@3-5` is its
+/// interval.
 fn transaction(text: &str, number: usize) -> Transaction {
     let (label, operations) = text.split_once(':').expect("a process, a colon, operations");
     let (label, when) = label.split_once('@').unwrap_or((label, ""));
@@ -15,7 +16,7 @@ fn transaction(text: &str, number: usize) -> Transaction {
         _ => Outcome::Ok,
     };
     let process = label.trim_end_matches(['!', '?']).parse().expect("a process is a number");
-    // Without a time of its own everything happens at once.
+    // Without explicit times, all transactions are concurrent.
     let (invoked, returned) = match when.split_once('-') {
         Some((invoked, returned)) => (invoked.parse().unwrap(), returned.parse().unwrap()),
         None => (0, 1000),
@@ -253,7 +254,7 @@ fn the_right_store_is_clean() {
 #[test]
 fn each_bug_of_the_store_is_seen_and_both_checkers_agree() {
     const SEEDS: u64 = 24;
-    // What is most telling of each, and in how many seeds something must be seen.
+    // The most characteristic anomaly of each bug, and in how many seeds it must be detected.
     let telling = [
         (Bug::SnapshotIsolation, "G2-item", 24),
         (Bug::LostUpdate, "lost-update", 24),

@@ -1,4 +1,4 @@
-//! A directed graph whose edges say in a bit mask why they are there. Nothing here recurses.
+//! A directed graph whose edges carry their reasons as a bit mask. Nothing here recurses.
 
 /// Kinds of edges, as bits.
 pub(super) type Kinds = u8;
@@ -12,7 +12,7 @@ pub(super) const RW: Kinds = 4;
 pub(super) const PR: Kinds = 8;
 /// Ended before the other began.
 pub(super) const RT: Kinds = 16;
-/// From a gate on: a node that stands for many RW edges. See [`super::dependency`].
+/// An edge out of a gate, a node that stands for many RW edges. See [`super::dependency`].
 pub(super) const GATE: Kinds = 32;
 
 /// An edge.
@@ -26,13 +26,13 @@ pub(super) struct Edge {
 /// A graph; at most one edge leads from one node to another, none from a node to itself.
 #[derive(Debug)]
 pub(super) struct Graph {
-    /// Where the edges of each node begin, and where those of the last end.
+    /// The start offset of each node's edges, followed by the end of the last.
     starts: Vec<usize>,
     edges: Vec<(usize, Kinds)>,
 }
 
 impl Graph {
-    /// A graph of so many nodes. Edges from a node to itself are left out.
+    /// A graph with `nodes` nodes. Self-loops are dropped.
     pub(super) fn new(nodes: usize, list: &[Edge]) -> Graph {
         let mut starts = vec![0; nodes + 1];
         let edges = || list.iter().filter(|edge| edge.from != edge.to);
@@ -68,7 +68,7 @@ impl Graph {
         self.starts.len() - 1
     }
 
-    /// Where the edges from a node lead, and why.
+    /// The targets and kinds of a node's outgoing edges.
     pub(super) fn from(&self, node: usize) -> &[(usize, Kinds)] {
         &self.edges[self.starts[node]..self.starts[node + 1]]
     }
@@ -79,15 +79,15 @@ impl Graph {
             .flat_map(|from| self.from(from).iter().map(move |(to, kinds)| Edge { from, to: *to, kinds: *kinds }))
     }
 
-    /// Why one node leads to another.
+    /// The kinds of the edge from one node to another.
     pub(super) fn kinds(&self, from: usize, to: usize) -> Kinds {
         let edges = self.from(from);
         edges.binary_search_by_key(&to, |edge| edge.0).map_or(0, |at| edges[at].1)
     }
 
-    /// The nodes that can reach each other along edges of some kinds: every set of two or more, each in rising order.
+    /// The strongly connected components with two or more nodes, along edges in `mask`. Each is in ascending order.
     ///
-    /// Tarjan's algorithm with a stack of its own.
+    /// Tarjan's algorithm with an explicit stack.
     pub(super) fn strong_components(&self, mask: Kinds) -> Vec<Vec<usize>> {
         const UNSEEN: usize = usize::MAX;
         let nodes = self.nodes();
@@ -132,7 +132,7 @@ impl Graph {
         strong_components
     }
 
-    /// The graph among some nodes, given in rising order; they are numbered again in it.
+    /// The subgraph induced by `nodes`, which must be ascending. The nodes are renumbered.
     pub(super) fn among(&self, nodes: &[usize]) -> Graph {
         let mut list = Vec::new();
         for (from, node) in nodes.iter().enumerate() {

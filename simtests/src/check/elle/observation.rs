@@ -1,12 +1,12 @@
 //! What each committed transaction saw of others: its first read of a list, without its own appends before that.
 //!
-//! Reads that contradict themselves or the order of their list are anomalies, and are no evidence for more.
+//! Reads that contradict themselves or the order of their list are anomalies, and are not used as further evidence.
 
 use super::anomaly::Found;
 use super::order::{Orders, Reading};
 use super::{Class, Key, MicroOperation, Outcome, Transaction, Value};
 
-/// What a transaction saw of a list: so many elements of its order.
+/// What a transaction saw of a list: a prefix of its order.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Observation {
     pub transaction: usize,
@@ -25,7 +25,7 @@ pub(super) struct Observed {
 impl Observed {
     pub(super) fn new(history: &[Transaction], orders: &Orders<'_>, found: &mut Found) -> Observed {
         let mut observations = Vec::new();
-        // All other reads begin one of these: looking at these is looking at all.
+        // All other reads are prefixes of these, so checking these is enough.
         let mut readings = orders.longest().to_vec();
         for (number, transaction) in history.iter().enumerate() {
             let mut walk = Walk { number, transaction, orders, views: Vec::new() };
@@ -124,7 +124,7 @@ impl<'h> Walk<'h, '_> {
     }
 
     fn view(&mut self, key: Key) -> &mut View<'h> {
-        // Transactions touch few lists: a walk along them is quicker than a map.
+        // Transactions touch few lists, so a linear search is faster than a map.
         let at = self.views.iter().position(|view| view.key == key).unwrap_or_else(|| {
             let list = self.orders.list(key);
             self.views.push(View { key, list, read: None, own: Vec::new(), length: None });
@@ -174,7 +174,7 @@ impl<'h> Walk<'h, '_> {
     }
 }
 
-/// A list in words, its middle left out when it is long.
+/// Formats a list, omitting the middle of a long one.
 fn listed(values: &[Value]) -> String {
     const SHOWN: usize = 8;
     let text = |values: &[Value]| values.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");

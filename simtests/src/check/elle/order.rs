@@ -15,7 +15,7 @@ pub(super) struct Write {
     pub position: Option<usize>,
 }
 
-/// A read that has to be looked at element by element.
+/// A read that must be checked element by element.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading<'h> {
     pub reader: usize,
@@ -28,7 +28,7 @@ pub(super) struct Orders<'h> {
     keys: Vec<Key>,
     /// By list and value.
     writes: Vec<Write>,
-    /// Where the writes of each list begin, and where those of the last end.
+    /// The start offset of each list's writes, followed by the end of the last.
     starts: Vec<usize>,
     /// The longest read of each list.
     longest: Vec<Reading<'h>>,
@@ -135,7 +135,7 @@ impl<'h> Orders<'h> {
         }
     }
 
-    /// Looks for committed appends behind failed ones.
+    /// Looks for committed appends that follow failed ones.
     pub(super) fn check_dirty_updates(&self, history: &[Transaction], found: &mut Found) {
         for list in 0..self.count() {
             let mut failed = None;

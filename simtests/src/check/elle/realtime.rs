@@ -5,7 +5,7 @@ use super::graph::{GATE, Kinds, PR, RT};
 use super::{Outcome, Transaction};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Transactions that end together and are written out as edges; more of them go through a gate.
+/// The largest frontier that is connected by direct edges; a larger one goes through a gate.
 const FRONTIER_MAX: usize = 64;
 
 /// Connects each committed transaction of a process with the next one.
@@ -19,15 +19,15 @@ pub(super) fn add_process_order(history: &[Transaction], edges: &mut Edges) {
     }
 }
 
-/// Connects what had ended with what began afterwards, leaving out what follows from other edges.
+/// Connects each finished transaction to those that started later, omitting transitive edges.
 ///
-/// The frontier holds what has ended and was not seen by anything that has ended since. A transaction without a known end
-/// has none: nothing comes after it for that reason.
+/// The frontier holds the finished transactions that precede no other finished one. A transaction with an unknown end
+/// has no real-time successors.
 pub(super) fn add_real_time_order(history: &[Transaction], committed: &[bool], edges: &mut Edges) {
     let mut ends = by_invocation(history, |number| history[number].outcome == Outcome::Ok);
     ends.sort_by_key(|number| history[*number].returned);
     let mut ends = ends.into_iter().peekable();
-    // Each with its end; of a gate the last one.
+    // Each entry has its end time; for a gate, the latest one.
     let mut frontier: VecDeque<(usize, u64)> = VecDeque::new();
     for to in by_invocation(history, |number| committed[number]) {
         let now = history[to].invoked;
@@ -46,7 +46,7 @@ pub(super) fn add_real_time_order(history: &[Transaction], committed: &[bool], e
     }
 }
 
-/// Why something follows a transaction or a gate.
+/// The kinds of the edges out of a transaction or a gate.
 fn kinds(from: usize, history: &[Transaction]) -> Kinds {
     if from < history.len() { RT } else { GATE }
 }

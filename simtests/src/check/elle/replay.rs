@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// Replays all committed transactions by version; a reader comes after the writer with its version.
 ///
 /// # Errors
-/// The first answer that the replay does not give, or the first that is older than what had been acknowledged before.
+/// The first response that differs from the replay, or that is older than an earlier acknowledgement.
 pub fn replay(history: &[Transaction]) -> Result<(), String> {
     let mut committed: Vec<(u64, bool, usize)> = Vec::new();
     for (number, transaction) in history.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! A small store of lists with the protocol of the real one, and with bugs to choose from: checkers are checked on it.
+//! A small list store with the real one's protocol and selectable bugs, for testing the checkers.
 //!
 //! Writers validate at commit what they read at their snapshot; readers answer at their snapshot.
 
@@ -32,12 +32,12 @@ pub enum Bug {
 
 /// Lists that are in use at the same time.
 const KEYS: u64 = 5;
-/// Appends after which a list is left alone and a new one is used.
+/// The number of appends after which a list is retired and a new one is used.
 const APPENDS_MAX: u64 = 24;
-/// A stale read is so many versions older.
+/// How many versions a stale read lags.
 const STALE_VERSIONS: u64 = 15;
 
-/// A transaction under way.
+/// A transaction in progress.
 struct OpenTransaction {
     process: u64,
     invoked: u64,
@@ -191,7 +191,7 @@ impl TestStore {
         }
     }
 
-    /// Applies a committed transaction: its version.
+    /// Applies a committed transaction, and returns its version.
     fn commit(&mut self, flight: &OpenTransaction, appends: &[(Key, Value)]) -> u64 {
         let rarely = self.rng.chance(1, 50);
         let often = self.rng.chance(1, 5);
@@ -225,7 +225,7 @@ impl TestStore {
         }
     }
 
-    /// Takes back what a failed transaction has written early.
+    /// Undoes the early write of a failed transaction.
     fn forget(&mut self, flight: &OpenTransaction) {
         if let (true, MicroOperation::Append(key, value)) = (flight.is_early, &flight.operations[0]) {
             self.lists.entry(*key).or_default().retain(|(_, other)| other != value);

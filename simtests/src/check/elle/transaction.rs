@@ -11,7 +11,7 @@ pub struct Key(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Value(pub u64);
 
-/// One thing that a transaction does.
+/// One operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MicroOperation {
@@ -27,7 +27,7 @@ pub enum MicroOperation {
 pub enum Outcome {
     /// Committed.
     Ok,
-    /// Surely not committed.
+    /// Definitely not committed.
     Fail,
     /// The outcome is unknown.
     Info,
@@ -38,15 +38,15 @@ pub enum Outcome {
 pub struct Transaction {
     /// Its process, which runs one transaction at a time.
     pub process: u64,
-    /// When it was asked for.
+    /// When it was invoked.
     pub invoked: u64,
-    /// When it was answered; means nothing unless it is [`Outcome::Ok`].
+    /// When it returned; only meaningful for [`Outcome::Ok`].
     pub returned: u64,
     /// How it ended.
     pub outcome: Outcome,
     /// What it did, in order.
     pub operations: Vec<MicroOperation>,
-    /// The version that its answer names. Only [`super::replay`] looks at it.
+    /// The version in its response. Only [`super::replay`] uses it.
     pub version: Option<u64>,
 }
 

@@ -1,4 +1,5 @@
-//! Rows are in once, equal rows as often as there are rows, and an answer that says otherwise has no place in any order.
+//! Each row is imported once, duplicates as often as they occur, and a response that says otherwise is not
+//! linearizable.
 
 use super::*;
 use crate::workload::Reply;
@@ -38,7 +39,7 @@ fn what_a_broken_off_import_has_begun_is_finished_by_the_next() {
     assert_eq!(TenantRead::of(&tenant).rides, BTreeMap::from([((5, Some(7)), 1)]));
 }
 
-/// A history of calls one after the other: what was done, and the `data` of its answer if there was one.
+/// Checks a sequential history: each action, with the `data` of its response if there was one.
 fn verdict(calls: &[(ImportAction, Option<Value>)]) -> Result<(), String> {
     let mut history = History::default();
     for (nth, (action, data)) in calls.iter().enumerate() {

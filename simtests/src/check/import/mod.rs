@@ -1,7 +1,7 @@
 //! The black-box checker of imports: each tenant's history must be linearizable.
 //!
-//! An import has no idempotency key: each time that it was sent it may have been done, whether it was answered or not, and changed
-//! nothing where its rows were in.
+//! An import has no idempotency key: each transmission may have been applied, whether or not it was answered, and
+//! changes nothing if its rows are already imported.
 
 mod model;
 mod search;
@@ -22,7 +22,7 @@ const STATES_MAX: usize = 300_000;
 /// Checks all tenants.
 ///
 /// # Errors
-/// The first whose answers no order explains.
+/// The first tenant whose history is not linearizable.
 pub(super) fn check(history: &History, operations: &[Invocation<'_, Task>]) -> Result<(), Violation> {
     let mut tenants: BTreeMap<u64, Vec<Operation>> = BTreeMap::new();
     for sent in operations {
@@ -51,7 +51,8 @@ pub(super) fn check(history: &History, operations: &[Invocation<'_, Task>]) -> R
         let operation =
             Operation { invoked: call.begun.order, returned, transition: Transition::Import(batch.clone(), result) };
         let operations = tenants.entry(*tenant).or_default();
-        // An import without an answer may be done at any later time, and again: a second one like it adds nothing.
+        // An unanswered import may be applied at any later time, and repeatedly, so a second identical one adds
+        // nothing.
         let adds = |other: &Operation| other.returned.is_some() || other.transition != operation.transition;
         if returned.is_some() || operations.iter().all(adds) {
             operations.push(operation);

@@ -10,7 +10,7 @@ pub struct Record {
     pub value: i64,
     /// The station that it refers to.
     pub to: Option<u64>,
-    /// An import has written it, and left out what it refers to.
+    /// An import has written it, but not yet its reference.
     pub begun: bool,
 }
 
@@ -23,20 +23,20 @@ pub struct Tenant {
     pub rides: BTreeMap<u64, Record>,
 }
 
-/// What an import is answered.
+/// The response to an import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportResult {
     /// Records that are new.
     pub created: u64,
-    /// Records that were there.
+    /// Records that already existed.
     pub there: u64,
     /// Those of them that differ from their rows.
     pub differ: u64,
-    /// Records that got other values.
+    /// Records whose values were updated.
     pub updated: u64,
-    /// Rows that are not in, with the code that says why.
+    /// Rejected rows, with their error codes.
     pub refused: BTreeMap<u64, String>,
-    /// Rows that refer to what is not there, and whether their record is.
+    /// Rows with a missing reference target, and whether their own record exists.
     pub waiting: BTreeMap<u64, bool>,
 }
 
@@ -53,7 +53,7 @@ impl Tenant {
         }
     }
 
-    /// Lets a record refer to a station. A station is the next one of one other: that lets it go.
+    /// Makes a record refer to a station. A station is the next of at most one other, so its old referrer is unlinked.
     fn refer(&mut self, (collection, number): (Collection, u64), to: Option<u64>) {
         let Some(to) = to else { return };
         if collection == Collection::Station {
@@ -66,7 +66,7 @@ impl Tenant {
         }
     }
 
-    /// Takes a station away from all that refer to it.
+    /// Removes a station from all records that refer to it.
     pub fn close(&mut self, number: u64) -> bool {
         for other in self.stations.values_mut().chain(self.rides.values_mut()) {
             other.to.take_if(|to| *to == number);
@@ -74,7 +74,7 @@ impl Tenant {
         self.stations.remove(&number).is_some()
     }
 
-    /// Writes a batch: first rows whose records are there, then the others, each in their order.
+    /// Writes a batch: first the rows whose records exist, then the others, each in order.
     pub fn import(&mut self, batch: &Batch) -> ImportResult {
         let mut import = Import {
             tenant: self,
@@ -106,9 +106,9 @@ struct Import<'t> {
     tenant: &'t mut Tenant,
     batch: &'t Batch,
     result: ImportResult,
-    /// Rows whose records this batch has written without what they refer to.
+    /// Rows whose records this batch has written without their references.
     begun: Vec<u64>,
-    /// Records that it has counted as new: a row that repeats is no other one.
+    /// Records already counted as new, so that a repeated row is not counted twice.
     counted: BTreeSet<u64>,
 }
 
@@ -130,7 +130,7 @@ impl Import<'_> {
         self.result.refused.insert(at, code.to_owned());
     }
 
-    /// A row that refers to nothing waits, as long as anything may come.
+    /// A row with a dangling reference waits while more rows may follow.
     fn defer(&mut self, at: u64, begun: bool) {
         match self.batch.stage {
             Stage::Last => self.refuse(at, NOT_FOUND),
@@ -171,7 +171,7 @@ impl Import<'_> {
             self.count(row);
             return self.complete(at, row);
         }
-        // Whatever has become of a record that its source names is right.
+        // A record that is identified by its source row counts as correct, whatever its current values.
         let is_right = batch.collection == Collection::Ride && batch.on_conflict == OnConflict::Refuse;
         let is_same = row.value == Some(record.value) && (record.begun || row.to.is_none() || row.to == record.to);
         match (batch.on_conflict, row.value) {
@@ -192,7 +192,8 @@ impl Import<'_> {
         }
     }
 
-    /// Lets a record refer to what its row says. In the end one that cannot goes, unless others refer to it.
+    /// Sets a record's reference from its row. At the end, a record that cannot be completed is deleted, unless others
+    /// refer to it.
     fn complete(&mut self, at: u64, row: &Row) {
         if !self.is_dangling(row) {
             self.record(row).begun = false;

@@ -7,7 +7,7 @@ use super::model::{ImportResult, Record, Tenant};
 use crate::workload::import::{Batch, ImportAction};
 use std::collections::BTreeSet;
 
-/// How many of the operations that were ordered last a message names.
+/// How many of the last linearized operations a failure reports.
 const REPORTED_MAX: usize = 4;
 
 /// An action with its result, where that is known.
@@ -61,7 +61,7 @@ impl Transition {
 
 /// The state of a search.
 pub(super) struct Search<'o> {
-    /// Those that were answered first: they leave the least choice.
+    /// Answered operations come first, because they constrain the search most.
     operations: Vec<&'o Operation>,
     ordered: Vec<bool>,
     tried: BTreeSet<(Vec<bool>, Tenant)>,
@@ -82,7 +82,7 @@ impl<'o> Search<'o> {
     /// Looks for an order.
     ///
     /// # Errors
-    /// The class of what is wrong, and words.
+    /// The class of the violation, and its description.
     pub(super) fn run(mut self, states_max: usize) -> Result<(), (&'static str, String)> {
         if self.explore(&Tenant::default(), states_max) {
             return Ok(());
@@ -95,7 +95,7 @@ impl<'o> Search<'o> {
 
     fn explore(&mut self, tenant: &Tenant, states_max: usize) -> bool {
         let left = (0..self.operations.len()).filter(|at| !self.ordered[*at]);
-        // Whatever is asked for later comes after this one, which is answered by then.
+        // Any operation invoked later must follow this one, which has returned by then.
         let Some(soonest) = left.clone().filter_map(|at| self.operations[at].returned).min() else { return true };
         if self.tried.len() > states_max || !self.tried.insert((self.ordered.clone(), tenant.clone())) {
             return false;
@@ -107,7 +107,7 @@ impl<'o> Search<'o> {
         for at in may_come {
             let operation = self.operations[at];
             let Some(next) = operation.transition.apply(tenant) else { continue };
-            // Each time that an import was sent it may have been done.
+            // Each transmission of an import may have been applied.
             let repeats = operation.returned.is_none() && matches!(operation.transition, Transition::Import(..));
             self.ordered[at] = !repeats;
             self.order.push(at);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::rng::Rng;
 
-/// Steps that no history here needs.
+/// A step limit that no history here reaches.
 const ENOUGH: u64 = 1_000_000;
 
 fn operation(process: u64, times: (u64, Option<u64>), action: Action) -> Operation {
@@ -49,7 +49,7 @@ fn the_work_is_bounded() {
     assert_eq!(check(0, &operations, 20_000), Verdict::Unknown);
 }
 
-/// Does operations one after the other, at random moments within their intervals.
+/// Executes operations serially, at random moments within their intervals.
 fn serial(rng: &mut Rng, count: u64, spread: u64) -> Vec<Operation> {
     let mut state = 0;
     let one = |number: u64| {

@@ -1,5 +1,5 @@
 //! Linearizability of registers with compare-and-set, one register at a time: the search of Wing and Gong, with Lowe's
-//! memory of what was tried.
+//! memoization.
 //!
 //! An operation with an unknown outcome may take effect at any later time, or never.
 
@@ -34,7 +34,7 @@ pub enum Action {
 pub struct Operation {
     /// Its client.
     pub process: u64,
-    /// When it was asked for.
+    /// When it was invoked.
     pub invoked: u64,
     /// When it was answered; `None` when its outcome is unknown.
     pub returned: Option<u64>,
@@ -42,14 +42,14 @@ pub struct Operation {
     pub action: Action,
 }
 
-/// What the search says.
+/// The result of the search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// There is an order that explains every answer.
     Linearizable,
     /// No linearization exists. Describes the longest prefix found.
     Broken(String),
-    /// The search was given up.
+    /// The search hit its step limit.
     Unknown,
 }
 

@@ -1,6 +1,6 @@
 //! A backtracking search for a linearization.
 //!
-//! The events that are left are a list in time; an operation may come next while no other has returned before it.
+//! The remaining events form a list in time order; an operation may come next if no other has returned before it.
 
 use super::{Operation, Verdict};
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ pub(super) struct Search {
     state: u64,
     /// Which operations are ordered, as bits.
     ordered: Vec<u64>,
-    /// Those that returned and are not ordered.
+    /// The number of operations that have returned and are not yet ordered.
     left: usize,
     /// The operations in order, each with the state before it.
     order: Vec<(usize, u64)>,
@@ -127,13 +127,13 @@ impl Search {
         true
     }
 
-    /// Takes the last operation out of the order.
+    /// Removes the last operation from the order.
     fn backtrack(&mut self) -> Option<usize> {
         let (number, state) = self.order.pop()?;
         self.state = state;
         self.flip(number);
         let (call, returns) = self.places[number];
-        // In the opposite order of `take`: neighbours are again those of then.
+        // Undo in the reverse order of `take`, so that each event gets its previous neighbours back.
         if let Some(returns) = returns {
             self.link(returns);
             self.left += 1;

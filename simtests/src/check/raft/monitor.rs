@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// Where a node keeps its log.
 const LOG_FOLDER: &str = "log";
-/// Where it says which node it is.
+/// The file with the node's identity.
 const IDENTITY: &str = "identity";
 /// The first byte of an entry that carries a version.
 const COMMAND: u8 = 1;
@@ -29,11 +29,11 @@ struct MonitorState {
     history: RaftHistory,
     /// By the number of its machine in the simulation.
     machines: BTreeMap<NodeId, Machine>,
-    /// Where each node was last heard.
+    /// The machine on which each node was last seen.
     nodes: BTreeMap<u64, NodeId>,
     /// Machines that lost their log, until their node emits an event again under any number.
     damaged: BTreeSet<NodeId>,
-    /// What was durable of a log that is lost, by the node whose it was: until then it counted.
+    /// The durable part of each lost log, by node. It counted until it was lost.
     lost: BTreeMap<u64, Log>,
     found: Option<Violation>,
 }
@@ -42,13 +42,13 @@ struct MonitorState {
 #[derive(Debug)]
 struct Machine {
     drive: Drive,
-    /// Operations of this boot that were looked at.
+    /// The number of this boot's operations that have been processed.
     seen: usize,
     /// The node that owns the log; 0 while unknown.
     node: u64,
     /// Everything that was written.
     written: Log,
-    /// What of it is durable.
+    /// The durable part of `written`.
     durable: Log,
     /// Written, and not durable yet.
     pending: Vec<(Ino, Batch)>,
@@ -84,7 +84,7 @@ impl RaftMonitor {
         state.lost.insert(damaged.node, damaged.durable);
     }
 
-    /// What was found to be wrong first, if anything.
+    /// The first violation, if any.
     pub fn violation(&self) -> Option<Violation> {
         locked(&self.state).found.clone()
     }
@@ -123,7 +123,7 @@ impl MonitorState {
         let pending = files.iter().flat_map(batches).collect();
         let before = self.machines.remove(&at);
         let node = node_of(&disk.root_file(IDENTITY));
-        // Of a damaged log nothing follows: either its node finds that too, or it is whole where it matters.
+        // A damaged log proves nothing: either its node detects the damage too, or the relevant part is intact.
         let is_damaged = self.damaged.contains(&at);
         let goes_on = before.is_some_and(|before| durable.through() >= before.durable.through());
         if goes_on && node > 0 && !is_damaged {
@@ -139,7 +139,7 @@ impl MonitorState {
         self.machines.insert(at, Machine { drive, seen: 0, node, written, durable, pending });
     }
 
-    /// Takes in what happened on a machine's disk since the last look.
+    /// Processes the operations on a machine's disk since the last call.
     fn read_disk(&mut self, at: NodeId) -> Result<(), Violation> {
         let Some(machine) = self.machines.get_mut(&at) else { return Ok(()) };
         let ops = machine.drive.ops_since(machine.seen);
@@ -240,7 +240,7 @@ impl Machine {
     fn on_write(&mut self, file: Ino, batch: Batch, history: &mut RaftHistory) -> Result<(), Violation> {
         if self.written.begin(&batch) {
             for record in &batch.records {
-                // One after the other: each entry follows the one before it in the same batch too.
+                // Process in order: an entry's predecessor may be in the same batch.
                 if let Record::Entry { index, term, hash } = record {
                     let before = index.checked_sub(1).and_then(|before| self.written.term_of(before));
                     history.on_append(self.node, before, (*index, *term), *hash)?;

@@ -11,13 +11,13 @@ type Checked = Result<(), Violation>;
 /// What happened so far.
 #[derive(Clone, Debug, Default)]
 pub struct RaftHistory {
-    /// What the disk of each node said last of its vote.
+    /// The last hard state on each node's disk.
     hard_states: BTreeMap<u64, HardState>,
     /// The vote of each node in each term.
     votes: BTreeMap<(u64, u64), u64>,
     /// The leader of each term, and its commit index when it was elected.
     leaders: BTreeMap<u64, (u64, u64)>,
-    /// By index and term, each entry that ever was in a log: the term of the one before it, its hash, whose log.
+    /// Every entry that was ever in a log, by index and term: its predecessor's term, its hash, and the log's node.
     entries: BTreeMap<(u64, u64), Entry>,
     /// The entries that a leader counted as the last committed one, with their terms.
     committed: BTreeMap<u64, u64>,
@@ -34,7 +34,7 @@ struct Entry {
     node: u64,
 }
 
-/// A leader's count.
+/// A leader's claim that an entry is committed.
 #[derive(Clone, Copy, Debug)]
 pub struct CommitClaim<'a> {
     /// The leader.
@@ -57,7 +57,7 @@ impl RaftHistory {
     /// A node grants a vote while its disk holds `durable`.
     ///
     /// # Errors
-    /// When it said something else before, or its disk does not say so.
+    /// If it voted differently before, or the vote is not on its disk.
     pub fn on_vote(&mut self, node: u64, term: u64, candidate: u64, durable: HardState) -> Checked {
         let first = *self.votes.entry((node, term)).or_insert(candidate);
         if first != candidate {
@@ -71,10 +71,10 @@ impl RaftHistory {
         Ok(())
     }
 
-    /// A node says to a leader that its disk has all entries up to `index`; this is what its disk has.
+    /// A node acknowledges all entries up to `index` to a leader; `durable` is the log on its disk.
     ///
     /// # Errors
-    /// When that is not so.
+    /// If its disk lacks those entries.
     pub fn on_persisted(&self, node: u64, term: u64, index: u64, durable: &Log) -> Checked {
         // The acknowledgement went to a deposed leader; a newer one may have overwritten the entries.
         if durable.hard_state.term > term || index <= durable.last() {
@@ -87,10 +87,10 @@ impl RaftHistory {
         )
     }
 
-    /// A node's disk says this of its vote, wherever that disk is and whatever became of an earlier one.
+    /// Records the hard state on a node's disk, whichever machine or disk the node now has.
     ///
     /// # Errors
-    /// When it forgot a term, or gave a vote away twice.
+    /// If it forgot a term, or voted twice in one.
     pub fn on_hard_state(&mut self, node: u64, after: HardState) -> Checked {
         let before = self.hard_states.insert(node, after).unwrap_or(after);
         let forgot = after.term < before.term;
@@ -113,7 +113,7 @@ impl RaftHistory {
         // A late vote may still make a leader of an older term: it need not have what newer ones committed.
         let Some((index, expected)) = self.committed.iter().rev().find(|(_, of)| **of < term) else { return Ok(()) };
         let found = term_of(*index);
-        // What it has purged it had; what it knows to be committed was compared when it was applied.
+        // Purged entries were present; entries that it knows to be committed were compared when they were applied.
         let purged = found.is_none() && *index <= committed;
         if found == Some(*expected) || purged {
             return Ok(());
@@ -127,7 +127,7 @@ impl RaftHistory {
     /// An entry is written to a node's log, after one of term `before`.
     ///
     /// # Errors
-    /// When an entry of the same index and term is another one, or follows another one.
+    /// If an entry with the same index and term has different content or a different predecessor.
     pub fn on_append(&mut self, node: u64, before: Option<u64>, (index, term): (u64, u64), hash: u64) -> Checked {
         let known = self.entries.entry((index, term)).or_insert(Entry { before, hash, node });
         let differs = before.is_some() && known.before.is_some() && known.before != before;
@@ -171,7 +171,7 @@ impl RaftHistory {
         Ok(())
     }
 
-    /// A node goes by another configuration: these voted before, and those vote after.
+    /// A node switches configuration, from the voters `before` to the voters `after`.
     ///
     /// # Errors
     /// When the old and the new majority may be disjoint.
@@ -184,7 +184,7 @@ impl RaftHistory {
         violation("quorums-apart", format!("node {node} goes from voters {before:?} to {after:?} in one step"))
     }
 
-    /// A node hands an entry on to be applied.
+    /// A node passes an entry on to be applied.
     ///
     /// # Errors
     /// When another entry was applied at its index, or no log ever held it.
@@ -210,7 +210,7 @@ impl RaftHistory {
         }
     }
 
-    /// An entry that is applied takes the store to a version.
+    /// Records the store's version after an applied entry.
     pub fn record_version(&mut self, index: u64, version: Option<u64>) {
         if let Some(version) = version {
             self.versions.insert(index, version);

@@ -138,7 +138,7 @@ fn a_log_shares_what_was_applied_up_to_the_last_entry_of_the_same_term() {
         log
     };
     assert_eq!(history.shared_version(&log(&[(6, 2), (7, 4), (8, 4)])), 700);
-    // What another leader wrote there is of another timeline.
+    // Another leader's entry at that index belongs to another timeline.
     assert_eq!(history.shared_version(&log(&[(6, 2), (7, 3)])), 600);
     assert_eq!(history.shared_version(&log(&[])), 0, "no entry before carried a version");
 }

@@ -6,7 +6,7 @@ use crate::workload::rows::filter::Datum;
 use crate::workload::rows::table::{Kind, Table};
 use serde_json::Value;
 
-/// Reads everything. `first` is above what the workloads ever make; where each record has a list, that costs more.
+/// Reads everything. `first` exceeds what the workloads ever create; a list in each record makes that more expensive.
 pub fn document() -> String {
     let list = |table: &Table| {
         let (_, many) = table.root_fields();

@@ -25,7 +25,7 @@ impl Tables {
     /// Applies an operation that commits at `version`, and returns the expected response to each part.
     ///
     /// # Errors
-    /// [`Refusal`]; the tables are then of no use.
+    /// [`Refusal`]; the tables must then be discarded.
     pub fn run(&mut self, operation: &Operation, version: u64) -> Result<Vec<Expected>, Refusal> {
         if operation.reads_first() && self.row(Table::Gate, crate::workload::rows::GATE).is_none() {
             return Err(MISSING);
@@ -164,7 +164,7 @@ impl Tables {
         Ok(outcomes)
     }
 
-    /// Refuses names that are taken, and references to nothing.
+    /// Rejects duplicate names and dangling references.
     fn check_input(taken: bool, missing: bool) -> Result<(), Refusal> {
         match (taken, missing) {
             (true, true) => Err(SEVERAL),

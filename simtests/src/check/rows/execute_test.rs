@@ -17,7 +17,7 @@ fn delete(of: Table, name: &str) -> Operation {
     Operation::of(vec![Part::Delete { of, name: name.into() }])
 }
 
-/// Does operations one after the other: whether each was done.
+/// Runs operations serially, and returns whether each succeeded.
 fn run(tables: &mut Tables, operations: Vec<Operation>) -> Vec<Result<(), Refusal>> {
     let mut version = 0;
     let one = |operation: Operation| {
@@ -138,7 +138,7 @@ fn both_sides_can_be_written() {
     assert!(tables.matches(Table::Book, "b", &some));
 }
 
-/// What is wrong with a page of a walk over leaves with these ranks, named by their places.
+/// The violation in a page of a walk over leaves with these ranks, which are named by position.
 fn page(ranks: &[i64], seen: &[&str], shown: &[&str], more: bool) -> Result<(), String> {
     let mut tables = Tables::default();
     let leaf =

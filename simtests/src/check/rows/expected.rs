@@ -46,7 +46,7 @@ pub struct Window {
 }
 
 impl Expected {
-    /// What is wrong with the answer of an operation.
+    /// Checks the response to an operation.
     ///
     /// # Errors
     /// A description of the first difference.
@@ -89,7 +89,7 @@ fn equal(found: &Value, expected: &Value) -> Result<(), String> {
     if same(found, expected) { Ok(()) } else { Err(format!("was answered {found}; it should be {expected}")) }
 }
 
-/// Equal, however numbers are written.
+/// Compares for equality, ignoring how numbers are written.
 pub(super) fn same(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) => one == other || one.as_f64() == other.as_f64(),

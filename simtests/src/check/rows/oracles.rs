@@ -55,7 +55,7 @@ fn names(list: &Value) -> BTreeSet<&str> {
     nodes(list).iter().filter_map(|node| node["name"].as_str()).collect()
 }
 
-/// Lists that show all of a table: not filtered, and not cut.
+/// Lists that show a complete table: not filtered, and not truncated.
 fn all_of(part: &Part, of: Table) -> Option<&Query> {
     match part {
         Part::List(query) if query.of == of && query.filter.is_none() => Some(query),
@@ -163,7 +163,7 @@ struct ObservedWalk<'h> {
     first: &'h Call,
     walk: &'h Walk,
     names: Vec<&'h str>,
-    /// It came to its end.
+    /// The walk reached the last page.
     ended: bool,
 }
 
@@ -231,7 +231,7 @@ fn groups(operation: &Operation) -> BTreeSet<&str> {
     names.filter_map(group_of).collect()
 }
 
-/// All walks, put together from their pages: a page that goes on has the cursor of the one before it.
+/// Reassembles all walks from their pages: a continuation page has the cursor of the previous one.
 fn walks(history: &History) -> Vec<ObservedWalk<'_>> {
     let mut walks: Vec<ObservedWalk<'_>> = Vec::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
@@ -246,7 +246,7 @@ fn walks(history: &History) -> Vec<ObservedWalk<'_>> {
         let at = match open.get(&call.client) {
             Some(at) if walk.cursor.is_some() && !inverse => *at,
             _ => {
-                // The way back begins with what the last page of the way there showed.
+                // The reverse walk starts with the contents of the forward walk's last page.
                 let names = if inverse { walk.seen.iter().map(String::as_str).collect() } else { Vec::new() };
                 let there = open.get(&call.client).filter(|_| inverse).map(|at| walks[*at].first);
                 walks.push(ObservedWalk { first: there.unwrap_or(call), walk, names, ended: false });
@@ -294,7 +294,7 @@ fn check_unique_keys(operations: &[Invocation<'_, Operation>]) -> Result<(), Vio
     Ok(())
 }
 
-/// Where one answer shows both sides of a relation, they agree, and nothing refers to what is not there.
+/// If a response shows both sides of a relation, they agree, and no reference dangles.
 fn check_inverse_relations(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     for sent in operations {
         let Completion::Done(_, data, _) = sent.ended else { continue };
@@ -361,7 +361,7 @@ fn check_counters(history: &History, operations: &[Invocation<'_, Operation>]) -
             Part::List(Query { of: Table::Counter, .. }) => nodes(answer).iter().collect(),
             _ => continue,
         };
-        // What a mutation reads is answered again when it is sent again: only its first answer counts here.
+        // A retried mutation returns its original reads, so only its first response counts here.
         for counter in shown {
             let (Some(name), Some(value)) = (counter["name"].as_str(), counter["value"].as_u64()) else { continue };
             let mine = increments.iter().filter(|increment| of(increment, name));
@@ -380,7 +380,7 @@ fn check_counters(history: &History, operations: &[Invocation<'_, Operation>]) -
     Ok(())
 }
 
-/// Every tick is there once: as many as there are keys that committed.
+/// Every tick exists exactly once: one for each key that committed.
 fn check_ticks(operations: &[Invocation<'_, Operation>]) -> Result<(), Violation> {
     let mut made: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for sent in operations {

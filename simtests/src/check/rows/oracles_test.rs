@@ -8,7 +8,7 @@ use crate::workload::rows::filter::OrderKey;
 use crate::workload::rows::{Change, NewRow, WalkDirection};
 use serde_json::json;
 
-/// A call of a client: its key, what it does, and what it was answered; nothing when the answer was lost.
+/// A client's call: its key, its operation, and its response; `None` if the response was lost.
 type TestCall = (u64, Option<&'static str>, Operation, Option<Value>);
 
 fn over_tables(action: &Action) -> Option<&Operation> {
@@ -18,7 +18,7 @@ fn over_tables(action: &Action) -> Option<&Operation> {
     }
 }
 
-/// What is found in calls that come one after the other.
+/// The violations in a sequence of calls.
 fn found(calls: Vec<TestCall>) -> Vec<String> {
     let mut history = History::default();
     for (version, (client, key, operation, data)) in (10..).zip(calls) {

@@ -8,13 +8,13 @@ use std::sync::Arc;
 /// The stored fields of a record. References and links are names; an absent field is null.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Row {
-    /// Its fields beside the name.
+    /// Its fields other than the name.
     pub fields: BTreeMap<String, Datum>,
     /// The commit that wrote it last.
     pub version: u64,
 }
 
-/// Everything in the tables, by name. A copy shares what is not changed: a replay keeps one for each commit.
+/// All rows of the tables, by name. Clones share unchanged rows, because a replay keeps one for each commit.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Tables {
     rows: BTreeMap<Table, Arc<BTreeMap<String, Arc<Row>>>>,
@@ -100,7 +100,7 @@ impl Tables {
         }
     }
 
-    /// The first difference to what was found, in words.
+    /// Describes the first difference from the observed state.
     pub fn difference(&self, found: &Tables) -> Option<String> {
         for table in Table::ALL {
             for (name, row) in self.of(table) {
@@ -120,7 +120,7 @@ impl Tables {
     }
 }
 
-/// Versions count where answers show them.
+/// Versions are compared only where responses show them.
 fn same(table: Table, one: &Row, other: &Row) -> bool {
     let stored = |row: &Row| {
         let held = |(name, value): (&String, &Datum)| {

@@ -12,7 +12,7 @@ pub(super) struct Evidence<'h> {
     pub(super) history: &'h History,
     pub(super) replay: &'h Replay,
     pub(super) responses: Vec<Response<'h>>,
-    /// The place in the order of calls from which clocks may be far off.
+    /// The position in the call order from which clocks may be far off.
     clocks_jump_at: u64,
 }
 
@@ -44,12 +44,12 @@ impl<'h> Evidence<'h> {
         call.ended.is_some_and(|ended| ended.order < self.clocks_jump_at)
     }
 
-    /// Whether a forced recovery took back the response that a client had this version from.
+    /// Whether a forced recovery revoked the response from which a client got this version.
     pub(super) fn is_lost(&self, version: u64) -> bool {
         !self.responses.iter().any(|response| response.version == version && !matches!(response.task, Task::Recall(..)))
     }
 
-    /// The calls whose version was refused as not kept, with that version.
+    /// The calls whose version was rejected as not retained, with that version.
     pub(super) fn refusals(&self) -> impl Iterator<Item = (&'h Call, &'h Task, u64)> {
         self.history.calls.iter().filter_map(|call| {
             let (End::Refused(reply), Some(task)) = (&call.end, call.action.note_task()) else { return None };

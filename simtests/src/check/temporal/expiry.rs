@@ -1,6 +1,6 @@
 //! The checker `expiry`: whatever the clocks say, all reads of one version agree, counts match lists, and long leases stay.
 //!
-//! With right clocks a lease also stays until it is due, is gone soon after, and never returns.
+//! With correct clocks a lease also stays until it is due, is gone soon after, and never reappears.
 
 use super::evidence::{Evidence, Response};
 use crate::check::Violation;

@@ -1,4 +1,4 @@
-//! The handle of one recorded folder: what the harness asks of it, and the record that it leaves.
+//! The harness's handle of one recorded folder, and the resulting recording.
 
 use super::recorder::Recorder;
 use super::registry::with_registry;
@@ -7,7 +7,7 @@ use crate::simfs::model::{Disk, Ino, Op};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// One recorded folder, from its start to its end. Never given again within a process.
+/// One recorded folder, from its start to its end. Its number is never reused within a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Drive(u64);
 
@@ -24,7 +24,7 @@ pub struct Recording {
     pub ops: Vec<Op>,
     /// The moment of each operation: one count over the disks of all drives.
     pub stamps: Vec<u64>,
-    /// True when the power was cut before the recording ended: the folder went on changing after the record.
+    /// True if the power was cut before the recording ended: later changes to the folder were not recorded.
     pub cut: bool,
     /// Faults that fired.
     pub fired: u64,
@@ -33,7 +33,7 @@ pub struct Recording {
 }
 
 impl Drive {
-    /// Begins to record everything below `root`, which holds exactly what `disk` says. `subject` names it in the trace.
+    /// Starts recording everything below `root`, whose contents must equal `disk`. `subject` names it in the trace.
     pub fn start(subject: &str, root: &Path, disk: Disk) -> Drive {
         with_registry(|registry| {
             registry.drives += 1;
@@ -76,12 +76,12 @@ impl Drive {
         self.with(|recorder| recorder.cut_at = Some(recorder.ops.len().saturating_add(changes)));
     }
 
-    /// What is to happen at the very moment of a cut. It may not touch any drive.
+    /// Sets a callback for the moment of a cut. It must not touch any drive.
     pub fn when_cut(self, act: impl FnOnce() + Send + 'static) {
         self.with(|recorder| recorder.on_cut = Some(Box::new(act)));
     }
 
-    /// Takes a cut back that has not fired yet.
+    /// Cancels a cut that has not fired yet.
     pub fn cancel_cut(self) {
         self.with(|recorder| recorder.cut_at = None);
     }
@@ -96,17 +96,17 @@ impl Drive {
         self.with(|recorder| recorder.faults.arm(fault));
     }
 
-    /// Something on it is damaged: errors are to be expected.
+    /// Marks the drive as damaged, so errors are expected.
     pub fn expect_errors(self) {
         self.with(|recorder| recorder.faults.was_armed = true);
     }
 
-    /// Takes back all faults that have not fired, and the limit of space.
+    /// Cancels all faults that have not fired, and the space limit.
     pub fn disarm(self) {
         self.with(|recorder| recorder.faults.disarm());
     }
 
-    /// Limits the space of all files to what they take now and so many bytes more.
+    /// Limits the space of all files to their current size plus `bytes_more`.
     pub fn limit_space(self, bytes_more: u64) {
         self.with(|recorder| recorder.limit_space(bytes_more));
     }
@@ -133,8 +133,8 @@ impl Drive {
         self.with(|recorder| recorder.faults.fired).unwrap_or(0)
     }
 
-    /// How many files are open, how many of them have no name any more, and the most handles of one of them. Folders do not
-    /// count: the C library closes those of a directory stream by itself.
+    /// The number of open files, how many of them are unlinked, and the most handles of any one. Folders do not count:
+    /// the C library closes those of a directory stream internally.
     pub fn open_files(self) -> (usize, usize, usize) {
         with_registry(|registry| {
             let mut handles: BTreeMap<Ino, usize> = BTreeMap::new();
@@ -156,7 +156,7 @@ impl Drive {
         self.with(failed).unwrap_or(0)
     }
 
-    /// On how many files it builds of which an fsync failed: those of its log and of its store.
+    /// The number of log and store files with a failed fsync.
     pub fn failed_critical_syncs(self) -> usize {
         self.with(|recorder| recorder.failed_critical_syncs()).unwrap_or(0)
     }

@@ -25,7 +25,7 @@ pub unsafe fn text<'a>(path: *const c_char) -> Option<&'a str> {
     unsafe { CStr::from_ptr(path) }.to_str().ok()
 }
 
-/// The answer of a call that failed.
+/// Sets `errno`, and returns the result of a failed call.
 pub fn fail(errno: c_int) -> c_int {
     set_error_number(errno);
     -1
@@ -36,7 +36,7 @@ fn set_error_number(errno: c_int) {
     unsafe { *libc::__errno_location() = errno };
 }
 
-/// Acts, and leaves this thread's error number as it was.
+/// Runs `act`, preserving this thread's `errno`.
 pub fn keeping_error_number<R>(act: impl FnOnce() -> R) -> R {
     // SAFETY: the C library's own place for this thread's error number, always valid.
     let before = unsafe { *libc::__errno_location() };
@@ -45,7 +45,7 @@ pub fn keeping_error_number<R>(act: impl FnOnce() -> R) -> R {
     result
 }
 
-/// The answer of a system call as most C functions give it.
+/// Converts the result of a system call to the `int` that most C functions return.
 pub fn small(value: c_long) -> c_int {
     c_int::try_from(value).unwrap_or(-1)
 }

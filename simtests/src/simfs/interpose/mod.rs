@@ -1,7 +1,7 @@
 //! Interposes the C library's file calls: forwards them as raw system calls, and records those below some folders.
 //!
-//! Each recorded folder is a disk of its own. Whatever is below none of them passes untouched. Calls that the model does
-//! not know are reported as escapes.
+//! Each recorded folder is a separate disk. Calls outside them pass through. Calls that the model does not support are
+//! reported as escapes.
 
 #![allow(unsafe_code, reason = "defines C functions and makes raw system calls; nothing else in the crate does")]
 

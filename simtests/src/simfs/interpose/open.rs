@@ -7,7 +7,7 @@ use crate::simfs::faults::{CallOutcome, Kind};
 use crate::simfs::model::Op;
 use libc::{c_char, c_int, c_long, mode_t};
 
-/// The number belongs to none of our files any more.
+/// Forgets a descriptor that no longer refers to a recorded file.
 fn forget(fd: c_int) {
     observe(|registry| registry.files.remove(&fd));
 }

@@ -1,11 +1,11 @@
-//! Calls that read: only faults touch them.
+//! Read calls. They are intercepted only to inject faults.
 
 use super::kernel::{fail, kernel};
 use super::registry::at_file;
 use crate::simfs::faults::{CallOutcome, Kind};
 use libc::{c_int, c_void, iovec, off64_t, size_t, ssize_t};
 
-/// The error that a read must answer, if a fault says so.
+/// The error that a read must return, if a fault fires.
 fn read_fault(fd: c_int) -> Option<c_int> {
     at_file(fd, |recorder, ino| match recorder.intercept(Kind::Read, ino) {
         CallOutcome::Fail(errno) => Some(errno),

@@ -13,7 +13,7 @@ use vivarium_storage::runtime::sometimes;
 pub struct Recorder {
     /// The number of its drive.
     pub drive: u64,
-    /// What its events in the trace are about.
+    /// Its name in trace events.
     pub subject: String,
     /// Where it is.
     pub root: PathBuf,
@@ -27,13 +27,13 @@ pub struct Recorder {
     pub ops: Vec<Op>,
     /// The moment of each of them, see [`super::stamp`].
     pub stamps: Vec<u64>,
-    /// The power goes when there are so many operations.
+    /// The power fails at this number of operations.
     pub cut_at: Option<usize>,
     /// The power is off: nothing is recorded any more.
     pub cut: bool,
-    /// What happens when the power goes.
+    /// The callback for a power failure.
     pub on_cut: Option<Box<dyn FnOnce() + Send>>,
-    /// What fails.
+    /// The injected faults.
     pub faults: IoFaults,
     /// Files with an fsync that failed, and where they were.
     pub syncs_failed: BTreeMap<Ino, String>,
@@ -73,7 +73,7 @@ impl Recorder {
         }
     }
 
-    /// Notes an operation that the kernel did.
+    /// Records an operation that the kernel performed.
     pub fn record(&mut self, op: Op) {
         self.disk.apply(&op);
         self.trace(&op);
@@ -131,9 +131,9 @@ impl Recorder {
         }
     }
 
-    /// What a call on a file must do, if faults are armed.
+    /// How a call on a file must behave, if faults are armed.
     pub fn intercept(&mut self, kind: Kind, ino: Ino) -> CallOutcome {
-        // The path costs a walk: only when something may happen.
+        // Computing the path needs a tree walk, so skip it unless a fault is armed.
         if !self.faults.is_armed() {
             return CallOutcome::Pass;
         }
@@ -149,8 +149,8 @@ impl Recorder {
         verdict
     }
 
-    /// How many files there are on whose failed fsync the node builds: of its log, and of a store that it still has. A store
-    /// that a checkpoint replaced is gone with all that was promised of it.
+    /// The number of files with a failed fsync that the node depends on: those of its log and of its current store. A
+    /// store that a checkpoint replaced no longer matters.
     pub fn failed_critical_syncs(&self) -> usize {
         let is_promise = |(ino, path): &(&Ino, &String)| {
             Files::Log.covers(path) || Files::Store.covers(path) && !self.disk.path(**ino).is_empty()
@@ -158,7 +158,7 @@ impl Recorder {
         self.syncs_failed.iter().filter(is_promise).count()
     }
 
-    /// Limits the space of all files to what they take now and so many bytes more.
+    /// Limits the space of all files to their current size plus `bytes_more`.
     pub fn limit_space(&mut self, bytes_more: u64) {
         let used = self.space.values().map(|pages| pages.len() as u64 * PAGE_BYTES).sum::<u64>();
         self.faults.limit(used + bytes_more);
@@ -177,7 +177,7 @@ impl Recorder {
         Err(libc::EMFILE)
     }
 
-    /// Takes up space for a write, or says that there is none.
+    /// Allocates space for a write, or fails if there is none.
     pub fn take_space(&mut self, ino: Ino, offset: u64, len: u64) -> Result<(), c_int> {
         let pages = Disk::pages_touched(offset, len);
         if let Some(quota) = self.faults.quota_bytes {

@@ -1,4 +1,4 @@
-//! All recorded folders of this process, and which of them a call is about: by its path, or by whose file it names.
+//! All recorded folders of this process, and which of them a call affects, by its path or its file descriptor.
 //!
 //! One lock orders all file calls of the process, so that one number, the stamp, names a moment on all disks at once.
 
@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Open files: whose they are, and which.
+/// The drive and inode of each open descriptor.
 pub type Files = BTreeMap<c_int, (u64, Ino)>;
 
 /// The recorded folders.
@@ -32,7 +32,7 @@ static REGISTRY: Mutex<Registry> =
 static STAMP: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// True while this thread is in here: its own file calls then pass untouched.
+    /// True while this thread is inside the recorder: its own file calls then pass through.
     static INSIDE: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -54,7 +54,7 @@ pub fn next_stamp() -> u64 {
     STAMP.fetch_add(1, Ordering::SeqCst) + 1
 }
 
-/// Waits for the registry. The wait is a system call too, and may come between the caller's call and the error of it.
+/// Locks the registry. Waiting is a system call too, and may come between the caller's call and its read of `errno`.
 fn registry() -> MutexGuard<'static, Registry> {
     keeping_error_number(|| REGISTRY.lock().unwrap_or_else(PoisonError::into_inner))
 }
@@ -64,7 +64,7 @@ pub fn with_registry<R>(act: impl FnOnce(&mut Registry) -> R) -> R {
     unrecorded(|| act(&mut registry()))
 }
 
-/// Acts on the registry, from a file call. `None` when that call was made from in here.
+/// Acts on the registry, from a file call. `None` if the recorder itself made that call.
 pub fn observe<R>(act: impl FnOnce(&mut Registry) -> Option<R>) -> Option<R> {
     if INSIDE.try_with(|inside| inside.replace(true)).unwrap_or(true) {
         return None;
@@ -96,7 +96,7 @@ pub fn at_file<R>(fd: c_int, act: impl FnOnce(&mut Recorder, Ino) -> Option<R>) 
 }
 
 impl Registry {
-    /// Where a path leads: to which drive, and to what on it. `None` when to none whose power is on.
+    /// Resolves a path to a drive and a location on it. `None` if it is on no drive whose power is on.
     pub fn place(&self, dirfd: c_int, path: &str) -> Option<(u64, Location)> {
         let (drive, folder, rest) = if path.starts_with('/') {
             let below = |(drive, recorder): (&u64, &Recorder)| {

@@ -1,4 +1,4 @@
-//! Calls that change what is in files, and those that make it durable.
+//! Calls that change the contents of files, and those that make them durable.
 
 use super::kernel::{fail, kernel, small};
 use super::registry::at_file;
@@ -35,7 +35,7 @@ unsafe fn write_at(fd: c_int, bytes: *const c_void, count: size_t, offset: Optio
         if let Ok(length @ 1..) = usize::try_from(written) {
             let start = match offset {
                 Some(offset) => offset,
-                // Also right for files that are appended to: the position is behind what was written.
+                // Also correct in append mode: the position is at the end of what was written.
                 None => kernel!(SYS_lseek, fd, 0, libc::SEEK_CUR) - written as c_long,
             };
             // SAFETY: the caller's contract, and `length` is at most `count`.
@@ -125,7 +125,7 @@ fn sync(fd: c_int, data_only: bool) -> c_int {
             recorder.record(Op::SyncFailed { ino });
             return Some(fail(errno));
         }
-        // A tmpfs has no device behind it: the record is all there is to do.
+        // A tmpfs has no device behind it, so recording the call is enough.
         recorder.record(Op::Sync { ino });
         Some(0)
     });

@@ -24,12 +24,12 @@ pub fn live_set_up() -> Vec<Task> {
     all.map(|(viewer, query)| steady(viewer, Feed::Live(query))).collect()
 }
 
-/// The same of `stream`.
+/// The initial subscriptions of `stream`.
 pub fn stream_set_up() -> Vec<Task> {
     [Filter::All, Filter::InOpenFolder].map(|filter| steady(Viewer::Admin, Feed::Changes(filter))).into()
 }
 
-/// The same of `expiry`.
+/// The initial subscriptions of `expiry`.
 pub fn expiry_set_up() -> Vec<Task> {
     [Query::Leases, Query::LeasePairs].map(|query| steady(Viewer::Admin, Feed::Live(query))).into()
 }
@@ -96,7 +96,7 @@ pub fn kv(stamp: u64, rng: &mut Rng) -> Task {
         13..=15 => vec![Write::Put(pair, stamp, Condition::Always)],
         16..=19 => vec![Write::Increment(pair), Write::Increment(other)],
         20..=21 => vec![Write::DeletePair(pair)],
-        // A failed condition must take the document and the other pair with it.
+        // A failed condition must also roll back the document and the other pair.
         _ => {
             vec![Write::Note(note(stamp, 0, rng)), Write::Increment(other), Write::Put(pair, stamp, Condition::Absent)]
         }

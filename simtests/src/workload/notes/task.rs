@@ -89,7 +89,7 @@ pub enum Filter {
     All,
     /// A range of an index with long keys.
     Topic(u64),
-    /// This rank or more, by an index that comes and goes.
+    /// This rank or more, by an index that is added and dropped.
     Rank(u64),
     /// Through a relation.
     InOpenFolder,

@@ -53,12 +53,12 @@ pub enum Operator {
     Has(i64),
 }
 
-/// Of how many related records something has to hold.
+/// How many related records must match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "they are called as in the API")]
 pub enum Quantifier {
-    /// Of the one that is referred to.
+    /// The one referenced record.
     One,
     Some,
     Every,
@@ -88,14 +88,14 @@ pub enum Filter {
         field: String,
         /// How many.
         how: Quantifier,
-        /// What holds of them.
+        /// The filter on them.
         filter: Box<Filter>,
     },
-    /// So many related records.
+    /// A condition on the number of related records.
     Counted {
         /// The field that leads to them.
         field: String,
-        /// What holds of their number.
+        /// The operators on their count.
         is: Vec<Operator>,
     },
 }

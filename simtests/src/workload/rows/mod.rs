@@ -20,7 +20,8 @@ use super::Reply;
 
 /// The schema of these tables.
 pub const SCHEMA: &str = include_str!("rows.graphql");
-/// The name of the gate: the record that an operation updates with nothing, so as to read before its first write.
+/// The name of the gate: the record on which an operation makes an empty update, in order to read before its first
+/// write.
 pub const GATE: &str = "gate";
 
 /// A record to create: its name and its fields.
@@ -117,7 +118,7 @@ pub struct Change {
 }
 
 impl Change {
-    /// A change of nothing.
+    /// An empty change.
     pub fn of(table: Table, name: impl Into<String>) -> Change {
         let name = name.into();
         let (fields, adds, relation_writes) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
@@ -193,15 +194,15 @@ pub enum Part {
         #[serde(rename = "meeting")]
         on_conflict: OnConflict,
     },
-    /// Creates a record, or changes it when it is there.
+    /// Creates a record, or updates it if it exists.
     Upsert {
         /// Of which table.
         of: Table,
-        /// The unique field that tells whether it is there.
+        /// The unique field that identifies an existing record.
         by: String,
         /// What is created.
         row: NewRow,
-        /// Fields that get another value when it is there.
+        /// The fields to update if it exists.
         fields: BTreeMap<String, Datum>,
     },
     /// Changes a record.
@@ -291,7 +292,7 @@ impl Part {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FollowUp {
-    /// Moves an amount from the purse that was read first to the second, if it is there.
+    /// Moves an amount from the first purse that was read to the second, if the balance allows.
     Transfer {
         /// How much, at most.
         amount: i64,
@@ -318,7 +319,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// An operation that nothing follows.
+    /// An operation without a follow-up.
     pub fn of(parts: Vec<Part>) -> Operation {
         Operation { parts, then: None }
     }
@@ -338,7 +339,7 @@ impl Operation {
         self.parts.iter().map(Part::form).collect::<Vec<_>>().join("; ")
     }
 
-    /// What each part was answered.
+    /// The response to each part.
     ///
     /// # Errors
     /// When the answer has another form than the document asks for.

@@ -1,6 +1,6 @@
-//! The tables of the schema in rows.graphql: how their fields are called, what they hold, what is selected of them.
+//! The tables of the schema in rows.graphql: the names and kinds of their fields, and their selections.
 //!
-//! Every record has a name that its client chose; by it the model knows it, whatever id the server gave.
+//! Every record has a client-chosen name, by which the model identifies it, whatever id the server assigned.
 
 use serde::{Deserialize, Serialize};
 use vivarium_oracle::relation::OnDelete;
@@ -64,7 +64,7 @@ impl Kind {
     }
 }
 
-/// A field beside the name.
+/// A field other than the name.
 #[derive(Clone, Copy, Debug)]
 pub struct Field {
     /// What it is called.
@@ -180,7 +180,7 @@ impl Table {
         capitalize(self.root_fields().1)
     }
 
-    /// Its fields beside the name.
+    /// Its fields other than the name.
     pub fn fields(self) -> &'static [Field] {
         match self {
             Table::Gate => &[],
@@ -208,7 +208,7 @@ impl Table {
         found.map_or(Kind::Text, |field| field.kind)
     }
 
-    /// Fields of which no two records have the same values, beside the name.
+    /// Its unique keys other than the name.
     pub fn unique(self) -> &'static [&'static [&'static str]] {
         match self {
             Table::Person => &[&["mail"], &["number"], &["room", "seat"]],
@@ -216,7 +216,7 @@ impl Table {
         }
     }
 
-    /// True when no two records have one name: else nothing but the harness keeps them apart.
+    /// True if the name has a unique constraint; otherwise only the harness keeps names distinct.
     pub fn has_unique_name(self) -> bool {
         self != Table::Tick
     }

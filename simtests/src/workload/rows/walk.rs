@@ -36,7 +36,7 @@ pub struct Walk {
     /// Over which records; all when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filter: Option<Filter>,
-    /// The cursor that the page begins behind, or ends before.
+    /// The cursor that the page starts after, or ends before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cursor: Option<String>,
     /// Names of the records on the other side of the cursor.
@@ -48,7 +48,7 @@ pub struct Walk {
 }
 
 impl Walk {
-    /// True when it goes on towards the first record.
+    /// True if it moves towards the first record.
     pub fn is_backward(&self) -> bool {
         self.way == WalkDirection::Backward
     }

@@ -1,4 +1,4 @@
-//! Binds calls. One of an aggregate, a window function or a function that returns rows becomes a slot.
+//! Binds function calls. An aggregate, window or set-returning call is replaced by a slot.
 
 use sqlparser::ast::{self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionArguments};
 
@@ -14,7 +14,7 @@ use crate::{
 /// The aggregates that take their operand from `WITHIN GROUP`.
 const ORDERED_SET: [&str; 3] = ["percentile_cont", "percentile_disc", "mode"];
 const INTERVAL_PARTS: [&str; 7] = ["years", "months", "weeks", "days", "hours", "mins", "secs"];
-/// How many aggregates, window functions and functions that return rows one `SELECT` may have.
+/// The maximum number of aggregate, window and set-returning calls in one `SELECT`.
 const COMPUTED_MAX: usize = 2000;
 
 impl Binder<'_> {
@@ -25,7 +25,7 @@ impl Binder<'_> {
         Ok(Typed::new(Expr::new(Op::Call(callee), args), ty))
     }
 
-    /// Chooses an overload, and converts the arguments for it. The caller gives it its slot.
+    /// Chooses an overload and converts the arguments for it. The caller assigns the slot.
     pub(super) fn invocation(&mut self, name: &str, args: Vec<Typed>) -> Result<Invocation> {
         let callee = resolve(name, &args.iter().map(|arg| arg.ty).collect::<Vec<_>>(), self.source)?;
         self.volatile_calls += usize::from(callee.is_volatile());
@@ -87,7 +87,7 @@ impl Binder<'_> {
         Ok(Typed::new(Expr::slot(slot), ty))
     }
 
-    /// Binds what is written like a call but is none.
+    /// Binds a construct that has the syntax of a call but is not a function.
     fn construct(&mut self, name: &str, function: &ast::Function) -> Result<Option<Typed>> {
         let args = || plain_arguments(function);
         Ok(Some(match (name, &function.args) {
@@ -140,7 +140,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Puts the arguments of `make_interval`, the one function that is called with names, in their order.
+    /// Puts the arguments of `make_interval`, the only function with named arguments, in positional order.
     fn interval_parts(&mut self, args: &[FunctionArg]) -> Result<Vec<Typed>> {
         let mut parts = vec![Typed::new(Expr::constant(0), Type::Int4); INTERVAL_PARTS.len().max(args.len())];
         for (position, arg) in args.iter().enumerate() {
@@ -267,7 +267,7 @@ fn plain_argument(arg: &FunctionArg) -> Result<&Ast> {
     }
 }
 
-/// Returns whether a call says `DISTINCT`, and the order of its input.
+/// Returns whether a call specifies `DISTINCT`, and the order of its input.
 fn modifiers(function: &ast::Function) -> Result<(bool, &[ast::OrderByExpr])> {
     refuse([
         (function.null_treatment.is_some(), "IGNORE NULLS"),

@@ -1,4 +1,4 @@
-//! Gives expressions the types that their places need. This is where a literal is read and a parameter gets its type.
+//! Converts expressions to the types their context requires. Literals are parsed and parameters are typed here.
 
 use super::{Binder, Bound, Typed};
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
     value::cast::{Coercion, check_assignable, coercion, convert, is_free, no_cast},
 };
 
-/// Returns the type to which all of some types convert by themselves; `text` if none is known.
+/// Returns the type to which all `types` convert implicitly; `text` if all are unknown.
 pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
     let converts = |from, to| coercion(from, to) == Some(Coercion::Implicit);
     let known = types.iter().copied().filter(|ty| *ty != Type::Unknown);
@@ -15,7 +15,7 @@ pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
     Some(widest.unwrap_or(Type::Text)).filter(|widest| types.iter().all(|ty| converts(*ty, *widest)))
 }
 
-/// Returns the type in which values of some types are compared.
+/// Returns the type in which values of `types` are compared.
 pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
     let is_textual = |ty: &Type| ty.is_string() || matches!(ty, Type::Char | Type::Unknown);
     match common_type(types) {
@@ -43,7 +43,7 @@ pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
 }
 
 impl Binder<'_> {
-    /// Converts by any cast. The caller has checked that its place allows it.
+    /// Converts with any cast. The caller has checked that the context allows it.
     pub(super) fn coerce(&mut self, Typed { expr, mut ty, .. }: Typed, to: Type) -> Result<Expr> {
         if let (Op::Parameter(at), Type::Unknown) = (&expr.op, ty) {
             if self.parameters[*at] == Type::Unknown {
@@ -90,7 +90,7 @@ impl Binder<'_> {
         self.cast(typed, (column.ty, column.modifier), Coercion::Assignment)
     }
 
-    /// Makes `text` of what is still untyped.
+    /// Resolves a still untyped expression to `text`.
     pub(super) fn settle(&mut self, typed: Typed) -> Result<Typed> {
         if typed.ty == Type::Unknown { Ok(Typed::new(self.coerce(typed, Type::Text)?, Type::Text)) } else { Ok(typed) }
     }

@@ -1,4 +1,4 @@
-//! Binds expressions: this file the forms of the grammar, `operator` the operators, `call` the functions.
+//! Binds expressions: syntactic forms here, operators in `operator`, functions in `call`.
 
 use sqlparser::ast::{self, AccessExpr, Expr as Ast};
 
@@ -28,7 +28,7 @@ impl Binder<'_> {
         exprs.into_iter().map(|expr| self.expr(expr)).collect()
     }
 
-    /// Binds an expression whose place gives it no type.
+    /// Binds an expression whose context implies no type.
     pub(super) fn settled(&mut self, expr: &Ast) -> Result<Typed> {
         self.expr(expr).and_then(|typed| self.settle(typed))
     }
@@ -89,7 +89,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds the functions that have a grammar of their own.
+    /// Binds the functions that have special syntax.
     fn special_call(&mut self, expr: &Ast) -> Result<Option<Typed>> {
         let plain = ast::CeilFloorKind::DateTimeField(ast::DateTimeField::NoDateTime);
         let one = Ast::value(ast::Value::Number("1".to_owned(), false));
@@ -221,7 +221,8 @@ impl Binder<'_> {
         fields.collect::<Result<_>>().map(record)
     }
 
-    /// Binds `CASE` or `COALESCE`, whose branches would not be skipped if they returned rows.
+    /// Binds `CASE` or `COALESCE`. Set-returning calls are rejected inside, because their branches could not be
+    /// skipped.
     pub(super) fn conditional<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let clause = self.scope().clause;
         self.in_clause(
@@ -239,7 +240,7 @@ impl Binder<'_> {
         } else {
             conditions.map(|condition| self.condition(condition, "CASE/WHEN")).collect::<Result<_>>()?
         };
-        // PostgreSQL weighs the type of ELSE first.
+        // PostgreSQL considers the type of ELSE first.
         let results = self.exprs(otherwise.into_iter().chain(branches.iter().map(|branch| &branch.result)))?;
         let (mut results, ty) = self.unify(results, "CASE")?;
         let otherwise = otherwise.map(|_| results.remove(0));

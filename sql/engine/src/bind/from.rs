@@ -18,7 +18,7 @@ use crate::{
     plan::{Expr, From, JoinKind, Leaf, Node, Op},
 };
 
-/// How many relations one `FROM` may have. Planning takes cubic time in them.
+/// The maximum number of relations in one `FROM`. Planning time is cubic in it.
 const RELATIONS_MAX: usize = 100;
 
 type Item = (From, Namespace);
@@ -122,7 +122,7 @@ impl Binder<'_> {
         Ok((condition, all.len() - 1, fields))
     }
 
-    /// Binds something for which only some names of the current scope are visible.
+    /// Runs `bind` with only the `visible` names of the current scope.
     fn seeing<T>(&mut self, visible: Vec<Namespace>, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let all = std::mem::replace(&mut self.scope().visible, visible);
         let bound = bind(self);
@@ -273,7 +273,7 @@ impl Binder<'_> {
     }
 }
 
-/// Gives the first columns the names that an alias lists.
+/// Renames the first columns as the alias specifies.
 pub(super) fn rename(columns: &mut [Column], alias: &ast::TableAlias) -> Result<()> {
     refuse([(
         alias.at.is_some() || alias.columns.iter().any(|column| column.data_type.is_some()),

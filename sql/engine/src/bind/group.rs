@@ -1,4 +1,4 @@
-//! Binds `GROUP BY`, and checks that what is computed after it reads only keys, aggregates, and what a key determines.
+//! Binds `GROUP BY`, and checks that later expressions read only keys, aggregates, and columns that a key determines.
 
 use sqlparser::ast::{self, Expr as Ast};
 
@@ -62,7 +62,7 @@ impl Binder<'_> {
         Ok((!items.is_empty()).then_some(Grouping { keys, sets }))
     }
 
-    /// A name means a column of the input before one of the output: the other way round than in `ORDER BY`.
+    /// A name resolves to an input column before an output column; `ORDER BY` does the opposite.
     fn group_key(&mut self, expr: &Ast, outputs: &[(String, Typed)]) -> Result<Expr> {
         let is_input = matches!(expr, Ast::Identifier(name) if self.scope().unqualified(&identifier(name))?.is_some());
         let key = match if is_input { None } else { super::select::output_position(expr, outputs, "GROUP BY")? } {
@@ -158,7 +158,7 @@ impl Scope {
     }
 }
 
-/// Returns each of some sets joined with each of others.
+/// Returns the cross product of two lists of grouping sets.
 fn product(sets: &[Vec<usize>], others: &[Vec<usize>]) -> Sets {
     sets.iter().flat_map(|set| others.iter().map(move |other| [&set[..], other].concat())).collect()
 }

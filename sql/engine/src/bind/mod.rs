@@ -1,4 +1,4 @@
-//! From syntax trees to plans: names are resolved, types inferred, and whatever the engine lacks is refused.
+//! Turns syntax trees into plans: resolves names, infers types, and rejects unsupported features.
 
 mod call;
 mod coerce;
@@ -24,21 +24,21 @@ use scope::{Capture, Scope};
 
 /// How deep expressions and queries may nest. Chains of `AND`, `OR` and `UNION` do not count.
 const DEPTH_MAX: usize = 400;
-/// How many operations and columns a statement may come to, with each `*` and `BETWEEN` written out.
+/// The maximum number of operations and columns in a statement, after expanding `*` and `BETWEEN`.
 const NODES_MAX: usize = 1_000_000;
 /// PostgreSQL's bound on the columns of a result.
 const COLUMNS_MAX: usize = 1664;
 
-/// Binds the parts of one statement, which share its parameters. After an error it is of no more use.
+/// Binds the parts of one statement, which share its parameters. It cannot be reused after an error.
 pub struct Binder<'a> {
     source: &'a dyn Source,
     parameters: Vec<Type>,
-    /// The `SELECT`s around what is being bound, innermost last.
+    /// The enclosing `SELECT`s, innermost last.
     scopes: Vec<Scope>,
-    /// What each subquery around it has captured. The statement itself is the first.
+    /// The captures of each enclosing subquery. The first entry is the statement itself.
     frames: Vec<Vec<Capture>>,
     commons: Vec<CommonTable>,
-    /// How many of the subqueries around it may run more than once.
+    /// The number of enclosing subqueries that may run more than once.
     loops: usize,
     depth: usize,
     nodes: usize,
@@ -80,7 +80,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// Returns the types of the parameters, once all parts are bound. One that nothing gave a type is `text`.
+    /// Returns the parameter types, once all parts are bound. A parameter with no inferred type is `text`.
     pub fn parameters(&self) -> Vec<Type> {
         self.parameters.iter().map(|ty| if *ty == Type::Unknown { Type::Text } else { *ty }).collect()
     }
@@ -129,7 +129,7 @@ impl Typed {
     }
 }
 
-/// Refuses the first of some clauses that is present.
+/// Rejects the first of `clauses` that is present.
 fn refuse<const N: usize>(clauses: [(bool, &str); N]) -> Result<()> {
     clauses.iter().find(|clause| clause.0).map_or(Ok(()), |clause| Err(Error::unsupported(clause.1)))
 }

@@ -83,7 +83,7 @@ impl Binder<'_> {
         Ok(boolean(Op::Compare(comparison), lefts))
     }
 
-    /// Binds a subquery that gives one value.
+    /// Binds a subquery that returns one value.
     pub(super) fn subquery(&mut self, query: &ast::Query, kind: SubqueryKind) -> Result<Typed> {
         let (bound, captured, volatile) = self.inner_query(query)?;
         let bound = self.settle_columns(bound)?;
@@ -138,7 +138,7 @@ impl Binder<'_> {
         Ok(boolean(Op::IsDistinct, [self.condition(operand, "IS")?, Expr::constant(truth)]))
     }
 
-    /// Binds the fields of a row that is written out, or else one value.
+    /// Binds the fields of a row constructor, or else a single value.
     fn operands(&mut self, expr: &Ast) -> Result<Vec<Typed>> {
         match expr {
             Ast::Tuple(items) => self.exprs(items),

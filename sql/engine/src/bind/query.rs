@@ -1,4 +1,4 @@
-//! Binds what stands around a `SELECT`: `WITH`, set operations, `VALUES`, `ORDER BY` and `LIMIT`.
+//! Binds the parts of a query outside `SELECT`: `WITH`, set operations, `VALUES`, `ORDER BY` and `LIMIT`.
 
 use std::sync::{
     Arc,
@@ -21,7 +21,7 @@ use crate::{
     plan::{Common, Expr, Leaf, Limit, Node, Plan, Recursive},
 };
 
-/// A query of `WITH` that may be referred to.
+/// A `WITH` query that is in scope.
 pub(super) struct CommonTable {
     name: String,
     columns: Vec<Column>,
@@ -35,7 +35,7 @@ enum Origin {
     Working(usize),
 }
 
-/// What follows the body of a query.
+/// The clauses that follow the body of a query.
 #[derive(Default)]
 pub(super) struct Tail<'a> {
     pub order: &'a [ast::OrderByExpr],
@@ -62,7 +62,7 @@ impl Binder<'_> {
         })
     }
 
-    /// Returns the relation that a name means, if it is that of a query of `WITH`.
+    /// Returns the relation of the `WITH` query with this name, if there is one.
     pub(super) fn common_table(&mut self, name: &str) -> Result<Option<(Leaf, Vec<Column>)>> {
         let Some(table) = self.commons.iter().rev().find(|table| table.name == name) else { return Ok(None) };
         let columns = table.columns.clone();
@@ -251,10 +251,10 @@ impl Binder<'_> {
     }
 }
 
-/// Sorts, keeps the first of the rows that agree in the `distinct` columns, and applies the limit.
+/// Sorts, keeps the first row for each value of the `distinct` columns, and applies the limit.
 pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usize>>, tail: Tail) -> Result<Plan> {
     let sorted: Vec<usize> = order.iter().map(|key| key.column).collect();
-    // If the order does not choose among repeats, there are fewer rows to sort without them.
+    // If the order does not decide which duplicate is kept, deduplicating first leaves fewer rows to sort.
     let (before, after) = match distinct {
         Some(columns) if sorted.iter().all(|column| columns.contains(column)) => (Some(columns), None),
         columns => (None, columns),
@@ -274,7 +274,7 @@ pub(super) fn finish(mut plan: Plan, order: Vec<Order>, distinct: Option<Vec<usi
     }
 }
 
-/// Applies the tail of a query that is no plain `SELECT`.
+/// Applies the tail of a query that is not a plain `SELECT`.
 fn order_result(bound: Bound, tail: Tail) -> Result<Bound> {
     let outputs: Vec<_> = bound
         .columns

@@ -1,4 +1,4 @@
-//! What names mean inside one `SELECT`. A column gets its slot when it is first mentioned, so a scan reads no others.
+//! Name resolution in one `SELECT`. A column gets its slot on first use, so scans read only the columns that are used.
 
 use super::{Binder, Typed};
 use crate::{
@@ -15,7 +15,7 @@ pub(super) struct Scope {
     pub frame: usize,
     /// The columns of all its relations.
     pub fields: Vec<Field>,
-    /// What names may refer to at present.
+    /// The names that are currently visible.
     pub visible: Vec<Namespace>,
     pub relations: usize,
     /// How many slots its rows have.
@@ -36,7 +36,7 @@ pub(super) struct Field {
     pub key: Vec<usize>,
 }
 
-/// The names that one item of `FROM` brings.
+/// The names that one `FROM` item introduces.
 #[derive(Clone, Default)]
 pub(super) struct Namespace {
     pub relations: Vec<Named>,
@@ -49,9 +49,9 @@ pub(super) struct Named {
     pub schema: Option<String>,
     pub name: String,
     pub fields: Vec<usize>,
-    /// Whether it is a function of one column, for which the relation's name stands too.
+    /// Whether it is a single-column function, whose relation name also refers to that column.
     pub scalar: bool,
-    /// The field that is true in its rows, and null where an outer join has found none.
+    /// A field that is true in this relation's rows, and null where an outer join found no match.
     pub present: Option<usize>,
 }
 
@@ -95,7 +95,7 @@ impl Scope {
         }
     }
 
-    /// Returns the one of some fields that has a name.
+    /// Returns the field with this name among `fields`.
     pub fn find<'a>(&self, fields: impl IntoIterator<Item = &'a usize>, name: &str) -> Result<Option<usize>> {
         let mut found = fields.into_iter().copied().filter(|field| self.fields[*field].column.name == name);
         match (found.next(), found.next()) {
@@ -130,7 +130,7 @@ impl Binder<'_> {
         self.scopes.last_mut().expect("expressions are bound inside a scope")
     }
 
-    /// Binds something inside a new scope, and returns that too.
+    /// Runs `bind` in a new scope, and also returns the scope.
     pub(super) fn scoped<T>(
         &mut self,
         clause: Clause,
@@ -142,7 +142,7 @@ impl Binder<'_> {
         bound.map(|bound| (bound, scope))
     }
 
-    /// Binds a subquery, and returns what it captures too.
+    /// Binds a subquery, and also returns its captures.
     pub(super) fn framed<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, Vec<Capture>)> {
         self.frames.push(Vec::new());
         let bound = bind(self);
@@ -165,7 +165,7 @@ impl Binder<'_> {
         bound
     }
 
-    /// Returns how the current subquery gets a value of some scope.
+    /// Returns the expression through which the current subquery reads a value of the given scope.
     pub(super) fn reach(&mut self, capture: Capture) -> Expr {
         let frame = self.frames.len() - 1;
         if self.scopes[capture.0].frame == frame {
@@ -260,7 +260,7 @@ pub(super) fn record(fields: Vec<(String, Typed)>) -> Typed {
     )
 }
 
-/// Returns where a list has an item, adding it if it has none.
+/// Returns the position of `item` in `list`, appending it if it is missing.
 pub(super) fn position_or_push<T: PartialEq>(list: &mut Vec<T>, item: T) -> usize {
     list.iter().position(|other| *other == item).unwrap_or_else(|| {
         list.push(item);

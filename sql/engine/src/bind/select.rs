@@ -21,7 +21,7 @@ struct Clauses {
     conditions: Vec<Expr>,
     grouping: Option<Grouping>,
     having: Option<Expr>,
-    /// The select list, and after it what only `ORDER BY` and `DISTINCT ON` need.
+    /// The select list, followed by expressions that only `ORDER BY` and `DISTINCT ON` need.
     outputs: Vec<(String, Typed)>,
     visible: usize,
     order: Vec<Order>,
@@ -123,7 +123,7 @@ impl Binder<'_> {
         Ok(Clauses { from, conditions, grouping, having, outputs, visible, order, distinct })
     }
 
-    /// Returns which output a key of `ORDER BY` or `DISTINCT ON` is, adding one if there is none.
+    /// Returns the output position of an `ORDER BY` or `DISTINCT ON` key, adding an output if necessary.
     fn output(&mut self, expr: &Ast, outputs: &mut Vec<(String, Typed)>, visible: usize) -> Result<usize> {
         if let Some(at) = output_position(expr, &outputs[..visible], "ORDER BY")? {
             return Ok(at);
@@ -166,7 +166,7 @@ fn stack(clauses: Clauses, mut scope: Scope, tail: Tail) -> Result<Bound> {
     Ok(Bound { plan, columns, untyped })
 }
 
-/// Returns which output a number or a bare name means, if any.
+/// Returns the output that a number or an unqualified name refers to, if any.
 pub(super) fn output_position(expr: &Ast, outputs: &[(String, Typed)], clause: &str) -> Result<Option<usize>> {
     match expr {
         Ast::Identifier(name) => {

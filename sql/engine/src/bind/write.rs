@@ -1,4 +1,4 @@
-//! The binder's public side: whole queries, and the parts of `INSERT`, `UPDATE` and `DELETE`.
+//! The binder's public API: complete queries, and the parts of `INSERT`, `UPDATE` and `DELETE`.
 
 use sqlparser::ast;
 
@@ -26,9 +26,9 @@ impl Binder<'_> {
         Ok(Query { columns: bound.columns, plan: bound.plan })
     }
 
-    /// Binds the rows that an `UPDATE` or a `DELETE` meets: `target` joined with its `FROM` or `USING`, under its
-    /// `WHERE`. They hold all columns of the returned relations, hidden ones too; the target is the first. A join may
-    /// repeat a row of the target.
+    /// Binds the rows that an `UPDATE` or `DELETE` matches: `target` joined with its `FROM` or `USING`, filtered by
+    /// `WHERE`. The rows contain all columns of the returned relations, including hidden ones, with the target first. A
+    /// join may repeat a target row.
     pub fn matching(
         &mut self,
         target: &ast::TableWithJoins,
@@ -74,7 +74,7 @@ impl Binder<'_> {
         outputs.into_iter().map(|(name, typed)| Ok(named(&name, self.settle(typed)?))).collect()
     }
 
-    /// Binds something over rows that hold all columns of some relations.
+    /// Runs `bind` over rows that contain all columns of `relations`.
     fn over<T>(&mut self, relations: &[Relation], bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let bound = self.scoped(Clause::plain("a write"), |binder| {
             let scope = binder.scope();

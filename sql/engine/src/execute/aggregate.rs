@@ -1,4 +1,4 @@
-//! `GROUP BY`, by hashing. Groups come out in the order in which their first rows came in.
+//! `GROUP BY` by hashing. Groups are returned in order of first appearance.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ struct State {
     accumulator: Accumulator,
     /// The operands of an aggregate with `ORDER BY` or `DISTINCT`, which must be sorted first.
     pending: Vec<Row>,
-    /// How many of `pending` were left when repeats were last dropped.
+    /// The length of `pending` after the last deduplication.
     distinct: usize,
 }
 
@@ -52,7 +52,7 @@ impl Env {
                 }
             }
         }
-        // A set without keys has its group even if there are no rows.
+        // An empty grouping set produces a group even if there are no rows.
         let missing = (0..plan.sets.len()).filter(|set| plan.sets[*set].is_empty() && positions[*set].is_empty());
         groups.extend(missing.map(|set| Group::new(plan, set, &[], seed.to_vec())));
         let rows = groups.into_iter().map(|Group { mut row, states }| {
@@ -70,7 +70,7 @@ impl Env {
         Ok(Stream::new(rows.collect::<Result<Vec<Row>>>()?.into_iter().map(Ok)).holding(memory))
     }
 
-    /// Returns what a row gives an aggregate, unless its `FILTER` leaves the row out.
+    /// Returns an aggregate's operands for a row, unless its `FILTER` excludes the row.
     pub(super) fn operands(&self, aggregate: &Aggregate, row: &[Value]) -> Result<Option<Row>> {
         self.holds(&aggregate.filter, row)?.then(|| self.evaluate_all(&aggregate.call.args, row)).transpose()
     }
@@ -85,7 +85,7 @@ impl Group {
 }
 
 impl State {
-    /// Keeps operands for later. For `DISTINCT`, those that the sorted part already holds take no memory.
+    /// Buffers operands. For `DISTINCT`, those already in the sorted part use no extra memory.
     fn defer(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut super::Reservation) -> Result<()> {
         if self.pending[..self.distinct].binary_search(operands).is_ok() {
             return Ok(());

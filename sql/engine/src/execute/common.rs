@@ -1,4 +1,4 @@
-//! The queries of `WITH`. Their rows are computed only when they are asked for, so a `LIMIT` ends a recursion.
+//! `WITH` queries. Their rows are computed lazily, so a `LIMIT` ends a recursion.
 
 use std::{
     collections::HashSet,

@@ -1,4 +1,4 @@
-//! What the operators of one statement share: its source, parameters, memory, and what it keeps to use again.
+//! State that the operators of one statement share: source, parameters, memory and caches.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use regex::Regex;
 use super::{common::Spool, scan::Searches, subquery::Answer};
 use crate::{Error, Result, Row, Source, Value, value::row_size};
 
-/// How many steps pass between two questions whether the statement is cancelled.
+/// The number of steps between cancellation checks.
 const STEPS_PER_CHECK: usize = 1024;
 
 pub(crate) struct Context {
@@ -41,7 +41,7 @@ struct Memory {
     bytes_max: usize,
 }
 
-/// A share of the statement's memory, given back when it is dropped.
+/// A share of the statement's memory, released on drop.
 pub(crate) struct Reservation {
     memory: Arc<Memory>,
     bytes: usize,
@@ -78,7 +78,7 @@ impl Context {
         Reservation { memory: self.memory.clone(), bytes: 0 }
     }
 
-    /// Drops the unfinished queries of `WITH`, which refer back to the context and would keep it alive.
+    /// Drops unfinished `WITH` queries, which refer back to the context and would keep it alive.
     pub fn close(&self) {
         drop(std::mem::take(&mut *lock(&self.spools)));
     }

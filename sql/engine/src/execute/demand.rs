@@ -1,5 +1,5 @@
-//! Pushdown. An operator tells its input which rows it will keep, in what order, and how many; scans tell the source.
-//! A demand is advice: whoever makes it still filters, counts, and sorts unless it hears that the rows are in order.
+//! Pushdown: an operator passes its filter, order and limit to its input, and scans pass them to the source. Pushdown
+//! is a hint. The operator still applies its filter and limit, and sorts unless the input is ordered.
 
 use super::{Env, subquery::is_set};
 use crate::{
@@ -13,19 +13,19 @@ use crate::{
 const VALUES_MAX: usize = 10_000;
 /// How deep `AND` and `OR` may nest in a filter, which the source walks by recursion.
 const DEPTH_MAX: usize = 16;
-/// What no row meets. It never reaches the source.
+/// A filter that matches no row. It never reaches the source.
 const NEVER: Filter = Filter::Or(Vec::new());
 
 #[derive(Clone, Default)]
 pub(crate) struct Demand {
     pub filters: Vec<Filter>,
     pub order: Vec<Order>,
-    /// How many rows are needed of those that meet `filters`, taken in `order`.
+    /// The number of rows needed, after applying `filters` and `order`.
     pub limit: Option<u64>,
 }
 
 impl Demand {
-    /// Returns the demand in the columns of an input, without what `input` has no column for.
+    /// Maps the pushdown to the columns of an input, dropping the parts for which `input` has no column.
     pub fn mapped(&self, input: impl Fn(usize) -> Option<usize>) -> Demand {
         let filters: Vec<Filter> = self.filters.iter().filter_map(|filter| map_columns(filter, &input)).collect();
         let order: Option<Vec<Order>> =
@@ -47,7 +47,7 @@ impl Demand {
         Demand { filters: self.filters.clone(), order: order.to_vec(), limit }
     }
 
-    /// Returns the demands on the two sides of a join, which keeps the order of its left side.
+    /// Returns the pushdowns for the two sides of a join. A join preserves the order of its left side.
     pub fn through_join(&self, join: &Join) -> (Demand, Demand) {
         let side = |right: bool| Demand {
             limit: None,
@@ -65,7 +65,7 @@ impl Demand {
         Demand { filters: self.filters, ..Demand::default() }
     }
 
-    /// Adds conditions, or returns `None` if no row can meet them.
+    /// Adds conditions, or returns `None` if no row can match them.
     pub fn through_filter(mut self, conditions: &[Expr], env: &Env) -> Option<Demand> {
         for condition in conditions {
             let mut translator = Translator { env, exact: true };
@@ -80,7 +80,7 @@ impl Demand {
         Some(self)
     }
 
-    /// Returns what the source is asked, for a scan of these columns.
+    /// Returns the request to the source for a scan of these columns.
     pub fn scan(&self, table: &Table, columns: &[usize]) -> Scan {
         let Demand { mut filters, order, limit } = self.mapped(|at| columns.get(at).copied());
         let count = filters.len();
@@ -93,12 +93,12 @@ impl Demand {
 
 struct Translator<'a> {
     env: &'a Env,
-    /// Whether the filter lets through no more rows than the condition.
+    /// Whether the filter matches exactly the rows that the condition does.
     exact: bool,
 }
 
 impl Translator<'_> {
-    /// Returns a filter that every row meets for which `expr` is `truth`.
+    /// Returns a filter that matches every row for which `expr` evaluates to `truth`.
     fn filter(&mut self, expr: &Expr, truth: bool, depth: usize) -> Option<Filter> {
         let column = expr.args.first().and_then(Expr::as_slot);
         match (&expr.op, &expr.args[..]) {
@@ -148,13 +148,13 @@ impl Translator<'_> {
         }
     }
 
-    /// An error is left for the row that meets it: there may be none.
+    /// Ignores an evaluation error: it is raised later, only if a row reaches the expression.
     fn value(&self, expr: &Expr) -> Option<Value> {
         expr.is_fixed().then(|| self.env.evaluate(expr, &[]).ok()).flatten()
     }
 }
 
-/// Returns the filter of a column that equals one of some values.
+/// Returns a filter that matches if the column equals one of `values`.
 pub(super) fn one_of(column: usize, values: &[Value]) -> Option<Filter> {
     if values.len() > VALUES_MAX {
         return None;

@@ -37,7 +37,7 @@ impl Env {
         Ok(true)
     }
 
-    /// Tests values against each of some rows, as `ANY` and `ALL` do.
+    /// Tests values against each row, as `ANY` and `ALL` do.
     pub(super) fn quantify<'a>(
         &self,
         Quantified { test, all }: &Quantified,
@@ -117,14 +117,14 @@ impl Env {
     }
 }
 
-/// `IN` over sorted values, among which a null is the last.
+/// `IN` over sorted values; a null sorts last.
 pub(super) fn is_in(value: &Value, sorted: &[Value]) -> Value {
     let found = !value.is_null() && sorted.binary_search(value).is_ok();
     let unknown = sorted.last().is_some_and(|last| last.is_null() || value.is_null());
     (found || !unknown).then_some(found).into()
 }
 
-/// Returns `decisive` at the first result that is; else null if one was null; else the opposite.
+/// Returns `decisive` as soon as a result equals it; otherwise null if any result was null, or else the opposite.
 fn decide(results: impl Iterator<Item = Result<Value>>, decisive: &Value) -> Result<Value> {
     let mut answer = Value::Bool(!decisive.is_true());
     for result in results {
@@ -137,7 +137,7 @@ fn decide(results: impl Iterator<Item = Result<Value>>, decisive: &Value) -> Res
     Ok(answer)
 }
 
-/// Compares two rows: by any pair that differs for equality, by the first pair that is not equal for order.
+/// Compares two rows. For equality any differing pair decides; for order, the first unequal pair.
 fn compare(comparison: Comparison, left: &[Value], right: &[Value]) -> Option<bool> {
     let mut unknown = false;
     for (left, right) in left.iter().zip(right) {

@@ -1,4 +1,4 @@
-//! `EXPLAIN`: the operators as a tree, and at each scan what the source is asked and how it would read.
+//! `EXPLAIN`: the operator tree, with each scan's request to the source and the source's access path.
 
 use std::{collections::BTreeSet, sync::atomic::Ordering::Relaxed};
 
@@ -23,14 +23,14 @@ impl Env {
 struct Explainer<'a> {
     env: &'a Env,
     lines: Vec<String>,
-    /// The subqueries and the queries of `WITH` that have been described.
+    /// The subqueries and `WITH` queries that have already been printed.
     shown: BTreeSet<usize>,
     /// Whether the next scan is that of an index join. Its first filter stands for the keys, which are not known yet.
     lookup: bool,
 }
 
 impl Explainer<'_> {
-    /// Describes an operator, and returns whether its rows come in the demanded order.
+    /// Describes an operator, and returns whether its rows are in the requested order.
     fn node(&mut self, plan: &Plan, demand: Demand, depth: usize) -> Result<bool> {
         self.env.context.step()?;
         let wants_order = !demand.order.is_empty();
@@ -177,7 +177,7 @@ fn indent(depth: usize) -> String {
     " ".repeat(6 * depth.min(INDENT_MAX))
 }
 
-/// Returns the name and the inputs of an operator that passes no demand on.
+/// Returns the name and inputs of an operator that pushes nothing down.
 fn describe(node: &Node) -> (&'static str, Vec<&Plan>) {
     match node {
         Node::Values(_) => ("Values Scan", vec![]),

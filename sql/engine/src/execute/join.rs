@@ -1,4 +1,4 @@
-//! Joins. The left side is streamed, and its order kept; the right side is hashed, whole or for a batch of keys.
+//! Joins. The left side is streamed in order; the right side is hashed, either entirely or for a batch of keys.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -12,7 +12,7 @@ use crate::{
     value::row_size,
 };
 
-/// An index join begins with few keys, because a `LIMIT` may need no more, and goes on with ever larger batches.
+/// An index join starts with a small batch of keys, because a `LIMIT` may need no more, then increases the batch size.
 const BATCH_ROWS_MIN: usize = 32;
 const BATCH_ROWS_MAX: usize = 1000;
 const BATCH_BYTES_MAX: usize = 4 << 20;
@@ -64,10 +64,10 @@ struct HashJoin {
     env: Env,
     join: Arc<Join>,
     seed: Row,
-    /// The demand on the right side.
+    /// The pushdown for the right side.
     demand: Demand,
     left: Stream,
-    /// Left rows whose partners are in `right`, with their keys.
+    /// Left rows whose matches are in `right`, with their keys.
     waiting: VecDeque<(Row, Row)>,
     batch_rows: usize,
     keys_sent: u64,
@@ -146,7 +146,7 @@ impl HashJoin {
         self.read_right((self.keys_sent <= keys_max).then_some((slot, keys)))
     }
 
-    /// Hashes the right side: all of it, or the rows that have one of some values in a slot.
+    /// Hashes the right side: all of it, or only the rows whose slot has one of the `wanted` values.
     fn read_right(&mut self, wanted: Option<(usize, Row)>) -> Result<()> {
         self.right.clear();
         self.chains.clear();

@@ -1,4 +1,4 @@
-//! Runs plans. Opening an operator gives an iterator that pulls from those below it.
+//! Executes plans. Opening an operator returns an iterator that pulls from its inputs.
 
 mod aggregate;
 mod common;
@@ -29,7 +29,7 @@ use crate::{
 /// The rows of an operator.
 pub(crate) struct Stream {
     rows: Rows,
-    /// Whether they come in the order that was demanded.
+    /// Whether the rows are in the requested order.
     ordered: bool,
 }
 
@@ -107,7 +107,7 @@ impl Env {
         Ok(self.open(input, seed, demand)?.select(move |row| Ok(env.holds(conditions.iter(), &row)?.then_some(row))))
     }
 
-    /// Returns the rows of functions side by side. One that has ended gives nulls.
+    /// Zips the rows of set-returning functions. An exhausted function contributes nulls.
     fn side_by_side(
         &self,
         calls: &[Invocation],

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Demand, Env, Reservation, Stream, lock};
 use crate::{Comparison, Error, Filter, Result, Row, Scan, Table, value::row_size};
 
-/// How many searches read the table itself.
+/// The number of searches that scan the table before a sorted copy is made.
 const SEARCHES_MAX: usize = 3;
 /// A copy takes at most this part of the memory that is left, so that it does not starve a sort.
 const MEMORY_SHARE: usize = 4;
@@ -16,7 +16,7 @@ type Sorted = Arc<(Vec<Row>, Reservation)>;
 
 /// The searches of one scan by one column.
 pub(super) struct Searches {
-    /// Keeps the address by which the context finds this from being used again.
+    /// Keeps the table alive, so that its address, which is the cache key in the context, is not reused.
     _table: Arc<Table>,
     count: usize,
     sorted: Option<Sorted>,
@@ -43,7 +43,7 @@ impl Env {
         self.read(table, &demand.scan(table, columns))
     }
 
-    /// Counts a search, and returns the sorted copy if it is time for one and it fits.
+    /// Counts a search, and returns the sorted copy once the threshold is reached, if it fits in memory.
     fn sorted(&self, table: &Arc<Table>, columns: &[usize], at: usize) -> Result<Option<Sorted>> {
         let mut all = lock(&self.context.searches);
         let searches = all.entry((Arc::as_ptr(table).addr(), at)).or_insert_with(|| Searches {

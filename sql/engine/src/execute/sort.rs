@@ -62,7 +62,7 @@ impl Env {
         }))
     }
 
-    /// Returns the count and the offset of a limit, and its demand on its input.
+    /// Returns the count and offset of a limit, and the pushdown for its input.
     pub(super) fn bounds(&self, limit: &Limit) -> Result<(Option<u64>, u64, Demand)> {
         let number =
             |expr: &Option<Expr>, clause, code| match expr.as_ref().map(|expr| self.evaluate(expr, &[])).transpose()? {

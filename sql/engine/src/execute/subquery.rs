@@ -1,4 +1,4 @@
-//! Subqueries in expressions. The last answer of each is kept, and used again while it captures the same values.
+//! Subqueries in expressions. The last result of each is cached, and reused while its captured values are unchanged.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::{
 
 pub(super) struct Answer {
     captured: Row,
-    /// Its one value; or, to test against, the values of all its rows, which are sorted for `IN`.
+    /// Its single value or, for a test, the values of all its rows (sorted for `IN`).
     pub values: Vec<Value>,
     _memory: Reservation,
 }
@@ -76,7 +76,7 @@ impl Env {
     }
 }
 
-/// Whether it is the `IN` of one value.
+/// Whether the subquery is the right side of a single-value `IN`.
 pub(super) fn is_set(subquery: &Subquery) -> bool {
     subquery.tested == 1 && subquery.kind == SubqueryKind::Quantified(Quantified::IN)
 }

@@ -1,4 +1,4 @@
-//! Window functions. Each sorts all rows by its keys, and then goes through one partition after another.
+//! Window functions. Each sorts all rows by its keys, then processes one partition at a time.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use crate::{
     plan::{FrameBound, FrameUnit, Window},
 };
 
-/// A row, after the values of its window's keys.
+/// The values of a row's window keys, and the row.
 type Keyed = (Row, Row);
 
 impl Env {
@@ -43,7 +43,7 @@ struct Partition<'a> {
     rows: &'a [Keyed],
     /// The function's operands in each row that its `FILTER` keeps.
     operands: Vec<Option<Row>>,
-    /// Where each group of peers begins, and then where the last ends.
+    /// The start of each peer group, followed by the end of the last.
     groups: Vec<usize>,
     /// The aggregate of the last frame, which the next one often only extends.
     running: (Range<usize>, Accumulator, Option<Value>),

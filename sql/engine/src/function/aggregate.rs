@@ -56,7 +56,7 @@ pub(crate) enum Fold {
     Average,
     Least,
     Greatest,
-    /// Keeps the operands of all rows, nulls too. It is not called for no rows, which give null.
+    /// Buffers the operands of all rows, including nulls. With no rows it is not called and the result is null.
     Rows(fn(&Call, &[Row]) -> Result<Value>),
 }
 
@@ -64,7 +64,7 @@ pub(crate) enum Fold {
 #[derive(Default)]
 pub(crate) struct Accumulator {
     count: i64,
-    /// The sum, if the operands are integers; else `value` is.
+    /// The sum of integer operands. Other sums are in `value`.
     integers: i128,
     value: Value,
     rows: Vec<Row>,

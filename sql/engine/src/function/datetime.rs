@@ -120,7 +120,7 @@ fn unknown_unit(call: &Call) -> Error {
     Error::invalid_argument(format!("unit \"{unit}\" not recognized for type {}", call.callee.types[1]))
 }
 
-/// Returns the length of a unit of the clock.
+/// Returns the length of a time-of-day unit.
 fn clock_unit(unit: &str) -> Option<i64> {
     let units = [("microsecond", 1), ("millisecond", 1000), ("second", SECOND), ("minute", MINUTE), ("hour", HOUR)];
     units.iter().find(|known| known.0 == unit).map(|known| known.1)

@@ -1,4 +1,5 @@
-//! Templates: `to_char`, `to_date` and `to_timestamp`. A pattern of PostgreSQL's that is missing here is refused.
+//! Format templates: `to_char`, `to_date` and `to_timestamp`. PostgreSQL patterns that are not implemented are
+//! rejected.
 
 use super::{Body::*, Call, Definition};
 use crate::{
@@ -16,7 +17,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("pg_size_pretty(T) text for int8 numeric", Strict(size)),
 ];
 
-/// Where one begins with another, the longer comes first.
+/// If one pattern is a prefix of another, the longer comes first.
 const PATTERNS: &str = "HH24 HH12 HH MI SSSSS SSSS SS MS US FF1 FF2 FF3 FF4 FF5 FF6 AM PM A.M. P.M. Y,YYY \
     YYYY YYY YY Y IYYY IYY IY IW IDDD ID I MONTH MON MM DAY DY DDD DD D WW W CC Q J RM TZH TZM TZ OF BC AD B.C. A.D. \
     FX TM";
@@ -27,7 +28,7 @@ enum Piece<'a> {
     Literal(&'a str),
     Pattern {
         name: &'static str,
-        /// As it was written, which gives the case of a word.
+        /// The pattern as written, which determines the case of the output.
         written: &'a str,
         /// Whether `FM` precedes it, which drops padding.
         bare: bool,
@@ -215,7 +216,7 @@ fn read_time(call: &Call) -> Result<Value> {
     })
 }
 
-/// Knows `9`, `0`, a point, commas, `FM`, and literal text before and after them.
+/// Supports `9`, `0`, a decimal point, commas, `FM`, and literal text before and after them.
 fn write_number(call: &Call) -> Result<Value> {
     let mut template = template(call)?;
     let bare = take(&mut template, "FM").is_some();

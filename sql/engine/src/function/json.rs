@@ -73,7 +73,7 @@ fn steps<'a>(call: &Call<'a>) -> &'a [Value] {
     if let Some(Value::Array(array)) = call.args.get(1) { &array.items } else { &call.args[1..] }
 }
 
-/// Returns the position that a subscript means in so many items. A negative one counts from the end.
+/// Returns the position of a subscript in an array of `length` items. A negative one counts from the end.
 fn position(step: &Value, length: usize) -> Option<i64> {
     let subscript = step.as_int().ok().or_else(|| step.as_text().ok()?.parse().ok())?;
     Some(if subscript < 0 { subscript + length as i64 } else { subscript })
@@ -82,7 +82,7 @@ fn position(step: &Value, length: usize) -> Option<i64> {
 fn extract(call: &Call) -> Result<Value> {
     let document = call.json(0)?;
     let found = steps(call).iter().try_fold(&*document, |json, step| match json {
-        // Only in a path does a text count as a subscript.
+        // A text is treated as a subscript only in a path.
         Json::Array(items) if step.as_int().is_ok() || !call.name().starts_with('-') => {
             items.get(usize::try_from(position(step, items.len())?).ok()?)
         }
@@ -173,7 +173,7 @@ fn edit(call: &Call) -> Result<Value> {
     Value::jsonb(document)
 }
 
-/// Replaces or removes one member or item. One that is missing is added if `create` says so.
+/// Replaces or removes one member or item. A missing one is added if `create` is set.
 fn set(parent: &mut Json, step: &Value, new: Option<Json>, create: bool) -> Result<()> {
     match (parent, new) {
         (_, _) if step.is_null() => return Err(Error::new("22004", "an element of the path is null")),

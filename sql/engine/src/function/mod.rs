@@ -40,12 +40,12 @@ static TABLES: [&[Definition]; 8] = [
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Body {
-    /// Gives null for a null argument without being called.
+    /// Not called if an argument is null; the result is then null.
     Strict(fn(&Call) -> Result<Value>),
-    /// Is called with nulls too.
+    /// Called even with null arguments.
     Lax(fn(&Call) -> Result<Value>),
     Volatile(fn(&Call) -> Result<Value>),
-    /// Gives no rows for a null argument without being called.
+    /// Not called if an argument is null; there are then no rows.
     Set(fn(&Call) -> Result<Rows>),
     Aggregate(aggregate::Fold),
     Window(WindowFunction),
@@ -70,18 +70,18 @@ pub(crate) enum WindowFunction {
     Nth,
 }
 
-/// A function with the types that one call gives it.
+/// A function with the types resolved for one call.
 #[derive(Debug)]
 pub(crate) struct Callee {
     pub name: String,
     pub body: Body,
     pub types: Vec<Type>,
     pub result: Type,
-    /// Its columns in `FROM`. A single one without a name takes that of the relation.
+    /// Its columns in `FROM`. A single unnamed column takes the relation's name.
     pub columns: Arc<[Column]>,
 }
 
-/// What a body is given.
+/// The arguments and context passed to a function body.
 pub(crate) struct Call<'a> {
     args: &'a [Value],
     callee: &'a Callee,
@@ -97,7 +97,7 @@ impl Callee {
             _ => return Err(Error::unsupported(format_args!("{} in this place", self.name))),
         };
         let bytes = value.size();
-        // A large value took long enough to make that the statement may have been cancelled meanwhile.
+        // Building a large value takes long enough that the statement may have been cancelled meanwhile.
         if bytes > 1 << 16 {
             check_size(bytes).and_then(|()| context.source.check())?;
         }
@@ -174,7 +174,7 @@ impl<'a> Call<'a> {
         self.args[at].as_array()
     }
 
-    /// Returns the count of a date, a time or a timestamp.
+    /// Returns the numeric representation of a date, a time or a timestamp.
     fn count(&self, at: usize) -> Result<i64> {
         match self.args[at] {
             Value::Date(days) => Ok(days.into()),
@@ -187,7 +187,7 @@ impl<'a> Call<'a> {
         if let Value::Interval(interval) = self.args[at] { Ok(interval) } else { Err(Error::mistyped("interval")) }
     }
 
-    /// Returns the zone on whose wall clock an argument is read: the session's for a `timestamptz`.
+    /// Returns the time zone in which an argument is interpreted: the session's for a `timestamptz`.
     fn zone(&self, at: usize) -> TimeZone {
         if self.callee.types[at] == Type::TimestampTz { self.session().time_zone() } else { TimeZone::UTC }
     }

@@ -126,7 +126,7 @@ fn power(call: &Call) -> Result<Value> {
     }
 }
 
-/// The functions that are computed in floating point, also for a `numeric`, but for its square root.
+/// Functions computed in floating point, even for a `numeric` (except its square root).
 fn real(call: &Call) -> Result<Value> {
     let x = if call.args.is_empty() { 0.0 } else { call.float(0)? };
     let y = if call.args.len() < 2 { 1.0 } else { call.float(1)? };

@@ -50,14 +50,14 @@ static OVERLOADS: LazyLock<BTreeMap<&'static str, Vec<Overload>>> = LazyLock::ne
     overloads
 });
 
-/// Returns the overload that arguments of these types call.
+/// Returns the overload that matches these argument types.
 pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn Source) -> Result<Arc<Callee>> {
     let is_operator = !name.starts_with(|c: char| c.is_alphabetic() || c == '_');
     let hosted: Vec<Overload> =
         if is_operator { Vec::new() } else { source.functions(name).into_iter().map(Overload::from).collect() };
     let candidates = hosted.iter().chain(OVERLOADS.get(name).into_iter().flatten());
     let fitting = candidates.filter_map(|overload| Some((overload, overload.instantiate(name, types)?)));
-    // The first of equals wins.
+    // On a tie, the first wins.
     let best = fitting.min_by_key(|(overload, _)| std::cmp::Reverse(overload.score(types, is_operator)));
     let untyped = is_operator && types.iter().all(|ty| *ty == Type::Unknown);
     let names: Vec<String> = types.iter().map(Type::to_string).collect();
@@ -140,7 +140,7 @@ impl Overload {
         let count = |test: &dyn Fn(Type, Type) -> bool| {
             self.pairs(types).filter(|(pattern, given)| matches!(pattern, Pattern::Is(ty) if test(*ty, *given))).count()
         };
-        // An operator's untyped operand is first tried as of the other's type.
+        // An operator's untyped operand is first assumed to have the other operand's type.
         let alike = is_operator
             && types.iter().any(|given| self.parameters == [Pattern::Is(*given); 2])
             && types.contains(&Type::Unknown);
@@ -175,7 +175,7 @@ mod tests {
     use super::*;
     use crate::{Explained, MEMORY_BYTES_MAX, Scan, Scanned, Session, Table, TimeZone, Value, execute::Context};
 
-    /// The extremes of each type, and texts that mean something to some function.
+    /// The extreme values of each type, and texts that are special to some function.
     fn extremes(ty: Type) -> &'static str {
         match ty {
             Type::Bool => "t",

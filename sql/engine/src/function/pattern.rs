@@ -12,7 +12,7 @@ use crate::{
     value::{bounded, check_size},
 };
 
-/// How many compiled patterns a statement keeps, and how large each may be.
+/// The number of compiled patterns that a statement caches, and the size limit of each.
 const PATTERNS_MAX: usize = 16;
 const PATTERN_BYTES_MAX: usize = 2 << 20;
 
@@ -41,7 +41,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("regexp_split_to_table(text, text, text?) text", Set(|call| split(call).map(column))),
 ];
 
-/// Returns the text with which all matches of a `LIKE` pattern begin, and whether all such texts match.
+/// Returns the literal prefix of a `LIKE` pattern, and whether every text with that prefix matches.
 pub(crate) fn like_prefix(pattern: &str) -> Option<(String, bool)> {
     let (mut prefix, mut characters) = (String::new(), pattern.chars());
     let exact = loop {
@@ -86,7 +86,7 @@ fn compile(call: &Call, pattern: String) -> Result<Arc<Regex>> {
     Ok(patterns.entry(pattern).or_insert(Arc::new(regex)).clone())
 }
 
-/// Compiles the second argument with the flags in another, and returns how many matches they ask for.
+/// Compiles the second argument with the flags in argument `at`, and returns how many matches they request.
 fn flagged(call: &Call, at: usize) -> Result<(Arc<Regex>, usize)> {
     let (mut pattern, mut count) = ("(?s)".to_owned(), 1);
     for flag in call.text_or(at, "")?.chars() {
@@ -103,7 +103,7 @@ fn flagged(call: &Call, at: usize) -> Result<(Arc<Regex>, usize)> {
     Ok((compile(call, pattern + &translate(call.text(1)?))?, count))
 }
 
-/// Rewrites what PostgreSQL's regular expressions spell differently.
+/// Translates PostgreSQL's regular expression syntax where it differs from that of `regex`.
 fn translate(pattern: &str) -> String {
     let (mut out, mut characters, mut in_class) = (String::new(), pattern.chars(), false);
     while let Some(c) = characters.next() {

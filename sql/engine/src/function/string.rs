@@ -60,7 +60,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("gen_random_uuid() uuid", Volatile(random_uuid)),
 ];
 
-/// The words that PostgreSQL does not take as any name without quotes.
+/// The keywords that PostgreSQL requires to be quoted when used as a name.
 const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary bit \
     boolean both case cast char character check coalesce collate collation column concurrently constraint create cross \
     current_catalog current_date current_role current_schema current_time current_timestamp current_user dec decimal \
@@ -72,7 +72,7 @@ const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric auth
     tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic \
     verbose when where window with";
 
-/// Returns a name as SQL writes it: in quotes unless it needs none.
+/// Returns a name as an SQL identifier, quoted if necessary.
 pub fn quote_identifier(name: &str) -> String {
     let plain = name.starts_with(|c: char| !c.is_ascii_digit())
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
@@ -110,7 +110,7 @@ fn initcap(call: &Call) -> Result<Value> {
     Ok(text.into())
 }
 
-/// Returns the characters from one position to before another, both counted from 0 and cut to the text.
+/// Returns the characters in `start..end`, counted from 0 and clamped to the text.
 fn between(text: &str, start: i64, end: i64) -> &str {
     let offset = |text: &str, position: i64| {
         text.char_indices().nth(position.max(0) as usize).map_or(text.len(), |found| found.0)

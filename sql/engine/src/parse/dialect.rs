@@ -1,5 +1,5 @@
-//! PostgreSQL's dialect with a bound on the parser's work. The parser tries one reading and goes back for another,
-//! which takes exponential time for some nestings, and it cannot be cancelled.
+//! PostgreSQL's dialect with a bound on the parser's work. The parser backtracks, which takes exponential time for some
+//! nestings, and it cannot be cancelled.
 //! This forwards all that `PostgreSqlDialect` overrides: compare the two when `sqlparser` is upgraded.
 
 use std::{any::TypeId, cell::Cell};
@@ -12,12 +12,12 @@ use sqlparser::{
     tokenizer::Token,
 };
 
-/// The stack on which the deepest tree can be cloned.
+/// The stack size needed to clone the deepest tree.
 const CLONE_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Bounded {
-    /// How many more operands the parser may begin to read.
+    /// The number of operands that the parser may still start to parse.
     pub operands: Cell<usize>,
 }
 
@@ -51,7 +51,7 @@ impl Dialect for Bounded {
 
     /// The parser reads `COLLATE` only after a plain operand, not after a cast.
     fn parse_infix(&self, parser: &mut Parser, expr: &Expr, _: u8) -> Option<Result<Expr, ParserError>> {
-        // The hook only lends the operand. Cloning it counts as work, by the tokens that it may span.
+        // The hook only borrows the operand. Cloning it counts as work, in proportion to the tokens that it may span.
         parser.parse_keyword(Keyword::COLLATE).then(|| {
             let operands = self
                 .operands

@@ -1,4 +1,4 @@
-//! From text to `sqlparser`'s syntax trees, within bounds, and the folding of names.
+//! Parses text into `sqlparser` syntax trees, with resource limits, and folds the case of names.
 //! A tree may be a thousand levels deep, and `Clone` recurses unguarded: share a tree, do not clone it.
 
 mod dialect;
@@ -14,19 +14,19 @@ use sqlparser::{
 
 use crate::{Error, Result, Type, error::excerpt};
 
-/// The longest text of statements.
+/// The maximum length of the SQL text.
 pub const TEXT_BYTES_MAX: usize = 16 << 20;
 /// A token and its node take about 400 bytes, so this many stay within a statement's memory.
 const TOKENS_MAX: usize = 500_000;
-/// The node of a statement or a query is as large as those of so many other tokens.
+/// A statement or query node counts as this many tokens, because of its size.
 const QUERY_TOKENS: usize = 10;
 /// How deep the parser may recurse, which parentheses and subqueries make it do.
 const RECURSION_MAX: usize = 100;
-/// The same in another dialect, where only this bounds how often the parser goes back.
+/// The same limit for other dialects, where it is the only bound on backtracking.
 const FOREIGN_RECURSION_MAX: usize = 8;
 /// The stack that one level of the parser may take. Its own guard is too small for an unoptimised build.
 const LEVEL_BYTES_MAX: usize = if cfg!(debug_assertions) { 512 << 10 } else { 32 << 10 };
-/// How often, on average, the parser may begin an operand at each token.
+/// How many times, on average, the parser may start an operand at each token.
 const READINGS_MAX: usize = 8;
 /// How many operators may be chained, counted through all open parentheses. Each is a level of the tree.
 const CHAIN_MAX: usize = 2000;
@@ -56,7 +56,7 @@ pub fn parse_type(text: &str) -> Result<(Type, i32)> {
     Type::from_ast(&read(text, whole)?)
 }
 
-/// Returns the name that an identifier means: in lower case unless it is quoted.
+/// Returns an identifier's name, folded to lower case unless it is quoted.
 pub fn identifier(ident: &Ident) -> String {
     if ident.quote_style.is_some() { ident.value.clone() } else { ident.value.to_ascii_lowercase() }
 }
@@ -64,7 +64,7 @@ pub fn identifier(ident: &Ident) -> String {
 /// Returns the parts of a qualified name, each as [`identifier`] does.
 ///
 /// # Errors
-/// 42601 if a part is no identifier.
+/// 42601 if a part is not an identifier.
 pub fn object_name(name: &ObjectName) -> Result<Vec<String>> {
     let parts = name.0.iter().map(|part| part.as_ident().map(identifier));
     parts.collect::<Option<_>>().ok_or_else(|| Error::syntax(format!("invalid name {}", excerpt(name))))
@@ -74,7 +74,7 @@ pub fn object_name(name: &ObjectName) -> Result<Vec<String>> {
 fn read<T>(text: &str, read: impl FnOnce(&mut Parser) -> Result<T, ParserError>) -> Result<T> {
     let dialect = dialect::Bounded::default();
     let tokens = tokenize(&dialect, text)?;
-    // The dialect would drop the word and go on.
+    // The dialect would silently ignore the keyword.
     if mentions(&tokens, &[Keyword::TABLE]) && mentions(&tokens, &[Keyword::AUTO_INCREMENT, Keyword::AUTOINCREMENT]) {
         return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
     }
@@ -116,11 +116,11 @@ fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
         Error::new("54000", format!("the statement is longer than {limits}"))
             .with_hint("Send it in parts, or use COPY.")
     };
-    // The tokenizer cannot be stopped, and makes a token even of a space. So it gets ever longer beginnings of a long
-    // text, and never holds many more tokens than are allowed.
+    // The tokenizer cannot be interrupted, and creates a token even for a space. So a long text is tokenized in growing
+    // prefixes, which keeps the number of tokens in memory near the limit.
     let is_dense = |end: usize| {
         let mut tokens = Vec::new();
-        // A beginning may end inside a string; the tokens before that still count.
+        // A prefix may end inside a string; the tokens before that still count.
         let _cut = Tokenizer::new(dialect, &text[..text.floor_char_boundary(end)])
             .tokenize_with_location_into_buf(&mut tokens);
         tokens.len() > 2 * TOKENS_MAX
@@ -143,7 +143,7 @@ fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
 
 /// The parser reads `a + b + c` in a loop, so its own limit does not bound the tree, which is dropped by recursion.
 fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
-    /// What lies between two brackets: set operators, the operators of the current item, and the deepest part so far.
+    /// One level of brackets: its set operators, the operators of the current item, and the deepest part so far.
     #[derive(Default)]
     struct Level {
         sets: usize,
@@ -166,7 +166,7 @@ fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
                 Keyword::UNION | Keyword::EXCEPT | Keyword::INTERSECT | Keyword::MINUS => {
                     (level.sets, level.operators, level.inner) = (level.sets + 1, 0, 0);
                 }
-                // A branch of CASE is no operand of the one before, and the parser's own limit bounds CASE in CASE.
+                // A CASE branch is not an operand of the previous one, and the parser's own limit bounds nested CASE.
                 Keyword::NoKeyword | Keyword::WHEN | Keyword::THEN => {}
                 _ => level.operators += 1,
             },

@@ -1,4 +1,4 @@
-//! Replaces what the parser reads wrongly, or not at all, with tokens that mean the same.
+//! Rewrites syntax that the parser misreads or does not support into equivalent tokens.
 
 use sqlparser::{
     dialect::PostgreSqlDialect,
@@ -11,7 +11,7 @@ use crate::{Error, hint};
 /// Keywords of other dialects, which are plain names in PostgreSQL.
 const FOREIGN: &str =
     "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member";
-/// Pairs of tokens that begin a clause which the parser lacks, and what to use instead.
+/// Pairs of tokens that start a clause the parser does not support, with a hint at an alternative.
 const LACKING: [(&str, &str, Option<&str>); 10] = [
     ("between", "symmetric", None),
     ("rows", "from", None),
@@ -35,13 +35,13 @@ const LIKES: [Token; 4] = [
 
 pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
-    // How many tokens are left when each parenthesis that was added must be closed.
+    // For each inserted parenthesis, the number of remaining tokens at which it must be closed.
     let (mut closings, mut statement) = (Vec::new(), 0);
     while let Some(mut token) = rest.next() {
         let is_foreign = is(Some(&token), FOREIGN);
         match (&mut token.token, out.last_mut()) {
             (Token::Word(word), _) if is_foreign => word.keyword = Keyword::NoKeyword,
-            // A string goes on in another on a later line.
+            // A string literal is continued by another on a later line.
             (Token::SingleQuotedString(more), Some(TokenWithSpan { token: Token::SingleQuotedString(text), span }))
                 if span.end.line < token.span.start.line =>
             {
@@ -88,10 +88,10 @@ pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     out
 }
 
-/// Respells an option of a statement that is no query, given the tokens of the statement so far.
+/// Rewrites an option of a non-query statement, given the statement's tokens so far.
 fn option(before: &[TokenWithSpan], token: &TokenWithSpan, next: Option<&TokenWithSpan>) -> Option<Vec<Token>> {
     let (head, this) = (before.first(), Some(token));
-    // A transaction that only reads never has to wait, and there is nothing to vacuum: these words change nothing.
+    // A read-only transaction never waits, and there is nothing to vacuum, so these keywords have no effect.
     let defers = is(this, "deferrable") || (is(next, "deferrable") && (is(this, "not") || token.token == Token::Comma));
     let negates = token.token == Token::Comma && is(next, "not");
     if (is(head, "begin start set") && (defers || negates))
@@ -110,7 +110,7 @@ fn option(before: &[TokenWithSpan], token: &TokenWithSpan, next: Option<&TokenWi
     }
 }
 
-/// Splits the signs off an operator, as in `a>-1`. Only one with a character that SQL lacks may end in a sign.
+/// Splits trailing signs off an operator, as in `a>-1`. Only an operator with a non-standard character may end in one.
 fn without_signs(token: &Token) -> Option<Vec<Token>> {
     let Token::CustomBinaryOperator(text) = token else { return None };
     let operator = text.trim_end_matches(['+', '-']);
@@ -122,7 +122,7 @@ fn without_signs(token: &Token) -> Option<Vec<Token>> {
     Some(tokens)
 }
 
-/// Returns the refusal of a clause that would explain a syntax error.
+/// Returns the error for an unsupported clause that would explain a syntax error.
 pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<Error> {
     let refusal = |pair: &[TokenWithSpan]| {
         let begins = |(first, second, _): &&(&str, &str, _)| is(pair.first(), first) && is(pair.last(), second);
@@ -133,13 +133,13 @@ pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<Error> {
     tokens.windows(2).find_map(refusal)
 }
 
-/// Whether a token is one of some words, without quotes.
+/// Whether a token is one of `words`, unquoted.
 fn is(token: Option<&TokenWithSpan>, words: &str) -> bool {
     let Some(Token::Word(word)) = token.map(|token| &token.token) else { return false };
     word.quote_style.is_none() && words.split(' ').any(|known| word.value.eq_ignore_ascii_case(known))
 }
 
-/// Returns the length of a subquery with which a list begins. The parser would take it for all of `IN (...)`.
+/// Returns the length of a subquery at the start of a list. The parser would treat it as the entire `IN (...)`.
 fn leading_subquery(list: &[TokenWithSpan]) -> Option<usize> {
     let opened = list.iter().take_while(|token| token.token == Token::LParen).count();
     if opened == 0 || !is(list.get(opened), "select with values") {

@@ -1,4 +1,4 @@
-//! Bound expressions: names are slots of a row, and the operands of each operation have the types that it takes.
+//! Bound expressions: names are resolved to row slots, and operands have the types that their operation requires.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -37,11 +37,11 @@ pub(crate) enum Op {
     Fit(Type, i32, Coercion),
     /// Pairs of a condition and its result, then the `ELSE`.
     Case,
-    /// A value, pairs of what it may equal and the result, then the `ELSE`.
+    /// A value, pairs of a candidate and its result, then the `ELSE`.
     Switch,
     Coalesce,
     Array,
-    /// One more operand than columns says whether there is a record at all.
+    /// An extra operand, if present, tells whether the record is non-null.
     Record(Arc<[Column]>),
     Field(usize),
     Call(Arc<Callee>),
@@ -51,7 +51,7 @@ pub(crate) enum Op {
     Grouping,
 }
 
-/// A value that equals only what is written the same.
+/// A value that equals only values with the identical representation.
 #[derive(Clone, Debug)]
 pub(crate) struct Constant(pub Value);
 
@@ -70,7 +70,7 @@ pub(crate) enum Test {
 
 #[derive(Debug)]
 pub(crate) struct Subquery {
-    /// Names its last answer among those that an execution keeps.
+    /// The key of its cached result in an execution.
     pub id: usize,
     pub plan: Plan,
     pub kind: SubqueryKind,
@@ -168,6 +168,6 @@ impl PartialEq for Subquery {
 }
 
 impl Quantified {
-    /// `= ANY`, which `IN` is.
+    /// `= ANY`, which is equivalent to `IN`.
     pub const IN: Self = Self { test: Test::Compare(Comparison::Equal), all: false };
 }

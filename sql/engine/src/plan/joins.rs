@@ -1,15 +1,15 @@
-//! Turns `FROM` and `WHERE` into joins: each condition goes as far down as it may, and each join gets a method.
+//! Turns `FROM` and `WHERE` into joins: pushes each condition down as far as possible, and chooses each join's method.
 
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use super::{Expr, Join, JoinKind, JoinMethod, Node, Op, Plan};
 use crate::{Comparison, Table, deeper};
 
-/// The size of a relation of which nothing is known.
+/// The assumed row count of a relation without statistics.
 const ROWS_UNKNOWN: u64 = 100_000;
-/// Finding a row by its key costs about as much as scanning so many.
+/// A lookup by key costs about as much as scanning this many rows.
 const LOOKUP_ROWS: u64 = 4;
-/// So many keys are always looked up: a prepared query may have been planned when the table was empty.
+/// Up to this many keys are always looked up: a prepared query may have been planned when the table was empty.
 const LOOKUPS_MIN: u64 = 200;
 
 type Slots = BTreeSet<usize>;
@@ -32,9 +32,9 @@ pub(crate) enum Leaf {
 struct Part {
     plan: Plan,
     slots: Slots,
-    /// The slots of others that must be filled before it runs.
+    /// The slots of other parts that must be filled before it runs.
     needs: Slots,
-    /// The slots by which its rows are found quickly.
+    /// The slots that support an index lookup.
     indexed: Slots,
     rows: u64,
     /// Whether a condition on an indexed column narrows it.
@@ -42,7 +42,7 @@ struct Part {
 }
 
 /// Plans `from` under `conditions`. `fields` has the slot of each field that is used. `first` is the slot by which the
-/// rows should come in order, if only the first of them are wanted.
+/// rows should be ordered, if only the first rows are needed.
 pub(crate) fn plan_joins(from: From, conditions: Vec<Expr>, fields: &[Option<usize>], first: Option<usize>) -> Plan {
     let (volatile, conditions): (Vec<_>, _) = conditions.into_iter().partition(Expr::is_volatile);
     Planner { fields, first }.part(from, conditions).plan.filtered(volatile)
@@ -138,7 +138,7 @@ impl Planner<'_> {
             true => (0, part.rows),
             false if self.first.is_some_and(|slot| part.indexed.contains(&slot)) => (1, 0),
             false if conditions.is_empty() => (2, 0),
-            // A query is the smaller side more often than not, and cannot be looked up.
+            // A subquery is usually the smaller side, and does not support lookups.
             false if part.indexed.is_empty() && part.rows == ROWS_UNKNOWN => (3, 0),
             false => (4, u64::MAX - part.rows),
         };
@@ -181,7 +181,7 @@ impl Part {
     }
 }
 
-/// Removes and returns the conditions that read no other slots than these.
+/// Removes and returns the conditions that read only these slots.
 fn take_within(conditions: &mut Vec<Expr>, slots: &Slots) -> Vec<Expr> {
     conditions.extract_if(.., |condition| condition.slots().is_subset(slots) && !condition.is_volatile()).collect()
 }

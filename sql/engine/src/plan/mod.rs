@@ -26,9 +26,9 @@ pub(crate) enum Node {
     /// These columns of a table.
     Scan(Arc<Table>, Vec<usize>),
     Values(Arc<[Vec<Expr>]>),
-    /// The rows of functions side by side, each with its number at the end.
+    /// The zipped rows of set-returning functions, each followed by its row number.
     Functions(Vec<Invocation>),
-    /// The rows that the last step of a recursive query has found, which come as an array of arrays.
+    /// The rows from the last step of a recursive query, as an array of arrays.
     Working(Expr),
     /// A query with the values that it captures.
     Nested(Plan, Vec<Expr>),
@@ -41,27 +41,27 @@ pub(crate) enum Node {
     Window(Plan, Vec<Window>),
     /// Repeats each row for the rows of the functions in a select list.
     Expand(Plan, Arc<[Invocation]>),
-    /// Computes columns from input that has so many slots.
+    /// Computes columns from an input with the given number of slots.
     Project(Plan, usize, Arc<[Expr]>),
     Sort(Plan, Vec<Order>),
-    /// Keeps the first of the rows that agree in these columns.
+    /// Keeps the first row for each value of these columns.
     Distinct(Plan, Arc<[usize]>),
     Limit(Plan, Limit),
     Append(Plan, Plan),
-    /// Keeps the rows of the first input that pair off with one of the second.
+    /// Keeps the rows of the first input that match a row of the second, one for one.
     Intersect(Plan, Plan),
-    /// Keeps those that do not.
+    /// Keeps the rows of the first input that have no such match.
     Except(Plan, Plan),
     Recursive(Arc<Recursive>),
 }
 
-/// A query of `WITH`.
+/// A `WITH` query.
 #[derive(Debug)]
 pub(crate) struct Common {
     pub id: usize,
     pub name: String,
     pub plan: Plan,
-    /// How often it may be read. If more than once, the executor keeps its rows.
+    /// How many times it may be read. If more than once, the executor caches its rows.
     pub reads: AtomicUsize,
 }
 
@@ -75,7 +75,7 @@ pub(crate) struct Join {
     /// Expressions over the left row that must equal `right_keys`.
     pub left_keys: Vec<Expr>,
     pub right_keys: Vec<Expr>,
-    /// What else a pair must meet.
+    /// Further conditions that a pair must satisfy.
     pub conditions: Vec<Expr>,
     pub method: JoinMethod,
 }
@@ -91,7 +91,7 @@ pub(crate) enum JoinKind {
 pub(crate) enum JoinMethod {
     /// Reads the right side once, into a hash table.
     Hash,
-    /// Asks the right side for the values of one key, in batches. Beyond `keys_max` of them a hash join costs less.
+    /// Looks up values of one key in the right side, in batches. Beyond `keys_max` values a hash join is cheaper.
     Index { key: usize, slot: usize, keys_max: u64 },
     /// Runs the right side for each left row.
     Lateral,

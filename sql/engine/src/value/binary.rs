@@ -19,7 +19,7 @@ impl Value {
     /// Reads the binary form of a type.
     ///
     /// # Errors
-    /// 22P03 if the bytes are no value of the type, 22021 for a text that is not UTF-8.
+    /// 22P03 if the bytes are not a valid value of the type, 22021 for a text that is not UTF-8.
     pub fn from_binary(bytes: &[u8], ty: Type) -> Result<Value> {
         let mut reader = Reader(bytes);
         let value = reader.value(ty)?;

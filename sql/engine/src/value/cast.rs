@@ -1,4 +1,4 @@
-//! Casts: which exist, where each applies by itself, and what it does.
+//! Casts: which exist, in which contexts each applies, and how it converts.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{Column, Error, Interval, Numeric, Result, Session, Type, Value};
 
-/// Where a cast applies. Each place also allows the casts of those before it.
+/// The context in which a cast applies. Each context also allows the casts of the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Coercion {
     Implicit,
@@ -30,7 +30,7 @@ impl Value {
     /// Converts as storing in a column does, which also applies the column's modifier.
     ///
     /// # Errors
-    /// 42804 if the type is not assigned to the column's; a data error (class 22) if this value does not fit.
+    /// 42804 if the type is not assignable to the column's; a data error (class 22) if this value does not fit.
     pub fn assign(self, from: Type, column: &Column, session: &dyn Session) -> Result<Value> {
         check_assignable(from, column)?;
         fit(convert(self, from, column.ty, session)?, column.ty, column.modifier, Coercion::Assignment)
@@ -49,7 +49,7 @@ pub(crate) fn check_assignable(from: Type, column: &Column) -> Result<()> {
     Err(Error::new("42804", message).with_hint("Cast the expression."))
 }
 
-/// Returns the first place in which one type converts to another, if it does at all.
+/// Returns the most implicit context in which `from` converts to `to`, if any.
 pub(crate) fn coercion(from: Type, to: Type) -> Option<Coercion> {
     use {Coercion::*, Type::*};
     let width = |ty| [Int2, Int4, Int8, Numeric, Float4, Float8].iter().position(|number| *number == ty);
@@ -157,7 +157,7 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
     })
 }
 
-/// Applies a type's modifier. A text that is too long is cut by an explicit cast, and refused otherwise.
+/// Applies a type's modifier. A text that is too long is truncated by an explicit cast, and rejected otherwise.
 pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> Result<Value> {
     let rounded = |micros: i64| {
         let unit = 10i64.pow(6 - modifier.clamp(0, 6) as u32);

@@ -32,7 +32,7 @@ const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 /// The days of the years 1 to 9999.
 const DAYS: std::ops::Range<i64> = -719_162..2_932_897;
 
-/// Returns the zone of a name such as `Europe/Berlin`, `UTC` or `UTC+3`. As in POSIX, that one lies west of Greenwich.
+/// Returns the zone named, for example, `Europe/Berlin`, `UTC` or `UTC+3`. As in POSIX, `UTC+3` is west of Greenwich.
 ///
 /// # Errors
 /// 22023 if there is no such zone.
@@ -228,7 +228,7 @@ pub(crate) fn parse(text: &str, ty: Type, session: &dyn Session) -> Result<Value
 
 type Fields = (Option<i64>, Option<i64>, Option<TimeZone>);
 
-/// Splits a text into a date, a time and a zone, any of which may be missing. `None` is a text of another shape.
+/// Splits a text into a date, a time and a zone, each optional. Returns `None` for any other format.
 fn fields(text: &str) -> Option<Result<Fields>> {
     let (date, rest) = match split_date(text) {
         Some(([year, month, day], rest)) => match from_parts(year, month, day) {

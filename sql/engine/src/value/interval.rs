@@ -32,7 +32,7 @@ impl Interval {
         }
     }
 
-    /// Returns so many microseconds as days and a rest.
+    /// Splits microseconds into days and a remainder.
     pub(crate) fn in_days(micros: i128) -> Result<Self> {
         Self::new(0, micros / i128::from(DAY), micros % i128::from(DAY))
     }
@@ -47,7 +47,7 @@ impl Interval {
         Self::new(-i128::from(self.months), -i128::from(self.days), -i128::from(self.micros))
     }
 
-    /// Multiplies or divides each part. Fractions of months become days, and fractions of days time.
+    /// Multiplies or divides each part. Fractional months carry into days, and fractional days into time.
     pub(crate) fn scaled(self, scale: impl Fn(f64) -> f64) -> Result<Self> {
         let six_places = |float: f64| (float * 1e6).round_ties_even() / 1e6;
         let (months, days, micros) = (scale(self.months.into()), scale(self.days.into()), scale(self.micros as f64));
@@ -60,7 +60,7 @@ impl Interval {
         Self::new(months as i128, days as i128, (micros + seconds % 86_400.0 * 1e6).round_ties_even() as i128)
     }
 
-    /// Returns one of a unit, by any of its spellings.
+    /// Returns an interval of one unit, given any spelling of the unit.
     fn unit(word: &str) -> Option<Self> {
         let (months, days, micros) = match unit_name(word)? {
             "microsecond" => (0, 0, 1),
@@ -86,7 +86,7 @@ impl Interval {
             return Some(Self::new(times(unit.months.into()), times(unit.days.into()), times(unit.micros)));
         }
         let factor: f64 = number.parse().ok()?;
-        // A fraction of a year is whole months.
+        // A fraction of a year is rounded to whole months.
         Some(unit.scaled(|part| if unit.months >= 12 { (part * factor).round() } else { part * factor }))
     }
 
@@ -124,7 +124,7 @@ impl FromStr for Interval {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self> {
-        /// No interval is written longer, and reading takes quadratic time at worst.
+        /// No valid interval is longer, and parsing takes quadratic time at worst.
         const BYTES_MAX: usize = 256;
         let lower = text.to_lowercase();
         let body = lower.trim().trim_start_matches(['@', ' ']);

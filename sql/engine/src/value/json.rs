@@ -17,7 +17,7 @@ pub(crate) fn parse(text: &str) -> Result<Json> {
         .map_err(|error| Error::new("22P02", "invalid input syntax for type json").with_detail(error.to_string()))
 }
 
-/// `digits` counts those of the numbers that are written out, which a short exponent can make many.
+/// `digits` counts the digits of the expanded numbers; a short exponent can produce many.
 pub(crate) fn normalize(json: &mut Json, depth: usize, digits: &mut usize) -> Result<()> {
     if depth > NESTING_MAX {
         return Err(Error::too_complex(format!("JSON nests deeper than {NESTING_MAX} levels")));
@@ -26,7 +26,7 @@ pub(crate) fn normalize(json: &mut Json, depth: usize, digits: &mut usize) -> Re
         Json::Number(number) if number.as_str().contains(['e', 'E', '-']) => {
             let plain = number.as_str().parse::<Numeric>()?.to_string();
             *digits += plain.len();
-            // Writing out takes quadratic time, so the bound is lower than that on other values.
+            // Expanding takes quadratic time, so the limit is lower than for other values.
             check_size(*digits * 16)?;
             *json = parse(&plain)?;
         }
@@ -54,7 +54,7 @@ pub(crate) fn size(json: &Json) -> usize {
 }
 
 pub(crate) fn compare_documents(left: &Json, right: &Json) -> Ordering {
-    // In PostgreSQL an empty array comes first, but only at the top.
+    // In PostgreSQL an empty array sorts first, but only at the top level.
     let filled = |json: &Json| !json.as_array().is_some_and(Vec::is_empty);
     filled(left).cmp(&filled(right)).then_with(|| compare(left, right))
 }
@@ -152,7 +152,7 @@ pub(crate) fn from_value(value: &Value, ty: Type, session: &dyn Session) -> Resu
                     let hours_only = ty == Type::TimestampTz && text.rfind(['+', '-']) == Some(text.len() - 3);
                     Json::String(text.replacen(' ', "T", 1) + if hours_only { ":00" } else { "" })
                 }
-                // NaN and the infinities are no JSON numbers.
+                // NaN and the infinities are not valid JSON numbers.
                 _ if ty.is_number() => parse(&text).unwrap_or(Json::String(text)),
                 _ => Json::String(text),
             }

@@ -1,4 +1,4 @@
-//! Values. One does not know its type: the column or the expression that holds it does.
+//! Values. A value does not carry its type: its column or expression does.
 //! `Ord`, `Eq` and `Hash` are those of sorting and grouping: null equals null and comes last, 1.0 equals 1.00.
 
 mod binary;
@@ -22,7 +22,7 @@ use crate::{Column, Error, Result};
 
 /// The largest value that a statement may compute: a quarter of its memory.
 pub(crate) const VALUE_BYTES_MAX: usize = 64 << 20;
-/// How deep records and JSON may nest, which are compared, written and dropped by recursion.
+/// The maximum nesting depth of records and JSON, which are compared, formatted and dropped recursively.
 pub(crate) const NESTING_MAX: usize = 100;
 
 /// The values of one row.
@@ -151,7 +151,7 @@ impl Value {
         if let Value::Array(array) = self { Ok(array) } else { Err(Error::mistyped("array")) }
     }
 
-    /// Whether nothing tells two values apart, as their text does 1.0 and 1.00.
+    /// Whether two values are indistinguishable. 1.0 and 1.00 are equal but not identical.
     pub(crate) fn is_identical(&self, other: &Value) -> bool {
         match (self, other) {
             (Value::Numeric(left), Value::Numeric(right)) => left.scale() == right.scale() && left == right,
@@ -306,7 +306,7 @@ pub(crate) fn are_identical(left: &[Value], right: &[Value]) -> bool {
     left.len() == right.len() && left.iter().zip(right).all(|(left, right)| left.is_identical(right))
 }
 
-/// Refuses a value of so many bytes if it is too large. A caller that can tell its size asks before it allocates.
+/// Rejects a value of `bytes` bytes if it is too large. Callers that know the size check before allocating.
 pub(crate) fn check_size(bytes: usize) -> Result<()> {
     if bytes > VALUE_BYTES_MAX {
         return Err(Error::new("54000", format!("a value or a row is larger than {} MiB", VALUE_BYTES_MAX >> 20)));

@@ -15,7 +15,7 @@ use crate::{Error, Result};
 /// PostgreSQL's bounds on the digits after and before the point.
 const SCALE_MAX: u32 = 16_383;
 const WHOLE_DIGITS_MAX: u32 = 131_072;
-/// A quotient or a root has at least so many significant digits, and at most so many places.
+/// The minimum number of significant digits, and the maximum scale, of a quotient or a root.
 const SIGNIFICANT_MIN: i64 = 16;
 const INEXACT_SCALE_MAX: i64 = 1000;
 
@@ -32,7 +32,7 @@ impl Numeric {
         self.scale
     }
 
-    /// Returns the same number without zeros at the end of its places.
+    /// Returns the same number without trailing fractional zeros.
     pub fn trimmed(&self) -> Self {
         if self.is_zero() {
             return Self::from(0);
@@ -47,7 +47,7 @@ impl Numeric {
         self.to_string().parse().expect("digits with a point are a float")
     }
 
-    /// Returns the nearest integer, if it has 64 bits.
+    /// Returns the nearest integer, if it fits in 64 bits.
     pub fn to_i64(&self) -> Option<i64> {
         divide_rounding(&self.unscaled, &power_of_ten(self.scale)).try_into().ok()
     }
@@ -140,7 +140,7 @@ impl Numeric {
         if exponent < 0 { one.divide_to(&exact, scale) } else { exact.divide_to(&one, scale) }
     }
 
-    /// Rounds half away from zero to so many places, which may be negative.
+    /// Rounds half away from zero to `places` decimal places, which may be negative.
     pub(crate) fn round(&self, places: i64) -> Self {
         self.rescale(places, divide_rounding)
     }

@@ -1,4 +1,4 @@
-//! The text form of values, as the protocol, `COPY` and literals have it.
+//! The text form of values, as used by the protocol, `COPY` and literals.
 
 use std::{num::IntErrorKind, sync::Arc};
 
@@ -9,7 +9,7 @@ impl Value {
     /// Reads the text form of a type.
     ///
     /// # Errors
-    /// 22P02, 22007, 22008 or 22003 if the text is no value of the type.
+    /// 22P02, 22007, 22008 or 22003 if the text is not a valid value of the type.
     pub fn from_text(text: &str, ty: Type, session: &dyn Session) -> Result<Value> {
         let invalid = || Error::invalid_text(ty, text);
         Ok(match ty {
@@ -56,7 +56,7 @@ impl Value {
         })
     }
 
-    /// Returns the text form of a value of a type. Null has none, and gives an empty text.
+    /// Returns the text form of a value of a type. Null has none, and returns an empty string.
     ///
     /// # Errors
     /// 54000 if the text is too large, 22008 for a date beyond the years 1 to 9999.

@@ -1,5 +1,5 @@
-//! The queries in `corpus/`. Each is a line that begins with `> `; below it stands what PostgreSQL answered, and in
-//! `differences.txt` also what the engine answers instead, after `< `.
+//! The queries in `corpus/`. Each is a line that begins with `> `, followed by PostgreSQL's result. In
+//! `differences.txt` the engine's differing result follows, after `< `.
 
 use std::path::PathBuf;
 

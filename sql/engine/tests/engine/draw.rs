@@ -1,4 +1,4 @@
-//! Draws tables and well-typed queries from a seed. Every query has one right answer, whatever its plan.
+//! Generates tables and well-typed queries from a seed. Every query has one correct result, whatever its plan.
 
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {

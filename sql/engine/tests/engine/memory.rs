@@ -1,4 +1,4 @@
-//! A source that holds its tables in memory, and honours either everything that a scan asks or nothing.
+//! An in-memory source that honours either all of a scan's hints or none.
 
 use std::sync::{
     Arc, Mutex,

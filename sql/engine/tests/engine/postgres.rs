@@ -1,4 +1,4 @@
-//! The tests that ask a live PostgreSQL, which `tests/postgres.sh` starts, and as much of its protocol as they need.
+//! Tests against a live PostgreSQL, which `tests/postgres.sh` starts, and a minimal client for them.
 
 use std::{
     io::{BufReader, Read, Write},

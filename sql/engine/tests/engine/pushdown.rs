@@ -1,4 +1,4 @@
-//! What the source is asked, and that the answer does not depend on whether it listens.
+//! Tests which hints reach the source, and that results do not depend on whether it honours them.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Drawn transactions, whose keys are checked only at their end, against a model of the server that checks them at each step.
+//! Random transactions with deferred key checks, replayed on a model of the server that checks keys at each step.
 
 use super::{mapped, read, translated};
 use crate::dump::{Datum, Mapping, Message, Name, NetChanges, Plan, Shape};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 use vivarium_schema::database::bulk::{Action, Step};
 
-/// A circle, a tree, links, and a table without a key.
+/// A cycle, a tree, links, and a table without a key.
 const DUMP: &str = "
     CREATE TABLE a (id integer NOT NULL, big text, parent_id integer, b_id integer);
     CREATE TABLE b (id integer NOT NULL, big text, a_id integer NOT NULL);
@@ -137,7 +137,7 @@ impl Postgres {
         )
     }
 
-    /// What an import of all rows gives.
+    /// The result of importing all rows.
     fn imported(&self) -> Server {
         let mut server = Server::default();
         for (table, rows) in self.rows.iter().enumerate() {

@@ -1,7 +1,7 @@
-//! Copies shards from one store to another in chunks, while both go on applying the log.
+//! Copies shards from one store to another in chunks, while both keep applying the log.
 //!
 //! The target applies the writes before its cursor and skips the others. A chunk and the cursor after it are one batch,
-//! so a crash loses only the chunk under way, and any store that holds the shards can serve the next one.
+//! so a crash loses only the chunk in progress, and any store that holds the shards can serve the next one.
 
 use super::holdings::Cursor;
 use super::reader::ShardRefusal;
@@ -17,7 +17,7 @@ use crate::{Error, Result, Snapshot, Space, Store, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What the target asks of a source.
+/// The target's request to a source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkRequest {
     shards: ShardSet,
@@ -26,12 +26,12 @@ pub struct ChunkRequest {
     index: u64,
 }
 
-/// The rows of some shards in a stretch of one table, at one position of the log.
+/// The rows of some shards in a key range of one table, at one log position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardChunk {
     shards: ShardSet,
     from: Cursor,
-    /// The first key after the stretch; `None` at the end of the table.
+    /// The first key after the range; `None` at the end of the table.
     until: Option<Vec<u8>>,
     index: u64,
     /// The source has the change rows of the commits after this one.
@@ -39,16 +39,16 @@ pub struct ShardChunk {
     pub(super) rows: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-/// What a store did with a chunk.
+/// The result of importing a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChunkOutcome {
     /// It was imported, and more follow.
     Imported,
     /// It was the last one: the store holds the shards, durably.
     Completed,
-    /// Nothing has changed. Offer it again once the store has applied the entry with this index.
+    /// Nothing has changed. Retry once the store has applied the entry with this index.
     TooNew(u64),
-    /// Nothing has changed. It is a duplicate, too old or of another copy: make a new request.
+    /// Nothing has changed. The chunk is a duplicate, too old, or from another copy: make a new request.
     Stale,
 }
 
@@ -65,7 +65,8 @@ impl ChunkRequest {
 }
 
 impl Snapshot {
-    /// Answers a request. Reads about `bytes_max` bytes of rows, those of other shards included, and at least one row.
+    /// Serves a chunk request. Reads about `bytes_max` bytes of rows, those of other shards included, and at least one
+    /// row.
     ///
     /// # Errors
     /// [`Error::Corrupt`], also for a malformed request.
@@ -105,11 +106,11 @@ impl Snapshot {
 }
 
 impl Store {
-    /// The request for the next chunk; `None` if no shard is being copied. Makes the answers to earlier requests stale,
-    /// unless they are as new as the store.
+    /// The request for the next chunk; `None` if no shard is being copied. Invalidates the responses to earlier
+    /// requests, unless they are as new as the store.
     ///
     /// # Errors
-    /// Fatal ones only.
+    /// Only fatal errors.
     pub fn request_chunk(&self) -> Result<Option<ChunkRequest>> {
         self.rewrite(|snapshot, skipped, _| {
             let (holdings, index) = (snapshot.holdings(), snapshot.position().index);
@@ -119,15 +120,15 @@ impl Store {
         })
     }
 
-    /// Imports the answer to [`Store::request_chunk`].
+    /// Imports the response to [`Store::request_chunk`].
     ///
     /// # Errors
-    /// [`Error::Corrupt`] for a malformed chunk, which changes nothing; fatal ones.
+    /// [`Error::Corrupt`] for a malformed chunk, which changes nothing; otherwise only fatal errors.
     pub fn import_chunk(&self, chunk: &ShardChunk) -> Result<ChunkOutcome> {
         chunk.validate()?;
         let outcome = self.rewrite(|snapshot, skipped, rewrite| {
             let holdings = snapshot.holdings();
-            // A planted bug: a chunk counts although the writes since then are no longer known.
+            // A planted bug: a chunk is accepted although the writes since its position were discarded.
             let is_recent = skipped.reaches_back_to(chunk.index) || mutant("copy-03");
             if chunk.shards != holdings.copying || chunk.from != holdings.copied || !is_recent {
                 return Ok(ChunkOutcome::Stale);
@@ -155,7 +156,7 @@ impl ShardChunk {
         self.rows.iter().map(|(key, value)| key.len() + value.len()).sum()
     }
 
-    /// Checks that it has only intact rows of its shards and its stretch, in order.
+    /// Checks that all rows are intact, sorted, and within the chunk's shards and key range.
     fn validate(&self) -> Result<()> {
         let malformed = |detail| Err(Error::corrupt("chunk of shards", detail));
         let ends_well = |until: &Vec<u8>| *until > self.from.key && until.len() <= usize::from(u16::MAX);
@@ -192,7 +193,8 @@ impl ShardChunk {
         let later = if mutant("copy-01") { &[] } else { skipped.after(self.index) };
         for SkippedWrite { version, mutation, .. } in later.iter().filter(|write| self.spans(&write.mutation.key)) {
             let key = &*mutation.key;
-            // As in every apply, an index entry keeps its version if its value stays: link tombstones compare it.
+            // As in every apply, an index entry keeps its version if its value is unchanged: link tombstones compare
+            // that version.
             let is_unchanged = |value: &[u8]| cells.get(key).is_some_and(|cell| *cell.value == *value);
             match mutation.value.as_deref() {
                 Some(value) if space == Space::Index && is_unchanged(value) && !mutant("copy-07") => {}
@@ -208,7 +210,8 @@ impl ShardChunk {
         }
     }
 
-    /// Writes its history rows. The store may have written some of them itself, and has its own part of change rows.
+    /// Writes its history rows. The store may have written some of them itself, and its change rows already cover its
+    /// other shards.
     fn write_history(&self, snapshot: &Snapshot, rewrite: &mut Rewrite) -> Result<()> {
         let (tables, table) = (&snapshot.engine.tables, self.from.table());
         for (key, value) in &self.rows {

@@ -1,5 +1,5 @@
-//! One export from several stores. Each of them pins its shards as of the same version and gives pages of their rows;
-//! the store that exports merges them with its own.
+//! Gathers one export from several stores. Each pins its shards at the same version and returns pages of their rows,
+//! which the exporting store merges with its own.
 //!
 //! Invariant: the result restores to the same store as the export of a store that holds all shards.
 
@@ -18,12 +18,12 @@ use std::sync::Arc;
 
 /// Bytes of rows that a store reads for one page, those of other shards included.
 const PAGE_BYTES: usize = 512 << 10;
-/// Bytes of merged rows after which a chunk is closed: a page of each of the most nodes.
+/// Bytes of merged rows after which a chunk is closed: one page per node in the largest cluster.
 const CHUNK_BYTES: usize = 8 << 20;
-/// The tables of shards that an export without recent history has.
+/// The sharded tables in an export without recent history.
 const TABLES: [Table; 4] = [Table::Document, Table::Index, Table::KeyValue, Table::Past];
 
-/// Shards as of one version, readable for as long as this lives. It keeps the store's files.
+/// Shards pinned at one version, readable until this is dropped. Keeps the store's files on disk.
 pub struct PinnedShards {
     snapshot: Arc<Snapshot>,
     shards: ShardSet,
@@ -38,11 +38,11 @@ pub struct ExportCursor {
     key: Vec<u8>,
 }
 
-/// The rows of some shards in a stretch of one table.
+/// The rows of some shards in a key range of one table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExportPage {
     rows: Vec<(Vec<u8>, Vec<u8>)>,
-    /// The first key after the stretch; `None` at the end of the table.
+    /// The first key after the range; `None` at the end of the table.
     until: Option<Vec<u8>>,
 }
 
@@ -136,17 +136,17 @@ impl GatheringExport {
         ShardSet::ALL - self.own.shards
     }
 
-    /// True when the last chunk was given out.
+    /// True once the last chunk has been returned.
     pub fn is_over(&self) -> bool {
         self.export.is_over()
     }
 
-    /// The page that the next step needs of each of the other stores, if any.
+    /// The page to request from each of the other stores for the next step, if any.
     pub fn wanted(&self) -> Option<ExportCursor> {
         self.table().map(|table| ExportCursor { table: table.tag(), key: self.from.clone() })
     }
 
-    /// Takes the wanted pages. Not every step yields a chunk.
+    /// Consumes the requested pages. Not every step yields a chunk.
     ///
     /// # Errors
     /// [`Error::Corrupt`].

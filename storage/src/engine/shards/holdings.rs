@@ -1,4 +1,4 @@
-//! Which shards a store holds, copies and deletes, and how far the last two have come.
+//! Which shards a store holds, copies and deletes, and the progress of copying and deletion.
 //!
 //! Invariant: the three sets are disjoint, and the store has no row of any other shard.
 
@@ -8,11 +8,11 @@ use crate::runtime::mutant;
 use crate::{Error, Result, Snapshot, Space, Store};
 use serde::{Deserialize, Serialize};
 
-/// The store's own row in `meta`. A store with all shards has none.
+/// The key of the holdings in `meta`. A store with all shards has no such row.
 pub(in crate::engine) const KEY_HOLDINGS: &[u8] = &[0, 5];
 
-/// The tables with rows of shards, in the order in which they are copied. History comes last: once the newest cells
-/// are there, the store writes all further history itself, and what it copies never changes.
+/// The sharded tables, in copy order. History comes last: once the newest cells are copied, the store writes all
+/// further history itself, so the history that it copies is immutable.
 const TABLES: [Table; 6] =
     [Table::Document, Table::Index, Table::KeyValue, Table::DocumentHistory, Table::IndexHistory, Table::Past];
 
@@ -23,15 +23,15 @@ pub struct Holdings {
     pub held: ShardSet,
     /// Being copied from another store.
     pub copying: ShardSet,
-    /// Given up, with rows still to delete.
+    /// Released, with rows still to delete.
     pub released: ShardSet,
-    /// The rows of `copying` before it are there.
+    /// The rows of `copying` before this cursor have been copied.
     pub(super) copied: Cursor,
-    /// The rows of `released` before it are gone.
+    /// The rows of `released` before this cursor have been deleted.
     pub(super) deleted: Cursor,
 }
 
-/// A place in [`TABLES`].
+/// A position in [`TABLES`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Cursor {
     step: u8,
@@ -39,14 +39,14 @@ pub(super) struct Cursor {
 }
 
 impl Store {
-    /// Moves the store towards holding exactly `wanted`. Releases all other shards at once, for
-    /// [`Store::delete_released`]. Begins to copy the missing ones, unless a copy is under way or their old rows are
-    /// still there: call it again when either has ended. Not durable by itself, so call it after every start too.
+    /// Moves the store towards holding exactly `wanted`. Releases all other shards immediately, for
+    /// [`Store::delete_released`]. Starts copying the missing ones, unless a copy is in progress or their old rows
+    /// remain: call it again when either has finished. Not durable by itself, so also call it after every start.
     ///
-    /// The data must require a feature level whose releases all know that a store can lack shards.
+    /// The data must already require a feature level that supports stores with missing shards.
     ///
     /// # Errors
-    /// Fatal ones only.
+    /// Only fatal errors.
     pub fn assign_shards(&self, wanted: ShardSet) -> Result<()> {
         self.rewrite(|_, _, rewrite| {
             rewrite.holdings.assign(wanted);
@@ -149,7 +149,7 @@ impl Cursor {
         TABLES[usize::from(self.step)]
     }
 
-    /// The rows of its table from it on.
+    /// The rows of its table, starting at the cursor.
     pub fn rows(&self, snapshot: &Snapshot) -> Rows {
         snapshot.engine.tables.range_from(&snapshot.view, self.table(), &self.key)
     }

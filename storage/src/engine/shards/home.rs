@@ -1,4 +1,4 @@
-//! The shard of a key, by way of its 16-bit home. Part of the format: docs/internals/format.md, "Shards".
+//! Maps a key to its shard through its 16-bit home. Part of the format: docs/internals/format.md, "Shards".
 //!
 //! It is a function of the key alone, so it needs no catalog and is the same for a key's history and on every node.
 
@@ -11,7 +11,7 @@ const DATABASE_BYTES: usize = 4;
 const INDEX_BYTES: usize = 8;
 /// The tag and the bytes of a UUID element.
 const UUID_ELEMENT_BYTES: usize = 17;
-/// What the keys of link tombstones begin with.
+/// The key prefix of link tombstones.
 const NO_DATABASE: [u8; DATABASE_BYTES] = [0; DATABASE_BYTES];
 /// The zero and the time that precede the name of a pair in its row of the expiry queue.
 const QUEUE_HEAD_BYTES: usize = 9;
@@ -56,13 +56,13 @@ impl ShardSet {
     }
 }
 
-/// A UUID of version 8 names its home, so that a record can be placed beside another one.
+/// A version 8 UUID encodes its home, so that a record can be colocated with another.
 fn record_home(DocumentId(id): DocumentId) -> u16 {
     if id[6] >> 4 == 8 { u16::from_be_bytes([id[14], id[15]]) } else { hash(&id) }
 }
 
-/// An entry that begins with a reference lies with the record that it refers to, another one with its own record, and
-/// a unique value, which has no id in its key, where the value hashes to.
+/// An entry that starts with a reference is colocated with the referenced record, and any other entry with its own
+/// record. A unique entry, which has no id in its key, is placed by the hash of its value.
 fn entry_home(tuple: &[u8]) -> u16 {
     if let Some(parent) = key::leading_uuid(tuple) {
         return record_home(parent);
@@ -79,7 +79,7 @@ fn entry_home(tuple: &[u8]) -> u16 {
     hash(tuple)
 }
 
-/// A row of the expiry queue lies with its pair.
+/// An expiry queue row is colocated with its pair.
 fn pair_home(name: &[u8]) -> u16 {
     hash(if name.first() == Some(&0) { name.get(QUEUE_HEAD_BYTES..).unwrap_or_default() } else { name })
 }

@@ -1,5 +1,5 @@
-//! The recent past of key-value pairs, in memory. The tables keep none, but a replica that is a little ahead of a
-//! reader on another node must answer as of the reader's version.
+//! Recent history of key-value pairs, in memory. The tables keep none, but a replica that is slightly ahead of a reader
+//! on another node must serve reads at the reader's version.
 //!
 //! Invariant: it has every pair that a commit after `since` replaced, and has it before that commit can be read.
 
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Twice the largest commit, and seconds of small ones. A reader that is further behind begins again.
+/// Twice the largest commit, or several seconds of small ones. A reader that lags further must restart.
 const BYTES_MAX: usize = 32 << 20;
 
 /// The pairs that recent commits replaced.
@@ -24,14 +24,14 @@ struct State {
     bytes: usize,
 }
 
-/// What a key held until the commit `end`.
+/// The value of a key before the commit `end`.
 pub(in crate::engine) struct ReplacedPair {
     pub end: Version,
     pub key: Key,
     pub cell: Option<Cell>,
 }
 
-/// The pairs that differ between a snapshot and an earlier version, as they were then.
+/// The earlier values of the pairs that changed between a version and a snapshot.
 #[derive(Default)]
 pub(super) struct EarlierPairs(BTreeMap<Key, Option<Cell>>);
 
@@ -41,7 +41,7 @@ impl PairHistory {
         PairHistory(Mutex::new(State { since: version, replaced: VecDeque::new(), bytes: 0 }))
     }
 
-    /// Forgets the past of a store that is at `version`.
+    /// Clears the history of a store that is at `version`.
     pub fn restart(&self, version: Version) {
         *self.state() = State { since: version, replaced: VecDeque::new(), bytes: 0 };
     }
@@ -75,7 +75,7 @@ impl EarlierPairs {
     /// # Errors
     /// [`Error::HistoryGone`].
     pub fn of(snapshot: &Snapshot, at: Version) -> Result<EarlierPairs> {
-        // A planted bug: a replica answers with its newest pairs.
+        // A planted bug: a replica returns its newest pairs.
         if at >= snapshot.version() || mutant("shard-09") {
             return Ok(EarlierPairs::default());
         }
@@ -90,12 +90,12 @@ impl EarlierPairs {
         Ok(EarlierPairs(pairs))
     }
 
-    /// The pair as it was, given what the snapshot has.
+    /// The pair at the earlier version, given its cell in the snapshot.
     pub fn get(&self, key: &[u8], newest: Option<Cell>) -> Option<Cell> {
         self.0.get(key).cloned().unwrap_or(newest)
     }
 
-    /// The pairs of a scan as they were.
+    /// Scans the pairs at the earlier version.
     pub fn scan<'a>(&'a self, snapshot: &'a Snapshot, scan: &Scan) -> Result<ScanRows<'a>> {
         if scan.range.is_empty() {
             return Ok(Box::new(std::iter::empty()));

@@ -1,6 +1,6 @@
-//! Reads some shards of a store at one version. The plain reads of a snapshot see whatever rows the store has.
+//! Reads some shards of a store at one version. By contrast, plain snapshot reads see every stored row.
 //!
-//! A reader returns no row of another shard, so the readers of disjoint sets add up to the whole, each row once.
+//! A reader returns no row of another shard, so the readers of disjoint sets together return each row exactly once.
 
 use super::pair_history::EarlierPairs;
 use super::set::{Shard, ShardSet};
@@ -9,27 +9,27 @@ use crate::runtime::mutant;
 use crate::{CollectionId, DatabaseId, Key, KeyRange, Result, Snapshot, Space, Version, key};
 use serde::{Deserialize, Serialize};
 
-/// Why a store cannot answer for some shards.
+/// Why a store cannot serve a read of some shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShardRefusal {
-    /// It does not hold these: ask another one.
+    /// It does not hold these shards: try another replica.
     NotHeld(ShardSet),
     /// It has not applied enough of the log yet.
     Behind,
 }
 
-/// Shards that a snapshot holds, at a version that it has applied. Key-value pairs are readable for seconds only, and
-/// not as of a version before the store was opened or last got a shard.
+/// Shards that a snapshot holds, at a version that it has applied. Old key-value pairs are readable for only a few
+/// seconds, and not at versions before the store was opened or last gained a shard.
 pub struct ShardReader<'a> {
     snapshot: &'a Snapshot,
     shards: ShardSet,
     at: Version,
 }
 
-/// A part of the rows of a scan.
+/// One page of a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanPage {
-    /// In the order of the scan. It may be empty although more follow.
+    /// In scan order. May be empty even if more rows follow.
     pub rows: Vec<(Bytes, Cell)>,
     /// Bytes that were read for it, those of other shards included.
     pub bytes_read: usize,
@@ -41,21 +41,21 @@ impl Snapshot {
     /// A reader of `shards` as of version `at`.
     ///
     /// # Errors
-    /// The reason why this store cannot answer.
+    /// Why this store cannot serve the read.
     pub fn read_shards(&self, shards: ShardSet, at: Version) -> std::result::Result<ShardReader<'_>, ShardRefusal> {
         self.check_held(shards)?;
-        // A planted bug: a replica answers before it has applied the version.
+        // A planted bug: a replica serves a read before it has applied the version.
         if at > self.version() && !mutant("shard-01") {
             return Err(ShardRefusal::Behind);
         }
-        // A planted bug: a replica answers with its newest rows.
+        // A planted bug: a replica returns its newest rows.
         let at = if mutant("shard-02") { self.version() } else { at };
         Ok(ShardReader { snapshot: self, shards, at })
     }
 
     pub(super) fn check_held(&self, shards: ShardSet) -> std::result::Result<(), ShardRefusal> {
         let mut missing = shards - self.holdings.held;
-        // Planted bugs: a store answers for shards that it deletes, or still copies.
+        // Planted bugs: a store serves shards that it is deleting or still copying.
         if mutant("shard-03") {
             missing = missing - self.holdings.released;
         }
@@ -73,7 +73,7 @@ impl ShardReader<'_> {
     /// As [`Snapshot::get_many`].
     ///
     /// # Panics
-    /// If a key is not of the reader's shards.
+    /// If a key is outside the reader's shards.
     pub fn get_many(&self, space: Space, keys: &[Key]) -> Result<Vec<Option<Cell>>> {
         assert!(keys.iter().all(|key| self.has(space, key)), "a reader is opened with the shards of its keys");
         let cells = self.snapshot.get_many(space, keys, self.at)?;
@@ -81,7 +81,7 @@ impl ShardReader<'_> {
         Ok(keys.iter().zip(cells).map(|(key, cell)| pairs.get(key, cell)).collect())
     }
 
-    /// The first rows of a scan that are of the reader's shards; only those count towards its limit. Reads about
+    /// The first rows of a scan that belong to the reader's shards; only those count towards its limit. Reads about
     /// `bytes_max` bytes of rows, those of other shards included, and at least one row.
     ///
     /// # Errors
@@ -135,7 +135,7 @@ impl ShardReader<'_> {
     /// As [`Snapshot::versions`].
     ///
     /// # Panics
-    /// If the document is not of the reader's shards.
+    /// If the document is outside the reader's shards.
     pub fn versions(&self, key: &[u8], limit: usize) -> Result<Vec<CommitChanges>> {
         assert!(self.has(Space::Document, key), "a reader is opened with the shards of its keys");
         self.snapshot.versions(key, self.at, limit)

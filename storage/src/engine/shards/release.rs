@@ -1,4 +1,4 @@
-//! Deletes the rows of released shards, in batches that are small enough not to hold up the applier.
+//! Deletes the rows of released shards, in batches that are small enough not to stall the applier.
 
 use super::holdings::Cursor;
 use super::row::restrict_row;
@@ -10,7 +10,7 @@ impl Store {
     /// and at least one row. Returns true once no released shard is left.
     ///
     /// # Errors
-    /// [`crate::Error::Corrupt`]; fatal ones.
+    /// [`crate::Error::Corrupt`]; otherwise only fatal errors.
     pub fn delete_released(&self, bytes_max: usize) -> Result<bool> {
         self.rewrite(|snapshot, _, rewrite| {
             let (released, cursor) = (snapshot.holdings().released, &snapshot.holdings().deleted);

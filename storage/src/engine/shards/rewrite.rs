@@ -1,4 +1,4 @@
-//! A change to the store that no log entry makes. It is one atomic batch, and leaves the position where it is.
+//! A change to the store that does not come from a log entry. It is one atomic batch, and does not move the position.
 
 use super::{Holdings, SkippedWrites};
 use crate::engine::counts::CountDeltas;
@@ -19,7 +19,7 @@ pub(in crate::engine) struct Rewrite {
 }
 
 impl Rewrite {
-    /// A rewrite of the newest snapshot that changes nothing yet.
+    /// An empty rewrite on top of the newest snapshot.
     pub fn new(before: &Snapshot) -> Rewrite {
         Rewrite {
             batch: before.engine.tables.batch(),
@@ -51,7 +51,7 @@ impl Rewrite {
         if (holdings.copying, &holdings.copied) != (before.holdings.copying, &before.holdings.copied) {
             skipped.reset(header.position.index);
         }
-        // The past of pairs is not copied.
+        // The history of pairs is not copied.
         if !(holdings.held - before.holdings.held).is_empty() {
             engine.pair_history.restart(header.position.version);
         }

@@ -7,7 +7,7 @@ use crate::engine::fjall::{Bytes, Table};
 use crate::runtime::mutant;
 use crate::{Result, Space, Version};
 
-/// Whom a row belongs to.
+/// The owner of a row.
 pub(super) enum Owner {
     /// Every node.
     Everyone,

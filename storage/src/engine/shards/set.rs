@@ -21,7 +21,7 @@ impl Shard {
         (usize::from(number) < Shard::COUNT).then_some(Shard(number))
     }
 
-    /// The shard of a home: its highest six bits, so that more shards would each be a part of one of today's.
+    /// The shard of a home: its highest six bits, so that a larger shard count would only split existing shards.
     pub(super) fn of_home(home: u16) -> Shard {
         Shard((home >> 10) as u8)
     }
@@ -92,7 +92,7 @@ impl Sub for ShardSet {
     }
 }
 
-/// As in a sentence: "shard 3", "shards 0-15, 20".
+/// Formats as "shard 3" or "shards 0-15, 20".
 impl fmt::Display for ShardSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbers: Vec<u8> = self.iter().map(Shard::number).collect();

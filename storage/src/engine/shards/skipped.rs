@@ -1,7 +1,7 @@
 //! The writes that a store has skipped because its copy of their shard had not reached their keys yet.
 //!
-//! A chunk is as old as its source was when it was read; these writes bring it up to the position of the store.
-//! Invariant: it has every such write into the table being copied, from the entries after `since`.
+//! A chunk reflects its source's position when it was read; these writes advance it to this store's position.
+//! Invariant: every skipped write into the table being copied is kept, for all entries after `since`.
 
 use super::holdings::Holdings;
 use super::set::Shard;
@@ -27,17 +27,17 @@ pub(super) struct SkippedWrite {
 }
 
 impl SkippedWrites {
-    /// None so far, in a store that has applied the log up to `index`.
+    /// An empty list, for a store that has applied the log up to `index`.
     pub fn new(index: u64) -> SkippedWrites {
         SkippedWrites { since: index, writes: Vec::new(), bytes: 0, bytes_max: BYTES_MAX }
     }
 
-    /// Forgets all writes. The store has applied the log up to `index`.
+    /// Discards all writes. The store has applied the log up to `index`.
     pub fn reset(&mut self, index: u64) {
         *self = SkippedWrites { bytes_max: self.bytes_max, ..SkippedWrites::new(index) };
     }
 
-    /// Keeps what a store with these holdings skips of `entries`, and a chunk may need.
+    /// Records the writes of `entries` that a store with these holdings skips and that a chunk may need.
     pub fn record(&mut self, holdings: &Holdings, entries: &[&Apply<'_>]) {
         if holdings.copying.is_empty() {
             return;

@@ -1,4 +1,4 @@
-//! Stores that go back and forth between releases: gaps in the change rows, and the format number.
+//! Stores that are upgraded and downgraded: gaps in the change rows, and the format number.
 
 use super::history::{DATABASE, World, record_key, refused_below};
 use super::*;

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// A version and the value that it wrote, or that there is none.
+/// A version and the value that it wrote, or `None` for a deletion.
 type Written = (u64, Option<Vec<u8>>);
 /// The writes of one entry: key and the number of a document, or a removal.
 type Writes = Vec<(Space, Vec<u8>, Option<u8>)>;
@@ -60,7 +60,7 @@ fn document(number: u8) -> Vec<u8> {
     document.finish(1, None).unwrap()
 }
 
-/// A dozen keys, so that each has a history; prefixes of one another, with zeros and what escapes look like.
+/// A dozen keys, so that each has a history. They are prefixes of one another, and contain zeros and escape-like bytes.
 fn key() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(prop::sample::select(vec![0u8, 1, 0xFF]), 1..3).prop_map(|mut key| {
         key.insert(0, 9);
@@ -111,7 +111,7 @@ pub(super) fn open(dir: &Path) -> Store {
     Store::open(&dir.join("store"), options()).unwrap()
 }
 
-/// Runs steps on the store and the model, and compares what both answer.
+/// Runs steps on the store and the model, and compares their results.
 fn check(steps: &[Step]) {
     let dir = scratch();
     let mut store = open(dir.path());
@@ -189,12 +189,12 @@ fn apply(store: &Store, model: &mut Model, entries: &[Writes]) {
     let entries: Vec<_> =
         applies.iter().map(|(position, mutations)| Apply { position: *position, mutations }).collect();
     store.apply(&entries).unwrap();
-    // What is applied already is skipped.
+    // Entries that are already applied are skipped.
     store.apply(&entries).unwrap();
     assert_eq!(store.position(), entries[entries.len() - 1].position);
 }
 
-/// What a snapshot should answer as of `at`, or nothing when it must refuse.
+/// Whether a snapshot must serve a read at `at`, rather than refuse it.
 fn readable(snapshot: &Snapshot, at: u64) -> bool {
     at >= snapshot.watermark().0 && at <= snapshot.version().0
 }
@@ -245,7 +245,7 @@ fn check_scan_many(store: &Store, model: &Model, space: Space, scans: &[Scan], a
     }
 }
 
-/// Applies entries that a seed decides, with a watermark now and then.
+/// Applies seeded random entries, with an occasional watermark.
 pub(super) fn applied(store: &Store, seed: u64, entries: u64) {
     let runtime = crate::runtime::Runtime::seeded(seed);
     let mut model = Model { version: store.position().version.0, index: store.position().index, ..Model::default() };
@@ -305,7 +305,7 @@ fn collection_counts_are_maintained_incrementally() {
             }
         }
         if round % 20 == 5 {
-            // Of an older snapshot, so that what came later counts too.
+            // Use an older snapshot, so that later writes are accounted for too.
             let snapshot = &held[held.len() / 2];
             collections.iter().for_each(|of| snapshot.cache_count(database, *of, counted(snapshot, *of)));
         }
@@ -542,7 +542,7 @@ fn history_below_the_watermark_is_dropped_by_a_compaction_once_it_is_durable() {
     store.persist().unwrap();
     (0..100).for_each(|_| put(None));
     assert!(rows() < 400 - 140, "{} rows are left", rows());
-    // What ended after the watermark is there, for old snapshots too.
+    // History that ended after the watermark is still readable, also by old snapshots.
     for snapshot in [&held, &store.snapshot()] {
         for at in 150..=held.version().0 {
             let cells = snapshot.get_many(Space::Document, std::slice::from_ref(&key), Version(at)).unwrap();
@@ -701,7 +701,8 @@ fn a_table_that_claims_more_sections_than_it_has_room_for_is_refused_before_memo
                 panic!("{} is believed", table.display())
             };
             assert!(detail.contains("sections"), "{detail}");
-            // Fjall deletes what no list of tables names: a power failure may have left anything in one that was begun.
+            // fjall deletes tables that no manifest lists: after a power failure, an unfinished table may hold
+            // anything.
             std::fs::rename(&table, table.with_file_name("999")).unwrap();
             std::fs::write(&table, &whole).unwrap();
             assert_eq!(Store::open(&path, options()).unwrap().position().index, 60);

@@ -1,4 +1,4 @@
-//! Input to predicate: every name resolved, every operand given its stored type, every mistake located.
+//! Compiles an input to a predicate: resolves names, coerces operands to their stored types, and locates errors.
 
 mod operators;
 
@@ -34,15 +34,15 @@ pub(super) enum FilterOrigin {
     RuleTemplate,
 }
 
-/// Compiles one predicate, and remembers where in the input it is.
+/// Compiles one predicate, and tracks the current input path.
 pub(super) struct Compiler<'a> {
     catalog: &'a Catalog,
     empty: EmptyConditions,
     source: FilterOrigin,
     path: Vec<PathItem>,
-    /// Places of the input whose values came in variables.
+    /// The input paths whose values came from variables.
     supplied: &'a [Vec<PathItem>],
-    /// Within an odd number of negations, where what matches nothing lets everything through.
+    /// Within an odd number of negations, where an empty match becomes a match of everything.
     negated: bool,
     relations: Vec<Relation>,
     depth: usize,
@@ -284,7 +284,7 @@ impl<'a> Compiler<'a> {
         self.catalog.collection(target).expect("a catalog resolves its own relations")
     }
 
-    /// Compiles what is inside a negation, if it is one.
+    /// Compiles `inner`, tracking whether it is negated.
     fn negating<T>(&mut self, negates: bool, inner: impl FnOnce(&mut Self) -> T) -> T {
         let outer = self.negated;
         self.negated = outer != negates;
@@ -322,7 +322,7 @@ impl<'a> Compiler<'a> {
         if fields.is_empty() && self.empty == EmptyConditions::Refused {
             return Err(self.failure(match self.source {
                 FilterOrigin::Client => "The filter is empty: give a condition, or leave the filter out.",
-                // Leaving it out would open more.
+                // Dropping the condition would grant more access.
                 FilterOrigin::Rule | FilterOrigin::RuleTemplate => {
                     "The filter is empty: give a condition. For `none: {}`, write count: { eq: 0 }."
                 }
@@ -370,7 +370,7 @@ impl<'a> Compiler<'a> {
 }
 
 impl Test {
-    /// The operators of a scalar's filter in a query, which stands at `path`; `None` where it has none.
+    /// Compiles the operators of a query's scalar filter at `path`; `None` if it has none.
     ///
     /// # Errors
     /// As [`Filter::of_query`].

@@ -11,16 +11,16 @@ use regex::RegexBuilder;
 use std::ops::RangeInclusive;
 use vivarium_storage::{CollectionId, FieldId, Value};
 
-/// Bytes that a compiled regex may take: linear in its text unless repetitions are nested.
+/// Maximum bytes of a compiled regex: linear in its text unless repetitions are nested.
 const REGEX_BYTES_MAX: usize = 1 << 20;
 
-/// Characters of a regex.
+/// Maximum characters in a regex.
 const REGEX_LENGTH_MAX: usize = 1000;
 
-/// Regexes of one filter: together they take no more than some megabytes.
+/// Maximum regexes per filter, which bounds their total size to a few megabytes.
 const REGEXES_MAX: usize = 16;
 
-/// Operands of one list.
+/// Maximum operands per list.
 const OPERANDS_MAX: usize = 10_000;
 
 impl Compiler<'_> {
@@ -65,7 +65,8 @@ impl Compiler<'_> {
         Ok(all(parts))
     }
 
-    /// SQL calls the key of a table `id`. Taken for a record's id, its value would match nothing, and under `ne` everything.
+    /// In SQL, `id` is the table's key. Treated as a record id, its value would match nothing, and under `ne`
+    /// everything.
     fn refuse_table_key(&self, collection: CollectionId, value: &Input) -> Compiled<()> {
         let collection = self.target(collection);
         let is_id = matches!(value, Input::String(text) if GlobalId::parse(text).is_some());
@@ -301,7 +302,7 @@ fn length_bounds(regex: &str) -> Option<RangeInclusive<usize>> {
     Some(bound(least)?..=if most.is_empty() { usize::MAX } else { bound(most)? }).filter(|bounds| !bounds.is_empty())
 }
 
-/// What type an operand has.
+/// The type of an operand.
 pub(super) enum Operand<'a> {
     Field(&'a Field),
     Scalar(Scalar),

@@ -1,4 +1,4 @@
-//! What a schema change opens and closes. Neither counts as breaking: closing access must never need `--force`.
+//! The access that a schema change grants and revokes. Neither is breaking: revoking access must never need `--force`.
 
 use super::{Differ, Safety};
 use crate::access::{Grant, PUBLIC};
@@ -12,7 +12,7 @@ impl Differ<'_> {
     }
 }
 
-/// Each change of access: its schema coordinate, and a sentence.
+/// Each change of access: its schema coordinate, and a description.
 pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
     let mut changes = Vec::new();
     if previous.account != next.account {

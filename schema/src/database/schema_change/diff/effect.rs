@@ -15,7 +15,7 @@ use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, key};
 
-/// The most records scanned for a count: tens of milliseconds.
+/// Maximum records scanned for a count: tens of milliseconds.
 const COUNTED_MAX: usize = 10_000;
 /// Records read before yielding to other tasks.
 const SCAN_ROWS: usize = 500;
@@ -24,7 +24,7 @@ const SCAN_ROWS: usize = 500;
 pub(in crate::database) struct Difference {
     /// A schema coordinate: "Customer.email".
     pub(super) coordinate: String,
-    /// What it costs.
+    /// Its safety class.
     pub(super) safety: Safety,
     /// The effect on the API and on future writes; empty if `effect` covers it.
     pub(super) what: String,
@@ -39,7 +39,7 @@ pub(in crate::database) struct Difference {
 /// The effect on existing data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// It stays as it is.
+    /// No effect.
     None,
     /// The collection is dropped with its records.
     DeletesRecords(CollectionId),
@@ -75,7 +75,7 @@ pub(in crate::database) fn describe<'f>(
         let mut changes = Vec::with_capacity(differences.len());
         for Difference { coordinate, safety, what, effect, successor, opposite } in differences {
             let mut sentences = vec![what.clone(), counter.sentence(previous, *effect).await?];
-            // Where one of two relations is empty, the other one stays as it is.
+            // If one of the two relations is empty, the other is unchanged.
             let adds_links = matches!(effect, Effect::Joins(entries) if counter.all_have_pairs(*entries).await?);
             let safety = if adds_links { Safety::Breaking } else { *safety };
             if let Some(successor) = successor {
@@ -156,7 +156,7 @@ impl DataCounter<'_> {
         })
     }
 
-    /// What becomes of values that do not fit.
+    /// Describes what happens to unconvertible values.
     fn unconvertible(&self, owner: Owner, field: FieldId) -> String {
         match self.lost.map(|lost| lost.get(&(owner, field)).copied().unwrap_or_default()) {
             None => "refused if one does not fit".to_owned(),

@@ -77,7 +77,7 @@ impl Differ<'_> {
         }
     }
 
-    /// A field that was computed, and keeps the values that it has now.
+    /// A field that is no longer computed, and keeps its current values.
     fn uncomputed(&mut self, coordinate: &str, before: Owner<'_>, old: &Field, field: &Field) {
         let (from, to) = (sdl_type(self.previous, old), sdl_type(self.next, field));
         let mut what = "No longer computes the field: records keep the values that they have now.".to_owned();
@@ -119,7 +119,7 @@ impl Differ<'_> {
         self.add_with(coordinate, Safety::Breaking, what, effect);
     }
 
-    /// A relation of another shape, which leads to the same collection.
+    /// A relation to the same collection whose cardinality or storage changed.
     fn reshaped(&mut self, coordinate: &str, owner: CollectionId, old: &Field, field: &Field) {
         let (from, to) = (sdl_type(self.previous, old), sdl_type(self.next, field));
         let (safety, typed) = if from == to {
@@ -185,7 +185,7 @@ impl Differ<'_> {
         }
     }
 
-    /// Whether the type reads differently only because the type it names has another name.
+    /// Whether the field's type differs only because the named type was renamed.
     fn only_renamed(&self, old: &Field, field: &Field) -> bool {
         let shape = |field: &Field| (field.required, field.list.map(|list| list.element_required), field.is_to_many());
         let same_type = match (old.kind, field.kind) {

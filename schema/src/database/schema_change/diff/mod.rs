@@ -41,7 +41,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
         differ.add("schema", Safety::Safe, what);
     }
     if next.collections.is_empty() {
-        // A first schema often looks like this: plain GraphQL, which stores nothing here.
+        // A first schema often looks like this: plain GraphQL, with no collection to store.
         let name = next.embedded.first().map_or("Todo", |embedded| &embedded.name);
         let what =
             format!("No type is a collection, so no record can be stored. Write: type {name} @collection {{ ... }}");
@@ -77,7 +77,7 @@ impl<'a> Owner<'a> {
 }
 
 impl Differ<'_> {
-    /// A difference that leaves the data as it is.
+    /// Records a difference that does not affect the data.
     fn add(&mut self, coordinate: impl Into<String>, safety: Safety, what: impl Into<String>) {
         self.add_with(coordinate, safety, what, Effect::None);
     }
@@ -196,7 +196,7 @@ impl Differ<'_> {
         }
     }
 
-    /// Interfaces and unions, which are known by their names.
+    /// Interfaces and unions, which are matched by name.
     fn abstract_types(&mut self) {
         let (previous, next) = (self.previous, self.next);
         let named = |catalog: &'_ Catalog, name: &str| catalog.abstract_types.iter().position(|each| each.name == name);

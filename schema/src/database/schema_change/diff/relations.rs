@@ -165,7 +165,7 @@ enum Outcome {
     Replaced,
 }
 
-/// Where a relation is kept.
+/// Where a relation is stored.
 #[derive(Clone, Copy, PartialEq)]
 enum RelationStorage {
     References(CollectionId, FieldId),

@@ -43,7 +43,7 @@ impl Differ<'_> {
     }
 }
 
-/// A duration as the SDL has it, in quotes.
+/// A duration in SDL syntax, quoted.
 fn duration(micros: u64) -> String {
     let mut text = Vec::new();
     scalar::write_json(Scalar::Duration, ValueRef::Duration(i64::try_from(micros).unwrap_or(i64::MAX)), &mut text);

@@ -1,4 +1,4 @@
-//! Compares how SQL and REST name what both catalogs have.
+//! Compares the SQL and REST names of the types and fields in both catalogs.
 
 use super::{Differ, Safety};
 use crate::catalog::{Collection, Field};

@@ -16,7 +16,7 @@ use vivarium_schema::auth::{Digest, Jwt};
 use vivarium_storage::runtime::BoxFuture;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The least time between two reads of the keys, so that invented `kid`s cannot flood the issuer.
+/// The minimum interval between key reloads, so that made-up `kid`s cannot flood the issuer.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// How long keys stay in use while their source is unreadable.
 const KEY_AGE_MAX: Duration = Duration::from_secs(60 * 60);
@@ -40,7 +40,7 @@ struct Shared {
 #[derive(Clone)]
 struct LoadedKeys {
     set: Arc<KeySet>,
-    /// Counts changes of the set.
+    /// Incremented whenever the key set changes.
     generation: u64,
     loaded: Instant,
 }
@@ -62,7 +62,7 @@ impl Weighter<Digest, CachedToken> for TokenLength {
 }
 
 impl Verifier {
-    /// Reads a JWKS file at once. A URL is read later, so that an issuer's outage does not prevent a start.
+    /// Reads a JWKS file immediately. A URL is fetched later, so that an issuer's outage does not block startup.
     ///
     /// # Errors
     /// A message fragment, for invalid settings or an unusable file.

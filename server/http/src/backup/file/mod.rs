@@ -34,7 +34,7 @@ const CHECKSUM_BYTES: usize = 4;
 const KIND_CHUNK: u8 = 1;
 /// The final chunk, compressed.
 const KIND_LAST: u8 = 2;
-/// The longest chunk of a checkpoint; a compressed one is hardly longer when there is nothing to compress.
+/// The maximum size of a checkpoint chunk. Compression barely enlarges incompressible data.
 const CHUNK_BYTES_MAX: usize = 32 << 20;
 const PART_BYTES_MAX: usize = CHUNK_BYTES_MAX + (1 << 20);
 /// The fastest regular zstd level: disk and network should be the bottleneck.
@@ -110,14 +110,14 @@ pub enum DecodeError {
     Newer(String),
     /// The file is truncated.
     Truncated {
-        /// How many bytes there are.
+        /// The number of bytes present.
         bytes: u64,
     },
     /// The file is corrupt.
     Damaged {
         /// The offset of the corrupt part.
         at: u64,
-        /// What was found.
+        /// A description of the damage.
         detail: String,
     },
     /// An I/O error of the file or the connection.
@@ -155,11 +155,11 @@ impl fmt::Display for DecodeError {
     }
 }
 
-/// Reads a backup and checks all of it on the way.
+/// Reads a backup, verifying it as it goes.
 pub struct Decoder<R> {
     from: BufReader<R>,
     chain: u32,
-    /// Bytes before the part that is being read.
+    /// The offset of the current part.
     at: u64,
     /// The raw bytes of the last header or part.
     raw: Vec<u8>,
@@ -224,7 +224,7 @@ impl<R: Read> Decoder<R> {
         let chunk = self.decompressor.decompress(body, bytes);
         chunk.map_err(|error| self.damaged(&format!("a part cannot be decompressed: {error}")))
     }
-    /// Reads the lines at the beginning, the last of which is their checksum.
+    /// Reads the header lines, the last of which is their checksum.
     fn head(&mut self) -> Result<Header, DecodeError> {
         self.fill(FIRST_LINE.len())?;
         if self.raw != FIRST_LINE.as_bytes() {

@@ -1,4 +1,4 @@
-//! The data of a GraphQL answer as a REST response. Records are copied as the database wrote them, not parsed.
+//! Converts the data of a GraphQL response to a REST response. Records are copied verbatim, without parsing.
 
 use super::operation::{Action, missing_record};
 use super::parameters;
@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use vivarium_schema::Code;
 use vivarium_schema::database::VersionedRecord;
 
-/// Proxies refuse responses whose headers pass 4 KiB.
+/// Proxies refuse responses whose headers exceed 4 KiB.
 const LINK_BYTES_MAX: usize = 2_000;
 
 /// A response with its body in memory.
@@ -73,7 +73,7 @@ impl Answer {
         Answer { status, headers: HeaderMap::new(), body: body.into() }
     }
 
-    /// What an operation without errors answers.
+    /// The response to a successful operation.
     ///
     /// # Errors
     /// 404 and 412 of a read.
@@ -147,7 +147,8 @@ fn page(request: &RestRequest, page: &Page<'_>) -> Answer {
     if links.is_empty() { answer } else { answer.with(header::LINK, &links) }
 }
 
-/// The payload decides the status, not the action: a replay may be that of the other half of a `PUT`.
+/// The payload decides the status, not the action: a replayed `PUT` may have taken the other branch (insert or
+/// replace).
 fn written(request: &RestRequest, response: &vivarium_schema::Response) -> Answer {
     let roots: Roots<Payload<'_>> = roots(&response.body);
     let (status, root) =

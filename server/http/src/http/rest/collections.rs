@@ -1,6 +1,6 @@
 //! `/collections`: lists, adds and removes collections by editing the database's SDL.
 //!
-//! Invariant: an edit is applied only to the version of the schema that it was made of.
+//! Invariant: an edit is applied only to the schema version that it was based on.
 
 use super::answer::Answer;
 use super::request::parse_object;
@@ -21,7 +21,7 @@ use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::sdl::edit::{self, NewCollection};
 use vivarium_schema::{Abort, Catalog, Code, Database};
 
-/// Each lost attempt means that another change of the schema was applied.
+/// Each failed attempt means that a concurrent schema change was applied.
 const ATTEMPTS_MAX: usize = 32;
 
 #[derive(Deserialize)]
@@ -33,16 +33,16 @@ struct Body {
     directives: Option<String>,
 }
 
-/// The schema of one database, in the hands of an admin.
+/// Edits the schema of one database on behalf of an admin.
 struct Editor<'a> {
     database: &'a Database,
     caller: &'a Caller,
 }
 
-/// A new text of the schema.
+/// The edited SDL.
 struct Edit {
     sdl: String,
-    /// The type whose loss is meant.
+    /// The type that is intentionally removed.
     removed: Option<String>,
 }
 

@@ -17,7 +17,7 @@ pub struct Filter {
     pub origins: Vec<Origin>,
 }
 
-/// The place of a parameter's value in `where`.
+/// The path of a parameter's value in `where`.
 pub struct Origin {
     pub path: Vec<Value>,
     pub parameter: String,
@@ -26,13 +26,13 @@ pub struct Origin {
 /// The value of a filter.
 #[derive(Clone, Copy)]
 enum Given<'a> {
-    /// Of a parameter of its own.
+    /// From its own query parameter.
     Text(&'a str),
-    /// Of a member of `filter`.
+    /// From a member of `filter`.
     Json(&'a Value),
 }
 
-/// What an operator takes.
+/// The operand type of an operator.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Operand {
     /// A value of the field's type.
@@ -40,7 +40,7 @@ pub enum Operand {
     /// Such values, separated by commas.
     Values,
     Boolean,
-    /// An operator on whole numbers, and its operand.
+    /// An integer operator and its operand.
     Count,
 }
 
@@ -54,10 +54,10 @@ struct Resolver<'a> {
     path: Vec<&'a str>,
 }
 
-/// What a parameter puts at the end of its path.
+/// The value at the end of a parameter's path.
 enum Leaf {
     Operand(Value),
-    /// A condition of its own: a filter of JSON has one `path`, so several cannot share an object.
+    /// A separate condition: a JSON filter has one `path`, so several cannot share an object.
     Conjunct(Value),
 }
 
@@ -85,7 +85,7 @@ impl Filter {
     /// The conjunction of all filters, `filter` and `where`; `None` if there is none.
     ///
     /// # Errors
-    /// 400 for a parameter that names no field of the caller's, or no operator of that field.
+    /// 400 for a parameter that names a field the caller cannot use, or an operator that the field lacks.
     pub fn of(
         catalog: &Catalog,
         collection: &Collection,
@@ -156,7 +156,7 @@ impl Filter {
 }
 
 impl<'a> Resolver<'a> {
-    /// The rest of the name, in the filter of a record or of an embedded value.
+    /// Resolves the rest of the name within the filter of a record or an embedded value.
     fn object(&mut self, shape: Shape<'a>) -> Result<Leaf, HttpError> {
         let (owner, fields, is_record) = match shape {
             Shape::Record(collection) => (&collection.name, &collection.fields, true),
@@ -237,12 +237,12 @@ impl<'a> Resolver<'a> {
         }))
     }
 
-    /// The rest of the name leads into the value, up to an operator.
+    /// Resolves the rest of the name as a path into the JSON value, up to an operator.
     fn json(&mut self, field: &Field) -> Result<Leaf, HttpError> {
         let mut path: Vec<&str> = self.steps.by_ref().collect();
         let is_operator = |of: Vec<String>, step: &str| step != "path" && of.iter().any(|known| known == step);
         let operator = path.pop_if(|last| is_operator(operators(Scalar::Json), last));
-        // Taken for a member, such an operator would silently match nothing.
+        // If treated as a member name, such an operator would silently match nothing.
         if let Some(last) =
             path.last().filter(|last| operator.is_none() && is_operator(operators(Scalar::String), last))
         {
@@ -273,7 +273,7 @@ pub fn filtered_as(field: &Field) -> Scalar {
     if let FieldKind::Scalar(scalar) = field.kind { scalar.filtered_as() } else { Scalar::Id }
 }
 
-/// A parameter's text as the JSON of a scalar. What is not of that type stays a string, for the database to refuse.
+/// Converts a parameter's text to a scalar's JSON. Invalid text stays a string, which the database rejects.
 pub fn typed(scalar: Scalar, text: &str) -> Value {
     let fits: fn(&Value) -> bool = match scalar {
         Scalar::Int | Scalar::Float => Value::is_number,

@@ -37,7 +37,7 @@ impl Converter<'_> {
     /// Converts a new record, or each of a list.
     ///
     /// # Errors
-    /// 400 with a `pointer`, as all that convert.
+    /// 400 with a `pointer`, like all conversions.
     pub fn create(self, body: &mut Value) -> Result<(), HttpError> {
         match body {
             Value::Object(record) => self.record(record, Write::Create),
@@ -55,7 +55,7 @@ impl Converter<'_> {
         Ok(body.into_iter().partition(|(name, _)| !self.collection.field_named(name).is_some_and(Field::takes_merges)))
     }
 
-    /// Converts a whole record, as `GET` gave it.
+    /// Converts a whole record, as returned by `GET`.
     pub fn whole(self, mut body: Object, write: Write) -> Result<Object, HttpError> {
         body.shift_remove("_meta");
         self.drop_server_set(&self.collection.fields, &mut body, write);
@@ -155,7 +155,7 @@ impl Converter<'_> {
     }
 }
 
-/// Whether `PUT` resets the field when it is left out. What a caller may not have seen, it cannot have meant to clear.
+/// Whether `PUT` resets the field when it is omitted. A field that the caller may not have seen is never reset.
 pub fn is_reset(field: &Field) -> bool {
     let is_filled = field.auto_increment.is_some() || matches!(field.default, Some(Default::Now | Default::Caller(_)));
     field.is_updated() && field.is_stored() && field.is_queryable() && !field.restrictions.nullable && !is_filled
@@ -189,7 +189,7 @@ fn keys(names: Value) -> Value {
     }
 }
 
-/// An object, or those of a list.
+/// Iterates over an object, or the objects in a list.
 fn objects(value: &mut Value) -> impl Iterator<Item = &mut Object> {
     let values = match value {
         Value::Array(values) => values.as_mut_slice(),

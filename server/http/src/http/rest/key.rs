@@ -1,11 +1,12 @@
-//! The value of `@table(key:)` in a record's path. An id is taken there too, and wins where a text could be both.
+//! The value of `@table(key:)` in a record's path. An id is accepted too, and takes precedence if a segment could be
+//! both.
 
 use super::filter::typed;
 use serde_json::Value;
 use vivarium_schema::catalog::{Collection, Field, FieldKind};
 use vivarium_schema::{Catalog, Input, scalar};
 
-/// The field whose value names a record, if the key is one scalar or enum that the caller can look up.
+/// The field whose value identifies a record, if the key is one scalar or enum that the caller can look up.
 pub fn key_field(collection: &Collection) -> Option<&Field> {
     let key @ [only] = collection.table_key()? else { return None };
     let is_plain = |field: &&Field| matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_));
@@ -18,7 +19,7 @@ pub fn parse(catalog: &Catalog, field: &Field, text: &str) -> Option<Value> {
     stored(catalog, field, &value).map(|_| value)
 }
 
-/// Whether two values are the same key, as `7` and `"7"` are of a BigInt.
+/// Whether two values are the same key, such as `7` and `"7"` for a BigInt.
 pub fn is_same(catalog: &Catalog, field: &Field, one: &Value, other: &Value) -> bool {
     let both = stored(catalog, field, one).zip(stored(catalog, field, other));
     both.is_some_and(|(one, other)| one.compare(&other).is_eq())

@@ -32,7 +32,7 @@ use poem::http::{Method, StatusCode, header};
 use poem::{Request, Response};
 use serde_json::Value;
 
-/// What an admin asks of a set of named things.
+/// An admin's command on a set of named resources.
 enum Command {
     List,
     Create(Bytes),
@@ -84,7 +84,7 @@ impl Command {
     }
 }
 
-/// 201 for a thing that is served under its `name` below `base`.
+/// 201 for a resource that is served at its `name` below `base`.
 fn created(base: &str, thing: &Value) -> Answer {
     let location = format!("{base}/{}", thing["name"].as_str().unwrap_or_default());
     Answer::new(StatusCode::CREATED, thing.to_string()).with(header::LOCATION, &location)

@@ -1,6 +1,6 @@
 //! Translates a REST request to a GraphQL operation of the caller's API.
 //!
-//! Invariant: whatever the client wrote travels in variables. The document holds only names of the catalog.
+//! Invariant: all client input is passed in variables. The document contains only names from the catalog.
 
 use super::filter::{self, Filter, Origin, typed};
 use super::input::{self, Converter, Write};
@@ -16,7 +16,7 @@ use vivarium_schema::catalog::{Collection, Field, Scalar};
 use vivarium_schema::database::VersionedRecord;
 use vivarium_schema::{Catalog, Code, GlobalId, did_you_mean};
 
-/// Selected in front of a single record, for its `ETag`, and taken out of the answer again.
+/// Selected first in a single record, for its `ETag`, and stripped from the response.
 const VERSION_SELECTION: &str = VersionedRecord::SELECTION;
 
 pub const LIST_PARAMETERS: [&str; 12] = [
@@ -34,7 +34,7 @@ pub const LIST_PARAMETERS: [&str; 12] = [
     "maxStaleness",
 ];
 
-/// What one operation does for a request.
+/// The action that one operation performs for a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     List,
@@ -42,9 +42,9 @@ pub enum Action {
     Get,
     Create,
     Update,
-    /// `PUT` of a record that is there.
+    /// `PUT` of an existing record.
     Replace,
-    /// `PUT` of a record that is not.
+    /// `PUT` of a new record.
     Insert,
     Delete,
     UpdateMany,
@@ -55,11 +55,11 @@ pub enum Action {
 pub struct Operation {
     pub query: String,
     pub variables: String,
-    /// The parameters that `where` was made of.
+    /// The parameters that `where` was built from.
     pub origins: Vec<Origin>,
 }
 
-/// A request with the collection that it is about.
+/// A request with its target collection.
 pub struct Target<'a> {
     catalog: &'a Catalog,
     pub collection: &'a Collection,
@@ -67,7 +67,7 @@ pub struct Target<'a> {
     pub offers: Offers,
 }
 
-/// An operation while it is put together. A variable has the name of its argument.
+/// A builder for an operation. Each variable is named after its argument.
 #[derive(Default)]
 struct Builder {
     declarations: Vec<String>,
@@ -81,7 +81,7 @@ impl<'a> Target<'a> {
     /// Finds the collection.
     ///
     /// # Errors
-    /// 404, alike for one that does not exist and one that is closed to the caller.
+    /// 404, whether the collection does not exist or the caller has no access to it.
     pub fn of(catalog: &'a Catalog, request: &'a RestRequest) -> Result<Target<'a>, HttpError> {
         let offered = || catalog.collections.iter().filter(|collection| Offers::of(collection).any());
         let Some(collection) = offered().find(|collection| collection.plural == request.plural) else {
@@ -97,7 +97,7 @@ impl<'a> Target<'a> {
         Ok(Target { catalog, collection, request, offers: Offers::of(collection) })
     }
 
-    /// What the method does at this path.
+    /// The action for this method and path.
     ///
     /// # Errors
     /// 405 if the collection does not offer it to the caller.
@@ -137,7 +137,7 @@ impl<'a> Target<'a> {
     /// The operation for an action.
     ///
     /// # Errors
-    /// 400; 404 for what is no id of the collection.
+    /// 400; 404 for an id that is invalid for the collection.
     pub fn translate(&self, action: Action) -> Result<Operation, HttpError> {
         self.request.parameters.allow_only(match action {
             Action::List | Action::ListRelated => &LIST_PARAMETERS,
@@ -313,7 +313,7 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
-    /// The field that the path gives a value of, unless it gives an id.
+    /// The key field in the path, unless the path has an id.
     pub fn path_field(&self) -> Option<&'a Field> {
         key_field(self.collection).filter(|_| self.request.id.as_deref().is_some_and(|text| !self.is_own_id(text)))
     }
@@ -322,7 +322,7 @@ impl<'a> Target<'a> {
         GlobalId::parse(text).is_some_and(|id| id.collection == self.collection.id)
     }
 
-    /// What the path names the record by: `id` or the key's field, and its value.
+    /// The field that identifies the record in the path (`id` or the key), and its value.
     fn key(&self) -> Result<(&'a str, Value), HttpError> {
         let (name, text) = (&self.collection.name, self.request.id.as_deref().unwrap_or_default());
         match self.path_field() {
@@ -344,7 +344,7 @@ impl<'a> Target<'a> {
         match (&self.request.id, body.shift_remove("id")) {
             (_, None) => Ok(body),
             (Some(id), Some(given)) if given == **id => Ok(body),
-            // `PUT` takes what `GET` gave, and ignores what the server sets.
+            // `PUT` accepts the output of `GET`, and ignores fields that the server sets.
             _ if self.request.method == Method::PUT && self.path_field().is_some() => Ok(body),
             _ => Err(input::invalid("id", "An id cannot be changed: omit it, or send the id in the path.".into())),
         }
@@ -411,7 +411,7 @@ impl Builder {
     }
 }
 
-/// 404 for a record. `type` tells it from that of a collection or a database.
+/// 404 for a record. `type` distinguishes it from the 404 of a collection or a database.
 pub fn missing_record(type_name: &str, message: String) -> HttpError {
     let mut refusal = HttpError::of(Code::NotFound, message);
     refusal.extra.insert("type", type_name.into());

@@ -6,13 +6,13 @@ use poem::http::StatusCode;
 use std::fmt::Write;
 use vivarium_schema::{Code, did_you_mean};
 
-/// Twice what common proxies pass on.
+/// Twice the limit of common proxies.
 const BYTES_MAX: usize = 16 << 10;
 pub const PARAMETERS_MAX: usize = 100;
 /// The steps of a dotted path. It bounds the recursion over paths.
 const STEPS_MAX: usize = 10;
 
-/// The names that are never those of a filter.
+/// Parameter names that are never filters.
 pub const RESERVED: [&str; 13] = [
     "where",
     "filter",
@@ -105,7 +105,7 @@ pub fn encode<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> Strin
     query
 }
 
-/// The steps of a dotted path that stands in a parameter.
+/// Splits a parameter's dotted path into steps.
 ///
 /// # Errors
 /// 400 for an empty step, or too many.

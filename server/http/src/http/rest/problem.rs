@@ -1,4 +1,4 @@
-//! Errors as `application/problem+json` (RFC 9457), made of GraphQL errors and placed in the REST request.
+//! Converts GraphQL errors to `application/problem+json` (RFC 9457), with locations in the REST request.
 
 use super::filter::Origin;
 use super::input::pointer_step;
@@ -12,7 +12,7 @@ use vivarium_schema::Code;
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 
-/// The errors of one answer; there is at least one.
+/// The errors of one response; there is at least one.
 pub struct Problem {
     pub status: StatusCode,
     errors: Vec<Error>,
@@ -52,12 +52,12 @@ impl Problem {
         Some(problem)
     }
 
-    /// Whether the first error is about this place in the arguments.
+    /// Whether the first error is at this argument path.
     pub fn is_at(&self, path: &[&str]) -> bool {
         self.errors[0].input_path() == path
     }
 
-    /// Replaces the places in GraphQL arguments by those in the request.
+    /// Rewrites GraphQL argument paths to locations in the request.
     pub fn locate(&mut self, body: &[u8], origins: &[Origin]) {
         let body = serde_json::from_slice(body).unwrap_or(Value::Null);
         self.errors.iter_mut().for_each(|error| error.locate(&body, origins));
@@ -144,7 +144,7 @@ fn dotted(path: &[Value]) -> String {
     path.iter().enumerate().map(step).collect()
 }
 
-/// Follows a path of the input through the body, and passes over the steps that the conversion added.
+/// Follows an input path through the body, skipping the steps that the conversion added.
 fn pointer(body: &Value, path: &[Value]) -> String {
     let (mut pointer, mut value) = (String::new(), body);
     for (position, step) in path.iter().enumerate() {

@@ -1,6 +1,7 @@
-//! `/rest`: runs the operations of a request, on the same way as those of `/graphql`.
+//! `/rest`: runs the operations of a request through the same pipeline as `/graphql`.
 //!
-//! Invariant: a request is translated with this node's catalog, which needs no leader, but refused only with the newest.
+//! Invariant: a request is translated with the local catalog, which needs no leader, but is refused only after a check
+//! against the latest one.
 
 use super::answer::Answer;
 use super::filter::Origin;
@@ -25,22 +26,22 @@ struct Exchange<'a> {
     request: RestRequest,
 }
 
-/// What the database made of an operation.
+/// The result of an operation.
 struct Outcome {
     action: Action,
     type_name: String,
-    /// The field that the path names the record by.
+    /// The field that identifies the record in the path.
     key: String,
     answer: vivarium_schema::Response,
     problem: Option<Problem>,
     origins: Vec<Origin>,
 }
 
-/// Why there is no outcome.
+/// Why the operation did not run.
 enum Stop {
-    /// The request does not fit the catalog.
+    /// The request is invalid for the catalog.
     Untranslatable(HttpError),
-    /// Admission control turned it away.
+    /// Admission control rejected it.
     Busy(HttpError),
 }
 
@@ -59,7 +60,7 @@ pub async fn handle(
 impl Exchange<'_> {
     async fn outcome(&self) -> Result<Outcome, HttpError> {
         let catalog = |consistency| self.database.catalog_for(&self.caller.session, consistency);
-        // A replacement that missed a new field would succeed, and leave that field as it is.
+        // With a stale catalog, a replacement would succeed but leave a new field unchanged.
         let local = if self.request.method == Method::PUT { None } else { catalog(Consistency::Stale).await.ok() };
         let mut first = None;
         if let Some(local) = local {
@@ -95,7 +96,7 @@ impl Exchange<'_> {
         if !(outcome.action == Action::Replace && outcome.is_missing() && may_insert()) {
             return Ok(outcome);
         }
-        // An upsert would demand the fields of a new record of every replacement, even those that nobody can read.
+        // An upsert would require every field of a new record on each replacement, even fields that nobody can read.
         let inserted = self.execute(&target, Action::Insert).await?;
         if !inserted.is_key_taken() {
             return Ok(inserted);

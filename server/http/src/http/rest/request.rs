@@ -1,4 +1,4 @@
-//! A request to `/rest`, decoded as far as that needs no catalog.
+//! A request to `/rest`, decoded as far as possible without a catalog.
 
 use super::parameters::Parameters;
 use crate::http::body;
@@ -17,7 +17,7 @@ use vivarium_storage::Version;
 
 static PREFER: HeaderName = HeaderName::from_static("prefer");
 
-/// What a client asks of a collection or of one record.
+/// A request for a collection or one record.
 pub struct RestRequest {
     /// `GET` stands for `HEAD` too.
     pub method: Method,
@@ -32,7 +32,7 @@ pub struct RestRequest {
     pub body: Bytes,
     /// The entity tags of `If-Match`, or `*`.
     pub if_match: Vec<String>,
-    /// Those of `If-None-Match`.
+    /// The entity tags of `If-None-Match`.
     pub if_none_match: Vec<String>,
     /// `Prefer: return=minimal`.
     pub prefers_minimal: bool,
@@ -41,7 +41,7 @@ pub struct RestRequest {
     pub encoding: Encoding,
 }
 
-/// What a write requires of its record.
+/// The precondition of a write.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Precondition {
     None,
@@ -59,7 +59,7 @@ impl RestRequest {
         let (base, below) = context.route.split(request.uri().path());
         let mut segments = below.split('/');
         let (plural, id, relation) = (segments.next().unwrap_or_default(), segments.next(), segments.next());
-        // `/rest/orders/` with an id that went missing must not become a request for all orders.
+        // `/rest/orders/` with an accidentally empty id must not become a request for all orders.
         if below.split('/').any(str::is_empty) || segments.next().is_some() {
             let message = "There is no such path below /rest. /openapi.json lists them.";
             return Err(HttpError::of(Code::NotFound, message));

@@ -1,6 +1,6 @@
 //! The parameter `fields` as a GraphQL selection.
 //!
-//! Invariant: only names of the catalog reach the text, and in its order, so equal requests share one cached plan.
+//! Invariant: the text contains only names from the catalog, in catalog order, so equal requests share one cached plan.
 
 use super::parameters::{invalid, steps};
 use super::shape::{Shape, is_usual};
@@ -10,9 +10,9 @@ use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::{Catalog, did_you_mean};
 
 const PATHS_MAX: usize = 200;
-/// Four relations to many in a row fit the depth that an operation may have.
+/// Four nested to-many relations fit within an operation's depth limit.
 const RELATIONS_MAX: usize = 4;
-/// Far more than the tokens that an operation may have. Embedded types that hold each other multiply the text.
+/// Far beyond an operation's token limit. Mutually recursive embedded types multiply the text.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 
 pub const PAGE_INFO: &str = "pageInfo { hasNextPage hasPreviousPage startCursor endCursor }";
@@ -53,7 +53,7 @@ pub fn of(catalog: &Catalog, collection: &Collection, fields: Option<&str>) -> R
 }
 
 impl Paths<'_> {
-    /// Refuses the names that `owner` does not have, and paths that go on below a value.
+    /// Refuses names that `owner` lacks, and paths that continue past a plain value.
     fn check<'n>(&self, owner: &str, known: impl Iterator<Item = &'n str> + Clone) -> Result<(), HttpError> {
         match self.below.keys().find(|name| **name != "*" && !known.clone().any(|known| known == **name)) {
             Some(name) => Err(invalid(

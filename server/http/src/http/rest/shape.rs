@@ -1,11 +1,11 @@
-//! What the caller's API has of a catalog, in the terms that translation and the OpenAPI document share.
+//! The caller's view of a catalog, shared by request translation and the OpenAPI document.
 //!
-//! The catalog of a role still holds closed fields. Whoever walks it must filter them as `schema::api` does.
+//! A role's catalog still contains inaccessible fields. Code that walks it must filter them as `schema::api` does.
 
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, Embedded, Field, FieldKind};
 
-/// What one value of a field is.
+/// The shape of one value of a field.
 #[derive(Clone, Copy)]
 pub enum Shape<'a> {
     /// A scalar or an enum.
@@ -47,7 +47,7 @@ impl Offers {
         }
     }
 
-    /// Whether writes answer with records.
+    /// Whether writes return records.
     pub fn reads(self) -> bool {
         self.get || self.list
     }
@@ -70,7 +70,7 @@ pub fn listed_relations<'a>(
         .filter_map(|field| Some((field, catalog.collection(field.relation()?.0)?)))
 }
 
-/// Whether a record has the field when `fields` does not choose.
+/// Whether the field is returned by default, without `fields`.
 pub fn is_usual(field: &Field) -> bool {
     !field.hidden && (field.relation().is_none() || matches!(field.kind, FieldKind::ToOne { .. }))
 }

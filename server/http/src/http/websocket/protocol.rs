@@ -20,12 +20,12 @@ const ID_BYTES_MAX: usize = 256;
 /// What fits in a close frame (RFC 6455, 5.5).
 const REASON_BYTES_MAX: usize = 123;
 
-/// The client's name for an operation.
+/// The client's id for an operation.
 pub type Id = Arc<str>;
 
 /// A message from the client.
 pub enum ClientMessage {
-    /// With the credentials in its payload, as the headers that they stand for.
+    /// Carries the payload's credentials, converted to headers.
     Init(HeaderMap),
     /// The operation is an error if it is well-formed but unsupported.
     Subscribe {
@@ -115,7 +115,7 @@ impl Close {
         Close::new(CloseCode::InternalServerError, "Internal server error. See the server's log.")
     }
 
-    /// The close for an end that concerns the whole socket, with the first error message of `response`.
+    /// The close for an error that ends the whole socket, with the first error message of `response`.
     pub fn ended(reason: EndReason, response: &[u8]) -> Close {
         let code = match reason {
             EndReason::Failed | EndReason::Unauthenticated => CloseCode::Forbidden,

@@ -1,7 +1,7 @@
 //! Multiplexes the operations of an authenticated socket.
 //!
-//! Invariants: a subscription is asked for a message only after its last one was written. Running operations make
-//! progress while the client does not read, so they never pin an admission slot or a snapshot.
+//! Invariants: a subscription is polled only after its last message was written. Running operations make progress while
+//! the client does not read, so they never pin an admission slot or a snapshot.
 
 use super::protocol::{self, ClientMessage, Close, CloseCode, Id};
 use super::transport::Transport;

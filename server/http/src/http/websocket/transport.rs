@@ -56,7 +56,7 @@ impl Transport {
         Transport { socket, unsent: None, is_blocked: false, pings, is_ping_due: false, unanswered_pings: 0 }
     }
 
-    /// Whether the connection has taken the last message.
+    /// Whether the last message has been written to the connection.
     pub fn is_idle(&self) -> bool {
         self.unsent.is_none()
     }
@@ -115,7 +115,7 @@ impl Transport {
             let flushed = self.socket.poll_flush_unpin(context).map_err(|_| broken())?;
             let was_blocked = replace(&mut self.is_blocked, flushed.is_pending());
             ready!(flushed);
-            // The client reads, although a ping may be far back in its buffers.
+            // The client is reading, although a ping may still be queued in its buffers.
             if was_blocked {
                 self.unanswered_pings = 0;
             }

@@ -41,10 +41,10 @@ pub(super) struct ShardNode {
 }
 
 impl Layout {
-    /// Asks a server.
+    /// Fetches the layout from a server.
     ///
     /// # Errors
-    /// When it is unreachable, or of a release without shards.
+    /// When the server is unreachable or runs a release without shards.
     pub fn fetch(client: &Client) -> Result<Layout, CliError> {
         client.admin_field(SHARDS, &json!({}))
     }
@@ -81,7 +81,7 @@ impl Layout {
         terminal::table(["node", "zone", "shards", "target", "store", "rows/s", "state"], self.nodes.iter().map(row))
     }
 
-    /// The state of the whole, then a line for each thing that needs attention.
+    /// The overall state, then a line for each problem.
     pub(super) fn summary(&self) -> String {
         let (count, staying) = (Shard::COUNT, self.nodes.iter().filter(|node| !node.leaving).count());
         let replicas = match self.replicas {
@@ -157,7 +157,7 @@ impl Layout {
 }
 
 impl ShardNode {
-    /// What has arrived of the copy under way.
+    /// The bytes received so far of the current copy.
     pub fn copied(&self) -> Option<HumanBytes> {
         bytes(self.copied_bytes.as_deref()).filter(|_| !self.copying.is_empty())
     }

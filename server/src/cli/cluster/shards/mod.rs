@@ -18,7 +18,7 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 use vivarium_consensus::shards::Replicas;
 
-/// How long the table's rates are measured.
+/// The sampling interval of the table's rates.
 const RATE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Show where the shards are, or set their number of replicas.
@@ -81,7 +81,7 @@ impl Shards {
 
 #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
 fn print_table(client: &Client) -> Result<(), CliError> {
-    // Nodes report at the start of a request, which may then wait for a silent one.
+    // Nodes report at the start of a request, which may then wait for an unresponsive node.
     let (began, earlier) = (Instant::now(), Layout::fetch(client)?);
     std::thread::sleep(RATE_INTERVAL.saturating_sub(began.elapsed()));
     let (elapsed, layout) = (began.elapsed(), Layout::fetch(client)?);
@@ -96,7 +96,7 @@ fn change(client: &Client, field: &str) -> Result<(), CliError> {
     reason.map_or(Ok(()), |reason| Err(CliError::new(Exit::Refused, reason)))
 }
 
-/// Shows progress until the shards have settled. Outlasts a restart of the server.
+/// Shows progress until the shards have settled. Tolerates a server restart.
 #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
 fn wait(client: &Client) -> Result<Layout, CliError> {
     let (mut shown, mut pace) = (ProgressDisplay::new(), MoveProgress::default());

@@ -1,7 +1,7 @@
 //! The progress of moves as one line, with the time left once the pace is known.
 //!
-//! Nobody knows the size of a copy in advance. Shards are about equally large, though, so the time between completed
-//! copies tells how long the others take.
+//! The size of a copy is not known in advance. Shards are about equally large, though, so the interval between
+//! completed copies predicts the remaining time.
 
 use super::Layout;
 use indicatif::HumanDuration;
@@ -17,7 +17,7 @@ pub struct MoveProgress {
 }
 
 impl MoveProgress {
-    /// Takes an observation, and describes it.
+    /// Records an observation and returns the progress line.
     pub fn describe(&mut self, layout: &Layout, now: Instant) -> String {
         let left = layout.copies_left();
         let time_left = self.observe(left, now);

@@ -1,4 +1,4 @@
-//! The edges of a copy: refusals, malformed chunks, bounds, and the bytes on record.
+//! Edge cases of a copy: refusals, malformed chunks, bounds, and golden encodings.
 
 use super::*;
 use crate::Error;

@@ -23,7 +23,7 @@ const RECORDS: u64 = 10;
 const ORDINARY: IndexId = IndexId(1);
 const UNIQUE: IndexId = IndexId(2);
 const LINKS: IndexId = IndexId(3);
-/// How far the watermark follows behind the newest version.
+/// How far the watermark lags behind the newest version.
 const HISTORY: u64 = 12;
 
 fn id(number: u64) -> DocumentId {
@@ -82,7 +82,7 @@ impl Log {
     fn append_random(&mut self, runtime: &Runtime) {
         let write = |_| {
             let (space, key) = self.keys[runtime.random() as usize % self.keys.len()].clone();
-            // Index entries often get the value that they have.
+            // Index entries are often rewritten with the same value.
             let value = if space == Space::Index { id(runtime.random() % 2).0.into() } else { document(self.last()) };
             ((space, key), (!runtime.random().is_multiple_of(4)).then_some(value))
         };

@@ -17,7 +17,7 @@ struct Cluster {
 struct Node {
     replica: Replica,
     wanted: ShardSet,
-    /// Answers on their way, which arrive in any order and any number of times.
+    /// Responses in flight, which arrive in any order and any number of times.
     chunks: Vec<ShardChunk>,
 }
 

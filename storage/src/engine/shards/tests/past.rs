@@ -5,7 +5,7 @@ use crate::engine::REQUIRED_LEVEL_KEY;
 use crate::{Cell, Error, Snapshot};
 use std::sync::Arc;
 
-/// A log whose stores keep the past of pairs.
+/// A log whose stores keep the history of pairs.
 fn sharded_log() -> Log {
     let mut log = Log::new();
     log.entries[0].push(Mutation { space: Space::Meta, key: REQUIRED_LEVEL_KEY.into(), value: Some([1, 4].into()) });

@@ -1,6 +1,6 @@
 //! `/openapi.json`: the OpenAPI 3.1 document of `/rest`, a pure function of the caller's catalog.
 //!
-//! Invariant: a type is written only when something that the caller is offered refers to it.
+//! Invariant: a type is included only if an operation available to the caller refers to it.
 
 mod parameters;
 mod paths;

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use vivarium_schema::api::{list_operators, operators};
 use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
 
-/// The parameters that no catalog changes, by name.
+/// The parameters that do not depend on the catalog, by name.
 pub fn shared() -> Map<String, Value> {
     let (text, count) = (|| scalar(Scalar::String), || json!({ "type": "integer", "minimum": 0 }));
     let one_of = |values: &[&str]| json!({ "type": "string", "enum": values });
@@ -95,7 +95,7 @@ fn with_operators(field: &str, operators: &[String], operand: &Value) -> Vec<Val
             Operand::Value => query(&name, operand.clone()),
             Operand::Boolean => query(&name, scalar(Scalar::Boolean)),
             Operand::Count => query(&name, scalar(Scalar::Int)),
-            // A text, not an array: common generators ignore `explode: false` and would repeat the parameter.
+            // A string, not an array: common generators ignore `explode: false` and would repeat the parameter.
             Operand::Values => described(query(&name, scalar(Scalar::String)), Some("Values, separated by commas.")),
         }
     };

@@ -22,7 +22,7 @@ pub fn of<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> impl Ite
     let path = format!("/rest/{}", collection.plural);
     let mut items = vec![(path.clone(), writer.of_collection()), (format!("{path}/{{id}}"), writer.of_record())];
     for (field, target) in listed_relations(writer.schemas.catalog, collection) {
-        // The `-` keeps it apart from the list of a collection called OrderItem.
+        // The `-` distinguishes it from the list operation of a collection called OrderItem.
         let id = format!("list{}-of-{}", capitalize(&field.name), collection.name);
         let parameters = writer.record_parameters(&[]);
         let item = Map::from_iter([("get".to_owned(), writer.list(&id, target, parameters))]);
@@ -88,7 +88,7 @@ impl<'a> Writer<'_, 'a> {
         with_body(create, one_or_many(self.schemas.refer(Component::Create(self.collection, None))))
     }
 
-    /// The parameter in a record's path, and then those named.
+    /// The record's path parameter, followed by the named ones.
     fn record_parameters(&self, names: &[&str]) -> Vec<Value> {
         let Some(field) = key_field(self.collection) else { return [named(&["id"]), named(names)].concat() };
         let description = format!("The record's `{}`, or its id.", field.name);

@@ -34,7 +34,7 @@ pub struct Schemas<'a> {
     unwritten: Vec<(String, Component<'a>)>,
 }
 
-/// An object schema while it is put together.
+/// A builder for an object schema.
 #[derive(Default)]
 struct Object {
     properties: Map<String, Value>,
@@ -264,7 +264,7 @@ impl Object {
         self.properties.insert(field.name.clone(), described(schema, field.description.as_deref()));
     }
 
-    /// For answers, which get more members when the schema grows.
+    /// An open schema, for responses, which gain members when the schema grows.
     fn open(self) -> Value {
         let mut schema = json!({ "type": "object", "properties": self.properties });
         if !self.required.is_empty() {
@@ -338,7 +338,7 @@ fn nullable(mut schema: Value) -> Value {
     schema
 }
 
-/// The schemas that no catalog changes.
+/// The schemas that do not depend on the catalog.
 fn shared() -> BTreeMap<String, Value> {
     let (text, flag) = (scalar(Scalar::String), scalar(Scalar::Boolean));
     let (cursor, time) = (nullable(text.clone()), scalar(Scalar::DateTime));
