@@ -272,7 +272,7 @@ async fn open_database(settings: &Settings, schema: Option<&SchemaFile>, state: 
     let database = opened.map_err(|error| StartError::of(error, |error| database_failure(&settings.data, error)))?;
     startup_keys::secure(settings, state.databases()).await?;
     // In a cluster the other nodes answer while the schema changes, and so does this one.
-    if settings.cluster.is_some() && database.served() > 0 {
+    if settings.cluster.is_some() && database.schema_version() > 0 {
         state.open(database.clone());
     }
     if let Some(schema) = schema {
@@ -297,7 +297,7 @@ async fn apply(
     if let Ok(applied) = tokio::time::timeout(SCHEMA_WAIT_MAX, &mut applying).await {
         return applied;
     }
-    if database.served() > 0 && state.database().is_none() {
+    if database.schema_version() > 0 && state.database().is_none() {
         tracing::info!("the schema is being changed: requests use the old one until the change is complete");
         state.open(database.clone());
     }

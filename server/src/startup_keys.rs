@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 use vivarium_http::admin_key;
 use vivarium_http::config::Settings;
-use vivarium_schema::Abort;
+use vivarium_schema::TransactionError;
 use vivarium_schema::auth::{Installed, Secret, Token, TokenKind};
 use vivarium_schema::database::Databases;
 
@@ -76,12 +76,12 @@ fn file_error(action: &str, path: &Path, error: &std::io::Error) -> StartError {
     StartError::Fatal(CliError::file(action, path, error))
 }
 
-fn start_error(abort: Abort) -> StartError {
+fn start_error(abort: TransactionError) -> StartError {
     match abort {
-        Abort::Consensus(error) => StartError::of(error.into(), |error| {
+        TransactionError::Consensus(error) => StartError::of(error.into(), |error| {
             CliError::new(Exit::Folder, format!("The keys cannot be read or written: {error}."))
         }),
-        Abort::Failed(failure) => StartError::Fatal(CliError::new(
+        TransactionError::Failed(failure) => StartError::Fatal(CliError::new(
             Exit::Refused,
             format!("The admin key was not installed. {}", failure.message),
         )),

@@ -183,11 +183,6 @@ impl Database {
         self.inner.compiled_schema.load().catalog.version
     }
 
-    #[doc(hidden)]
-    pub fn served(&self) -> u32 {
-        self.schema_version()
-    }
-
     /// The node that serves it.
     pub fn node(&self) -> &Node {
         &self.inner.node

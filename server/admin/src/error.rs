@@ -1,12 +1,12 @@
 //! Errors of the lower layers as GraphQL errors with a code.
 
 use async_graphql::{Error, ErrorExtensions};
-use vivarium_schema::{Abort, Code, database};
+use vivarium_schema::{Code, TransactionError, database};
 
-pub fn refused(abort: Abort) -> Error {
+pub fn refused(abort: TransactionError) -> Error {
     match abort {
-        Abort::Failed(failure) => coded(failure.message, failure.code),
-        Abort::Consensus(error) => unexpected_of_node(&error),
+        TransactionError::Failed(failure) => coded(failure.message, failure.code),
+        TransactionError::Consensus(error) => unexpected_of_node(&error),
     }
 }
 

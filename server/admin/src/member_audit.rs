@@ -7,7 +7,7 @@ use std::time::Duration;
 use vivarium_consensus::{Role, Status};
 use vivarium_http::AppState;
 use vivarium_schema::auth::Scope;
-use vivarium_schema::{Abort, Database, Session};
+use vivarium_schema::{Database, Session, TransactionError};
 use vivarium_storage::runtime::BoxFuture;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -43,7 +43,7 @@ pub fn audit_members(state: AppState) -> BoxFuture<'static, ()> {
     })
 }
 
-async fn record(database: &Database, members: &str) -> Result<(), Abort> {
+async fn record(database: &Database, members: &str) -> Result<(), TransactionError> {
     let session = Session::admin();
     let rows = database.audit_log(&session, Scope::Cluster, None, SEARCH_ROWS_MAX).await?;
     if rows.iter().find(|row| row.action == ACTION).is_some_and(|row| row.detail == members) {

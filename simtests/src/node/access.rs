@@ -8,7 +8,7 @@ use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Expiry, NewKey, Scope, Secret, SignedUp, Token};
 use vivarium_schema::database::{ApplyOptions, Error};
-use vivarium_schema::{Abort, Code, Database, Request, Session};
+use vivarium_schema::{Code, Database, Request, Session, TransactionError};
 use vivarium_storage::runtime::now;
 use vivarium_storage::{DatabaseId, Version};
 
@@ -28,8 +28,8 @@ impl TaskError {
     }
 }
 
-impl From<Abort> for TaskError {
-    fn from(abort: Abort) -> TaskError {
+impl From<TransactionError> for TaskError {
+    fn from(abort: TransactionError) -> TaskError {
         let failure = abort.into_failure();
         TaskError(json!(failure.code).as_str().unwrap_or_default().to_owned(), failure.message)
     }
@@ -93,11 +93,12 @@ async fn revoke(database: &Database, grant: &Grant) -> Result<Version, TaskError
     }
     // The snapshot's own version would hide a write that commits right after the revocation.
     let cell = DatabaseId(database.id().0 + if grant.kind == GrantKind::Rule { 0 } else { REVOCATION_MARKER });
-    let transaction = database.node().begin(Consistency::Strong, now() + TASK_TIME_MAX).await.map_err(Abort::from)?;
+    let transaction =
+        database.node().begin(Consistency::Strong, now() + TASK_TIME_MAX).await.map_err(TransactionError::from)?;
     Ok(transaction.peek_catalog_version(cell))
 }
 
-async fn create_key(database: &Database, scope: Scope, name: &str, role: &str) -> Result<Secret, Abort> {
+async fn create_key(database: &Database, scope: Scope, name: &str, role: &str) -> Result<Secret, TransactionError> {
     let new = NewKey { name: name.into(), roles: [role.into()].into(), expiry: Expiry::Default };
     Ok(database.create_key(&Session::admin(), scope, new).await?.token)
 }
@@ -131,9 +132,9 @@ fn session(grant: &Grant) -> Session {
 }
 
 /// Ignores the error that means that an earlier call has already done the work.
-fn ignore<T>(result: Result<T, Abort>, code: Code) -> Result<(), Abort> {
+fn ignore<T>(result: Result<T, TransactionError>, code: Code) -> Result<(), TransactionError> {
     match result {
-        Err(Abort::Failed(failure)) if failure.code == code => Ok(()),
+        Err(TransactionError::Failed(failure)) if failure.code == code => Ok(()),
         result => result.map(drop),
     }
 }

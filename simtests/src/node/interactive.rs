@@ -12,7 +12,7 @@ use vivarium_consensus::Error;
 use vivarium_schema::database::interactive::{Attempts, Interactive, Mode, Query};
 use vivarium_schema::filter::{Criterion, Operator};
 use vivarium_schema::view::Record;
-use vivarium_schema::{Abort, Code, Database, Failure, Input, Session};
+use vivarium_schema::{ApiError, Code, Database, Input, Session, TransactionError};
 use vivarium_storage::runtime::{Instant, now, sometimes};
 use vivarium_storage::{CollectionId, FieldId, Value, ValueRef, Version};
 
@@ -39,7 +39,7 @@ pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) 
                 }
                 return Reply { data, errors: Vec::new(), version: Some(version.0) };
             }
-            Err(Abort::Consensus(Error::Conflict)) if now() < deadline => {
+            Err(TransactionError::Consensus(Error::Conflict)) if now() < deadline => {
                 sometimes("a block conflicts, and runs again");
                 attempts.back_off(database).await;
             }
@@ -55,7 +55,7 @@ async fn attempt(
     (parts, key): (&[Part], Option<&str>),
     attempts: &mut Attempts,
     deadline: Instant,
-) -> Result<(Json, Version), Abort> {
+) -> Result<(Json, Version), TransactionError> {
     let mode = if parts.iter().any(Part::writes) { Mode::ReadWrite } else { Mode::ReadOnly };
     let mut block = Block { database, open: database.begin(&Session::admin(), mode, deadline).await?, deadline };
     if let Some(key) = key
@@ -76,8 +76,8 @@ async fn attempt(
 }
 
 impl Block<'_> {
-    async fn perform(&mut self, parts: &[Part], mode: Mode) -> Result<Json, Abort> {
-        let missing = || Abort::from(Failure::new(Code::NotFound, "There is no such gate."));
+    async fn perform(&mut self, parts: &[Part], mode: Mode) -> Result<Json, TransactionError> {
+        let missing = || TransactionError::from(ApiError::new(Code::NotFound, "There is no such gate."));
         let (mut data, mut payload) = (json!({}), reads_first(parts).then(|| "gate".to_owned()));
         if payload.is_some() && self.find(("Gate", "name"), Value::String("gate".into())).await?.is_empty() {
             return Err(missing());
@@ -101,7 +101,7 @@ impl Block<'_> {
     }
 
     /// Leaves no write behind. The savepoint may stay, so that later writes are made beneath it.
-    async fn append_and_undo(&mut self, list: u64) -> Result<(), Abort> {
+    async fn append_and_undo(&mut self, list: u64) -> Result<(), TransactionError> {
         let outer = self.open.savepoint()?;
         self.append(list, UNDONE, 0).await?;
         if self.draw(2) == 0 {
@@ -117,12 +117,12 @@ impl Block<'_> {
         Ok(())
     }
 
-    async fn append(&mut self, list: u64, value: u64, place: usize) -> Result<(), Abort> {
+    async fn append(&mut self, list: u64, value: u64, place: usize) -> Result<(), TransactionError> {
         let fields = [("list", list), ("value", value), ("place", place as u64)];
         self.create("Entry", fields.map(|(name, number)| (name, Input::Int(number.cast_signed())))).await
     }
 
-    async fn read(&mut self, list: u64) -> Result<Json, Abort> {
+    async fn read(&mut self, list: u64) -> Result<Json, TransactionError> {
         let entries = self.find(("Entry", "list"), Value::Int(list.cast_signed())).await?;
         let node = |entry: &Record| {
             let mut node = json!({ "_meta": { "version": entry.version().0.to_string() } });
@@ -136,14 +136,18 @@ impl Block<'_> {
         Ok(json!({ "nodes": Vec::from_iter(entries.iter().map(node)), "pageInfo": { "hasNextPage": false } }))
     }
 
-    async fn create<const N: usize>(&mut self, collection: &str, fields: [(&str, Input); N]) -> Result<(), Abort> {
+    async fn create<const N: usize>(
+        &mut self,
+        collection: &str,
+        fields: [(&str, Input); N],
+    ) -> Result<(), TransactionError> {
         let collection = self.field(collection, fields[0].0).0;
         let data = Input::Object(fields.map(|(name, value)| (name.to_owned(), value)).into());
         self.open.create(collection, &[data]).await.map(drop)
     }
 
     /// The records of a collection that have this value in a field.
-    async fn find(&mut self, (collection, field): (&str, &str), value: Value) -> Result<Vec<Record>, Abort> {
+    async fn find(&mut self, (collection, field): (&str, &str), value: Value) -> Result<Vec<Record>, TransactionError> {
         let (collection, field) = self.field(collection, field);
         let criteria = vec![Criterion::Value(vec![field], Operator::Equal(value))];
         let mut scan = self.open.scan(&Query { collection, criteria, order: Vec::new(), limit: None })?;

@@ -216,7 +216,7 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
     let drive = start_options.drive;
     let number = start_options.number;
     timeline::machine(number, timeline::State::Up, "");
-    timeline::schema(number, database.served());
+    timeline::schema(number, database.schema_version());
     let _ = ready.send(Ok(NodeHandle { number, requests, stopped, drive, declared, token, rebuilt, workload }));
     while let Some(ask) = inbox.recv().await {
         madsim::task::spawn(respond(database.clone(), number, workload, ask));
@@ -228,7 +228,7 @@ async fn respond(database: Database, number: u64, workload: Workload, ask: NodeR
     match ask {
         NodeRequest::Execute(request, answer) => {
             let response = database.execute((*request).into(), &Session::admin()).await;
-            timeline::schema(number, database.served());
+            timeline::schema(number, database.schema_version());
             let _ = answer.send(response);
         }
         NodeRequest::Import(batch, answer) => {

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use std::time::Duration;
 use vivarium_schema::auth::Identity;
 use vivarium_schema::database::Databases;
-use vivarium_schema::{Database, Failure, Session};
+use vivarium_schema::{ApiError, Database, Session};
 
 /// A stream of plaintext in both directions.
 pub trait Stream: Read + Write {}
@@ -38,7 +38,7 @@ pub trait Guard: Send + Sync {
     ///
     /// # Errors
     /// `UNAVAILABLE` until they are open.
-    fn databases(&self) -> Result<Databases, Failure>;
+    fn databases(&self) -> Result<Databases, ApiError>;
 
     /// The session of this client if it needs no key.
     fn keyless(&self) -> Option<Session>;
@@ -47,7 +47,7 @@ pub trait Guard: Send + Sync {
     fn is_throttled(&self) -> bool;
 
     /// Logs and counts a failed sign-in. Returns `UNAUTHENTICATED`, or `RATE_LIMITED` after too many.
-    fn reject(&self, database: &str, reason: &str) -> Failure;
+    fn reject(&self, database: &str, reason: &str) -> ApiError;
 
     /// Records the caller of all following statements, and returns the session to run them in.
     fn sign_in(&self, database: (&str, &Database), session: Session, identity: &Identity) -> Session;
@@ -56,13 +56,13 @@ pub trait Guard: Send + Sync {
     ///
     /// # Errors
     /// `RATE_LIMITED`; `UNAVAILABLE` when a queue is full; `UNAUTHENTICATED` if the session has no key and needs one now.
-    fn admit(&self, wait_max: Duration) -> Result<Permit, Failure>;
+    fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError>;
 
     /// Waits for a long-query slot.
     ///
     /// # Errors
     /// `UNAVAILABLE` if the queue is full, or after waiting for `wait_max`.
-    fn admit_long(&self, wait_max: Duration) -> Result<Permit, Failure>;
+    fn admit_long(&self, wait_max: Duration) -> Result<Permit, ApiError>;
 
     /// Counts a statement that has ended.
     fn executed(&self, elapsed: Duration);

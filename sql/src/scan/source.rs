@@ -6,7 +6,7 @@ use crate::port::lock;
 use crate::session::{Context, functions};
 use crate::tables::{self, SCHEMA};
 use std::sync::{Arc, Mutex};
-use vivarium_schema::Abort;
+use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
     Error, Explained, Result, Row, Scan, Scanned, Session, Signature, Source, Table, TimeZone, Type, Value,
@@ -34,7 +34,7 @@ impl TableSource {
     }
 
     /// Calls the transaction, and waits for the answer as [`Context::wait`] does.
-    pub fn wait<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, Abort>) -> Result<T> {
+    pub fn wait<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, TransactionError>) -> Result<T> {
         self.with(|transaction| self.context.wait(call(transaction)))
     }
 

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 use std::time::Duration;
-use vivarium_schema::{Abort, Database};
+use vivarium_schema::{Database, TransactionError};
 use vivarium_sql_engine::{Error, Result, Session, TimeZone};
 use vivarium_storage::runtime::{self, Instant};
 
@@ -113,7 +113,7 @@ impl Context {
     }
 
     /// Waits for a call that may be abandoned, and checks the statement whenever the call yields.
-    pub fn wait<T>(&self, call: impl Future<Output = Result<T, Abort>>) -> Result<T> {
+    pub fn wait<T>(&self, call: impl Future<Output = Result<T, TransactionError>>) -> Result<T> {
         let mut call = pin!(call);
         loop {
             self.check()?;

@@ -2,7 +2,7 @@
 
 use vivarium_consensus::Error as NodeError;
 use vivarium_schema::database::Error as SchemaError;
-use vivarium_schema::{Abort, Code, Failure};
+use vivarium_schema::{ApiError, Code, TransactionError};
 use vivarium_sql_engine::Error;
 
 /// The client has to run the transaction again.
@@ -11,19 +11,19 @@ pub(crate) const CONFLICT: &str = "40001";
 pub(crate) const REVOKED: &str = "28000";
 pub(crate) const UNIQUE_VIOLATION: &str = "23505";
 
-pub(crate) fn of_abort(abort: Abort) -> Error {
+pub(crate) fn of_abort(abort: TransactionError) -> Error {
     match abort {
-        Abort::Consensus(NodeError::Conflict | NodeError::Reopened) => {
+        TransactionError::Consensus(NodeError::Conflict | NodeError::Reopened) => {
             Error::new(CONFLICT, "could not serialize access due to a concurrent change")
                 .with_hint("Nothing was written: run the transaction again.")
         }
-        Abort::Consensus(NodeError::UnknownOutcome) => {
+        TransactionError::Consensus(NodeError::UnknownOutcome) => {
             Error::new("08007", "it is not known whether the transaction was committed")
                 .with_hint("Check the data before you retry it.")
         }
-        Abort::Consensus(NodeError::DeadlineExceeded) => timed_out(),
-        Abort::Consensus(NodeError::VersionGone { .. }) => Error::new("72000", "snapshot too old"),
-        Abort::Consensus(NodeError::TooLarge { bytes, limit }) => {
+        TransactionError::Consensus(NodeError::DeadlineExceeded) => timed_out(),
+        TransactionError::Consensus(NodeError::VersionGone { .. }) => Error::new("72000", "snapshot too old"),
+        TransactionError::Consensus(NodeError::TooLarge { bytes, limit }) => {
             Error::new("54000", format!("the transaction writes {bytes} bytes, more than {limit}"))
                 .with_hint("Split it into several, or load large files with `vivarium import`.")
         }
@@ -31,7 +31,7 @@ pub(crate) fn of_abort(abort: Abort) -> Error {
     }
 }
 
-pub(crate) fn of_failure(failure: Failure) -> Error {
+pub(crate) fn of_failure(failure: ApiError) -> Error {
     let has = |member: &str| failure.extra.iter().any(|(name, _)| *name == member);
     let code = match failure.code {
         Code::UniqueViolation => UNIQUE_VIOLATION,

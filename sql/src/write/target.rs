@@ -5,7 +5,7 @@ use crate::scan::{TableScan, TableSource, document_id};
 use crate::session::sqlstate::{of_abort, of_failure};
 use crate::tables::{Filled, Start, Table};
 use vivarium_schema::database::interactive::Interactive;
-use vivarium_schema::{Abort, Code, Failure};
+use vivarium_schema::{ApiError, Code, TransactionError};
 use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, Value};
 use vivarium_storage::DocumentId;
 
@@ -127,16 +127,16 @@ impl Target<'_> {
     }
 
     /// Makes a call that writes.
-    pub fn write<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, Abort>) -> Result<T> {
+    pub fn write<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, TransactionError>) -> Result<T> {
         self.source.wait(async |transaction| Ok(call(transaction).await))?.map_err(|abort| match abort {
-            Abort::Failed(failure) => self.violation(*failure),
+            TransactionError::Failed(failure) => self.violation(*failure),
             abort => of_abort(abort),
         })
     }
 
     /// Phrases a violation as PostgreSQL does, because clients parse its messages. The database's message is the
     /// detail.
-    fn violation(&self, failure: Failure) -> Error {
+    fn violation(&self, failure: ApiError) -> Error {
         let constraint =
             failure.extra.iter().find(|(name, _)| *name == "constraint").and_then(|(_, name)| name.as_str());
         let table = &self.table.name;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use vivarium_schema::access::{MONITOR, Principal};
-use vivarium_schema::{Code, Database, Failure, Session};
+use vivarium_schema::{ApiError, Code, Database, Session};
 
 /// What a route or a field of the control plane requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,13 +53,13 @@ impl Caller {
     ///
     /// # Errors
     /// `FORBIDDEN` without it; `UNAVAILABLE` for an admin's privilege that the leader has not confirmed.
-    pub fn require(&self, privilege: Privilege) -> Result<(), Failure> {
+    pub fn require(&self, privilege: Privilege) -> Result<(), ApiError> {
         if !self.has(privilege) {
-            return Err(Failure::new(Code::Forbidden, format!("This needs {}.", privilege.credential())));
+            return Err(ApiError::new(Code::Forbidden, format!("This needs {}.", privilege.credential())));
         }
         if !self.confirmed && privilege.needs_leader() {
             let message = "No leader is reachable. Check `vivarium cluster status` and try again.";
-            return Err(Failure::new(Code::Unavailable, message));
+            return Err(ApiError::new(Code::Unavailable, message));
         }
         Ok(())
     }

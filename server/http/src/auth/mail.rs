@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use ureq::http::Uri;
-use vivarium_schema::Abort;
+use vivarium_schema::TransactionError;
 use vivarium_schema::auth::{Mail, MailKind};
 
 /// Pending deliveries per hook; more are dropped.
@@ -57,7 +57,7 @@ impl Mailer {
     pub fn send(
         &self,
         database: &str,
-        mail: impl Future<Output = Result<Option<Mail>, Abort>> + Send + 'static,
+        mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static,
     ) -> Result<(), &'static str> {
         let hook = self.hooks.get(database).cloned();
         let queue = hook.as_ref().map(|hook| &hook.pending).or(self.printing.as_ref());

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use vivarium_schema::auth::Secret;
-use vivarium_schema::{Code, Failure};
+use vivarium_schema::{ApiError, Code};
 
 /// The length of a new password.
 const CHARACTERS: RangeInclusive<usize> = 8..=1_024;
@@ -37,10 +37,10 @@ impl PasswordPool {
     ///
     /// # Errors
     /// `BAD_USER_INPUT` for its length; `UNAVAILABLE` when the queue is full.
-    pub async fn hash(&self, password: Secret) -> Result<Secret, Failure> {
+    pub async fn hash(&self, password: Secret) -> Result<Secret, ApiError> {
         if !CHARACTERS.contains(&password.expose().chars().count()) {
             let message = format!("A password must have {} to {} characters.", CHARACTERS.start(), CHARACTERS.end());
-            return Err(Failure::new(Code::BadUserInput, message));
+            return Err(ApiError::new(Code::BadUserInput, message));
         }
         self.run(move || hash(&password)).await
     }
@@ -49,7 +49,7 @@ impl PasswordPool {
     ///
     /// # Errors
     /// `UNAVAILABLE` when the queue is full.
-    pub async fn verify(&self, password: Secret, stored: Option<Secret>) -> Result<bool, Failure> {
+    pub async fn verify(&self, password: Secret, stored: Option<Secret>) -> Result<bool, ApiError> {
         self.run(move || match stored.as_ref().and_then(|stored| PasswordHash::new(stored.expose()).ok()) {
             Some(stored) => argon2id().verify_password(password.expose().as_bytes(), &stored).is_ok(),
             None => {
@@ -60,8 +60,8 @@ impl PasswordPool {
         .await
     }
 
-    async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Failure> {
-        let busy = || Failure::new(Code::Unavailable, "The server is checking too many passwords. Try again later.");
+    async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, ApiError> {
+        let busy = || ApiError::new(Code::Unavailable, "The server is checking too many passwords. Try again later.");
         let admitted = Arc::clone(&self.admitted).try_acquire_owned().map_err(|_| busy())?;
         let running = Arc::clone(&self.running).acquire_owned().await.expect("the semaphore is never closed");
         let task = tokio::task::spawn_blocking(move || {

@@ -19,7 +19,7 @@ use vivarium_schema::access::PUBLIC;
 use vivarium_schema::auth::{
     Mail, MailKind, Secret, SignedIn, SignedUp, StoredPassword, Token, normalize_login, wrong_password,
 };
-use vivarium_schema::{Abort, Code, Database, GlobalId};
+use vivarium_schema::{Code, Database, GlobalId, TransactionError};
 
 /// Room for a profile in `data`.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -91,7 +91,7 @@ impl Form for Verification {
 /// When the caller is not valid at the newest version.
 pub async fn session(context: &RequestContext<'_>, caller: &Caller) -> Result<Response, HttpError> {
     let database = context.service.database(caller)?;
-    let identity = database.identify(&caller.session, Consistency::Strong).await.map_err(Abort::from)?;
+    let identity = database.identify(&caller.session, Consistency::Strong).await.map_err(TransactionError::from)?;
     let mut roles = database.roles_of(&caller.session).await?;
     roles.insert(PUBLIC.to_owned());
     let body = json!({
@@ -238,7 +238,7 @@ impl Accounts<'_> {
         Token::parse(text.expose()).ok_or_else(|| self.context.reject_token("the mailed token is malformed"))
     }
 
-    fn token_refused(&self, abort: Abort) -> HttpError {
+    fn token_refused(&self, abort: TransactionError) -> HttpError {
         let refusal = HttpError::from(abort);
         self.context.audit("token.refused", &refusal.message);
         refusal
@@ -255,7 +255,7 @@ impl Accounts<'_> {
         if has_admin_key { Ok(()) } else { self.context.charge(limit) }
     }
 
-    fn send(&self, mail: impl Future<Output = Result<Option<Mail>, Abort>> + Send + 'static) -> Response {
+    fn send(&self, mail: impl Future<Output = Result<Option<Mail>, TransactionError>> + Send + 'static) -> Response {
         if let Err(reason) = self.context.service.providers().mailer.send(&self.caller.database_name, mail) {
             self.context.audit("mail.dropped", reason);
         }

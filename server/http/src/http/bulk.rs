@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch};
-use vivarium_schema::{Code, Database, Failure, Session};
+use vivarium_schema::{ApiError, Code, Database, Session};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 
@@ -61,7 +61,7 @@ pub async fn export(
         let mut part = Vec::new();
         let more = read.next(&mut part).await?;
         database.recheck_admin(&session).await?;
-        Ok::<_, Failure>(Some((part, more.then_some((read, database, session)))))
+        Ok::<_, ApiError>(Some((part, more.then_some((read, database, session)))))
     }));
     // Once the response has begun, an error can only abort the connection. Most errors, such as a missing shard, occur
     // on the first page.
@@ -97,7 +97,7 @@ async fn write<Batch, Written, Work>(
 where
     Batch: DeserializeOwned + Send + 'static,
     Written: Serialize + Send + 'static,
-    Work: Future<Output = Result<Written, Failure>> + Send + 'static,
+    Work: Future<Output = Result<Written, ApiError>> + Send + 'static,
 {
     let service = context.service;
     only_post(&request)?;
@@ -175,6 +175,6 @@ fn parse_time(body: &[u8]) -> Duration {
 }
 
 /// Maps a database failure, after which nothing was written, to an HTTP status.
-fn refusal(failure: Failure) -> HttpError {
+fn refusal(failure: ApiError) -> HttpError {
     HttpError::new(response::status_of(failure.code, ResponseMediaType::GraphqlResponse), failure.code, failure.message)
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_schema::{Abort, Code, Failure, Timing};
+use vivarium_schema::{ApiError, Code, Timing, TransactionError};
 
 /// `Retry-After` of an unavailable node: about one election.
 const UNAVAILABLE_RETRY: Duration = Duration::from_secs(1);
@@ -102,8 +102,8 @@ impl HttpError {
     }
 }
 
-impl From<Failure> for HttpError {
-    fn from(failure: Failure) -> HttpError {
+impl From<ApiError> for HttpError {
+    fn from(failure: ApiError) -> HttpError {
         if failure.code == Code::InternalServerError {
             tracing::error!(reason = failure.message, "request failed");
             return HttpError::of(failure.code, "Internal server error. See the server's log.");
@@ -113,8 +113,8 @@ impl From<Failure> for HttpError {
     }
 }
 
-impl From<Abort> for HttpError {
-    fn from(abort: Abort) -> HttpError {
+impl From<TransactionError> for HttpError {
+    fn from(abort: TransactionError) -> HttpError {
         abort.into_failure().into()
     }
 }

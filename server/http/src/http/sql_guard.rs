@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 use tokio_rustls::rustls::{ServerConnection, StreamOwned};
 use vivarium_schema::auth::{Identity, Origin};
 use vivarium_schema::database::{Databases, MAIN_NAME};
-use vivarium_schema::{Code, Database, Failure, Session};
+use vivarium_schema::{ApiError, Code, Database, Session};
 use vivarium_sql::port::{Client, Guard, Permit, Socket, Stream};
 
 /// The guard of one connection.
@@ -72,7 +72,7 @@ impl Guard for SqlGuard {
         Ok(Box::new(StreamOwned::new(ServerConnection::new(Arc::new(config)).map_err(io::Error::other)?, socket)))
     }
 
-    fn databases(&self) -> Result<Databases, Failure> {
+    fn databases(&self) -> Result<Databases, ApiError> {
         let state = self.service.state();
         state.database().map(|_| state.databases().clone()).ok_or_else(|| failure(self.service.not_ready()))
     }
@@ -86,7 +86,7 @@ impl Guard for SqlGuard {
         self.context(MAIN_NAME.into()).check_failures().is_err()
     }
 
-    fn reject(&self, database: &str, reason: &str) -> Failure {
+    fn reject(&self, database: &str, reason: &str) -> ApiError {
         failure(self.context(database.into()).reject_token(reason))
     }
 
@@ -104,10 +104,10 @@ impl Guard for SqlGuard {
         session.established()
     }
 
-    fn admit(&self, wait_max: Duration) -> Result<Permit, Failure> {
+    fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError> {
         let (caller, database) = self.signed_in.get().expect("statements follow the sign-in");
         if !caller.session.is_revocable() && self.keyless().is_none() {
-            return Err(Failure::new(Code::Unauthenticated, "The database has a key now: connect again with one."));
+            return Err(ApiError::new(Code::Unauthenticated, "The database has a key now: connect again with one."));
         }
         guard::charge(&self.context(Arc::clone(&caller.database_name)), caller, database).map_err(failure)?;
         let admission = self.service.admission();
@@ -123,7 +123,7 @@ impl Guard for SqlGuard {
         Ok(Box::new((slots.map_err(failure)?, quota)))
     }
 
-    fn admit_long(&self, wait_max: Duration) -> Result<Permit, Failure> {
+    fn admit_long(&self, wait_max: Duration) -> Result<Permit, ApiError> {
         Ok(Box::new(self.handle.block_on(self.service.admission().long_lane().hold(wait_max)).map_err(failure)?))
     }
 
@@ -142,6 +142,6 @@ impl Guard for SqlGuard {
     }
 }
 
-fn failure(refusal: HttpError) -> Failure {
-    Failure::new(refusal.code, refusal.message)
+fn failure(refusal: HttpError) -> ApiError {
+    ApiError::new(refusal.code, refusal.message)
 }

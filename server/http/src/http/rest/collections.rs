@@ -19,7 +19,7 @@ use vivarium_consensus::Consistency;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::sdl::edit::{self, NewCollection};
-use vivarium_schema::{Abort, Catalog, Code, Database};
+use vivarium_schema::{Catalog, Code, Database, TransactionError};
 
 /// Each failed attempt means that a concurrent schema change was applied.
 const ATTEMPTS_MAX: usize = 32;
@@ -157,7 +157,7 @@ fn describe(collection: &Collection, declared: &BTreeMap<String, Vec<(String, St
 
 fn refusal(error: Error, removed: Option<String>) -> HttpError {
     match error {
-        Error::Consensus(error) => Abort::Consensus(error).into(),
+        Error::Consensus(error) => TransactionError::Consensus(error).into(),
         Error::Schema(errors) => {
             let reasons = Vec::from_iter(errors.into_iter().map(|error| error.message)).join(" ");
             match removed {

@@ -84,7 +84,7 @@ impl Exchange<'_> {
             Err(Stop::Busy(_)) => false,
             Ok(Outcome { answer, .. }) => {
                 matches!(answer.refused, Some(Code::GraphqlValidationFailed | Code::BadUserInput))
-                    || (self.request.method == Method::GET && self.database.served() != catalog.version)
+                    || (self.request.method == Method::GET && self.database.schema_version() != catalog.version)
             }
         }
     }
