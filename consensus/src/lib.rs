@@ -47,9 +47,9 @@ pub use raft::{Follower, Role};
 pub use raft_loop::{QueueDepths, VOTERS_MAX};
 pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;
-pub use running_node::Status;
+pub use running_node::NodeStatus;
 pub use shard_rpc::ShardReport;
-pub use state_machine::{FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
+pub use state_machine::{CommitOutcome, FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub use transaction::{
     ClusterSnapshot, CommitOptions, Consistency, ReadLimit, RetryTicket, Savepoint, TombstoneId, Transaction,
     tombstone_marker, tombstones,

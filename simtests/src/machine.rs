@@ -24,7 +24,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
-use vivarium_consensus::Status;
+use vivarium_consensus::NodeStatus;
 
 /// Where nodes listen for each other.
 const PORT: u16 = 7000;
@@ -164,7 +164,7 @@ impl Machine {
     }
 
     /// The status of its node, while that runs.
-    pub fn status(&self) -> Option<Status> {
+    pub fn status(&self) -> Option<NodeStatus> {
         self.status.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

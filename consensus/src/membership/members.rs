@@ -133,7 +133,7 @@ fn is_removed(node: &RunningNode, id: u64) -> bool {
 /// Asks the planner to move a member's shards away and then to remove it. False if it has none or cannot be reached.
 async fn begin_drain(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<bool> {
     let has_shards = node.address_book.shard_map().is_some_and(|map| map.members.contains_key(&id));
-    if !has_shards || !node.shards.survey(0, None, |survey| survey.0.contains_key(&id)).await?.0.contains_key(&id) {
+    if !has_shards || !node.shards.poll_replicas(0, None, |poll| poll.0.contains_key(&id)).await?.0.contains_key(&id) {
         return Ok(false);
     }
     let mark_leaving = |map: &mut ShardMap| {

@@ -1,7 +1,7 @@
 //! Exports all shards from a node that lacks some, with the help of their replicas.
 
 use super::Node;
-use crate::shard_rpc::{Found, LocalShards, Read, ShardRequest, ShardResponse};
+use crate::shard_rpc::{LocalShards, ReadResult, ShardRead, ShardRequest, ShardResponse};
 use crate::{Error, Result};
 use futures_util::future::join_all;
 use std::sync::Arc;
@@ -31,9 +31,10 @@ impl Node {
     pub fn export_all_shards(&self, export: Export) -> BoxFuture<'_, Result<ClusterExport>> {
         Box::pin(async move {
             let (shards, export) = (self.running()?.shards.clone(), GatheringExport::new(export));
-            let (snapshot, pin) = (export.snapshot(), Read::Pin { id: self.runtime().random() });
+            let (snapshot, pin) = (export.snapshot(), ShardRead::Pin { id: self.runtime().random() });
             let (found, _) = shards.read((snapshot, snapshot.version()), (export.missing(), pin), None).await?;
-            let pin = |(node, found)| if let Found::Pin(pin) = found { Ok((node, pin)) } else { Err(Error::Reopened) };
+            let pin =
+                |(node, found)| if let ReadResult::Pin(pin) = found { Ok((node, pin)) } else { Err(Error::Reopened) };
             let pins = found.into_iter().map(pin).collect::<Result<_>>()?;
             Ok(ClusterExport { export, shards, pins })
         })

@@ -6,7 +6,7 @@ use crate::membership::Token;
 use crate::options::NodeOptions;
 use crate::progress::{Progress, Termination};
 use crate::raft::Role;
-use crate::running_node::{ClusterAccess, RunningNode, Status};
+use crate::running_node::{ClusterAccess, NodeStatus, RunningNode};
 use crate::transport::Secret;
 use crate::{Error, Result};
 use std::future::pending;
@@ -31,8 +31,8 @@ pub(crate) struct NodeLifecycle {
 enum State {
     Open(Arc<RunningNode>),
     /// With the last known status.
-    Reopening(Box<Status>),
-    Stopped(Box<Status>, String),
+    Reopening(Box<NodeStatus>),
+    Stopped(Box<NodeStatus>, String),
 }
 
 impl NodeLifecycle {
@@ -86,7 +86,7 @@ impl NodeLifecycle {
     }
 
     /// The node's status; while it reopens, the last known one.
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> NodeStatus {
         match &*self.state.borrow() {
             State::Open(running) => running.status(),
             State::Reopening(status) | State::Stopped(status, _) => (**status).clone(),
@@ -168,7 +168,7 @@ impl NodeLifecycle {
                     error => format!("it could not be reopened: {error}"),
                 };
                 tracing::error!(%reason, "stopping the node");
-                let stopped = Status { stopped: Some(reason.clone()), ..status.without_role() };
+                let stopped = NodeStatus { stopped: Some(reason.clone()), ..status.without_role() };
                 self.state.send_replace(State::Stopped(Box::new(stopped), reason));
                 false
             }
@@ -176,9 +176,9 @@ impl NodeLifecycle {
     }
 }
 
-impl Status {
-    fn without_role(self) -> Status {
-        Status { role: Role::Follower, leader: None, ..self }
+impl NodeStatus {
+    fn without_role(self) -> NodeStatus {
+        NodeStatus { role: Role::Follower, leader: None, ..self }
     }
 }
 

@@ -21,8 +21,8 @@ use crate::options::{ClusterOptions, NodeOptions};
 use crate::progress::with_deadline;
 use crate::raft_loop::{DriverMessage, QueueDepths};
 use crate::rpc::snapshot_client;
-use crate::running_node::{ClusterAccess, RunningNode, Status};
-use crate::state_machine::{FeatureLevel, IdempotencyKey, Outcome, idempotency};
+use crate::running_node::{ClusterAccess, NodeStatus, RunningNode};
+use crate::state_machine::{CommitOutcome, FeatureLevel, IdempotencyKey, idempotency};
 use crate::transaction::{Consistency, Transaction};
 use crate::transport::{Transport, TransportOptions};
 use crate::{Error, Result, recovery};
@@ -325,7 +325,11 @@ impl Node {
     ///
     /// # Errors
     /// As [`Node::begin`] with strong consistency.
-    pub fn outcome<'f>(&'f self, key: &'f IdempotencyKey, deadline: Instant) -> BoxFuture<'f, Result<Option<Outcome>>> {
+    pub fn outcome<'f>(
+        &'f self,
+        key: &'f IdempotencyKey,
+        deadline: Instant,
+    ) -> BoxFuture<'f, Result<Option<CommitOutcome>>> {
         Box::pin(async move {
             loop {
                 let running = self.wait_running(deadline).await?;
@@ -348,7 +352,7 @@ impl Node {
     ///
     /// # Errors
     /// `Reopened` while the node reopens, `Stopped`, `Storage`.
-    pub fn local_outcome(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {
+    pub fn local_outcome(&self, key: &IdempotencyKey) -> Result<Option<CommitOutcome>> {
         let record = idempotency::find(&self.running()?.store.snapshot(), key)?;
         Ok(record.map(|record| record.outcome))
     }
@@ -370,7 +374,7 @@ impl Node {
     }
 
     /// The node's status; while it reopens, the last known one.
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> NodeStatus {
         self.handle.lifecycle.status()
     }
 

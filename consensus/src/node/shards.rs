@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::lifecycle::NodeLifecycle;
-use crate::rebalance::{self, Mover, Pace, Planner, ShardStatus, advance_floor};
+use crate::rebalance::{self, Mover, NextRound, Planner, ShardStatus, advance_floor};
 use crate::running_node::RunningNode;
 use crate::shard_rpc::ShardReport;
 use crate::shards::{Replicas, ShardMap};
@@ -110,17 +110,17 @@ pub(super) async fn rebalance(lifecycle: Weak<NodeLifecycle>) {
     let (mut mover, mut planner) = (Mover::default(), Planner::default());
     let moves = async {
         while let Some(node) = next_round(&lifecycle).await {
-            pace(mover.round(&node).await, node).await;
+            wait_for_round(mover.round(&node).await, node).await;
         }
     };
     let plans = async {
         while let Some(node) = next_round(&lifecycle).await {
-            pace(planner.round(&node).await, node).await;
+            wait_for_round(planner.round(&node).await, node).await;
         }
     };
     let purges = async {
         while let Some(node) = next_round(&lifecycle).await {
-            pace(advance_floor(&node).await, node).await;
+            wait_for_round(advance_floor(&node).await, node).await;
         }
     };
     join3(moves, plans, purges).await;
@@ -139,10 +139,10 @@ async fn next_round(lifecycle: &Weak<NodeLifecycle>) -> Option<Arc<RunningNode>>
 }
 
 /// Releases the node, which may have to reopen, and waits for the next round.
-async fn pace(round: Result<Pace>, node: Arc<RunningNode>) {
+async fn wait_for_round(round: Result<NextRound>, node: Arc<RunningNode>) {
     drop(node);
     match round.inspect_err(|error| tracing::debug!(%error, "shard work is postponed")) {
-        Ok(Pace::Busy) => tokio::task::yield_now().await,
-        Ok(Pace::Idle) | Err(_) => sleep(ROUND_INTERVAL).await,
+        Ok(NextRound::Now) => tokio::task::yield_now().await,
+        Ok(NextRound::AfterPause) | Err(_) => sleep(ROUND_INTERVAL).await,
     }
 }

@@ -1,4 +1,4 @@
-//! One Raft group on this node: takes an [`Input`], yields a [`Ready`], and uses no clock, disk write or network.
+//! One Raft group on this node: takes a [`GroupInput`], yields a [`Ready`], and uses no clock, disk write or network.
 //!
 //! No entry is applied before it is durable locally, and no vote or acknowledgement is sent before it is durable. A
 //! panic inside raft-rs fails the group permanently, but not the process.
@@ -18,7 +18,7 @@ use raft::{Config, RawNode, Ready as RawReady, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::wal::{GroupId, Recovered};
+use vivarium_storage::wal::{GroupId, RecoveredGroup};
 use vivarium_storage::{Store, Wal};
 
 /// Bytes of entries in one message to a follower: some 10 ms of a slow link.
@@ -49,7 +49,7 @@ pub(crate) struct GroupOptions {
 
 /// An input to a group.
 #[derive(Debug)]
-pub(crate) enum Input {
+pub(crate) enum GroupInput {
     /// One tick of the logical clock.
     Tick,
     /// Start an election without waiting for the timeout.
@@ -118,7 +118,12 @@ impl Group {
     ///
     /// # Errors
     /// [`GroupFailed`] when the log's hard state, the configuration or the store's position contradict each other.
-    pub fn open(wal: Wal, store: Store, recovered: &Recovered, options: GroupOptions) -> Result<Group, GroupFailed> {
+    pub fn open(
+        wal: Wal,
+        store: Store,
+        recovered: &RecoveredGroup,
+        options: GroupOptions,
+    ) -> Result<Group, GroupFailed> {
         let failure = |reason: String| GroupFailed { group: options.id.0, reason };
         let voters = match &options.configuration {
             Some(bytes) => ConfState::parse_from_bytes(bytes).map_err(|error| failure(error.to_string()))?,
@@ -170,35 +175,35 @@ impl Group {
     ///
     /// # Errors
     /// [`GroupFailed`].
-    pub fn step(&mut self, event: Input) -> Result<Vec<Message>, GroupFailed> {
+    pub fn step(&mut self, event: GroupInput) -> Result<Vec<Message>, GroupFailed> {
         self.catch_panic(|group| match event {
-            Input::Tick => {
+            GroupInput::Tick => {
                 group.liveness.tick();
                 group.tick();
                 group.retry_snapshots();
                 Vec::new()
             }
-            Input::Campaign => {
+            GroupInput::Campaign => {
                 group.campaign();
                 Vec::new()
             }
-            Input::Message(message) => {
+            GroupInput::Message(message) => {
                 group.liveness.record_message(message.0.from);
                 group.receive(message);
                 Vec::new()
             }
-            Input::Persisted(number) => group.persisted(number),
-            Input::Applied(index) => {
+            GroupInput::Persisted(number) => group.persisted(number),
+            GroupInput::Applied(index) => {
                 if index > group.raw.raft.raft_log.applied {
                     group.raw.advance_apply_to(index);
                 }
                 Vec::new()
             }
-            Input::ReadIndex(number) => {
+            GroupInput::ReadIndex(number) => {
                 group.raw.read_index(group.read_context(number));
                 Vec::new()
             }
-            Input::Transfer(to) => {
+            GroupInput::Transfer(to) => {
                 group.raw.transfer_leader(to);
                 Vec::new()
             }
@@ -301,7 +306,7 @@ impl Group {
         Some(self.raw.raft.leader_id).filter(|leader| *leader != 0)
     }
 
-    /// True if this node can serve an [`Input::ReadIndex`]; raft-rs silently drops the request otherwise (raft-rs
+    /// True if this node can serve a [`GroupInput::ReadIndex`]; raft-rs silently drops the request otherwise (raft-rs
     /// #569). A leader that is no longer a voter must serve none: with one voter left, raft-rs 0.7.0 skips the quorum
     /// check even if that voter is another node, which may already be leader.
     pub fn can_read_index(&self) -> bool {

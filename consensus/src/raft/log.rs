@@ -7,7 +7,7 @@ use super::snapshot::SnapshotMeta;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
-use vivarium_storage::wal::{Backlog, GroupId, Recovered};
+use vivarium_storage::wal::{Backlog, GroupId, RecoveredGroup};
 use vivarium_storage::{Position, Store, Wal};
 
 /// Bytes of a hard state: format, term, vote, commit.
@@ -46,7 +46,7 @@ impl RaftStorage {
         wal: Wal,
         store: Store,
         group: GroupId,
-        recovered: &Recovered,
+        recovered: &RecoveredGroup,
         voters: ConfState,
     ) -> Result<RaftStorage, String> {
         let applied = store.position().index;

@@ -20,7 +20,7 @@ mod trace;
 
 pub(crate) use divergence::Divergence;
 pub(crate) use entry::{Committed, Payload, changes_configuration, payload};
-pub(crate) use group::{EntryId, Group, GroupFailed, GroupOptions, Input};
+pub(crate) use group::{EntryId, Group, GroupFailed, GroupInput, GroupOptions};
 pub(crate) use log::{advance_hard_state, configuration_of, members_of, term_of};
 pub use members::Follower;
 pub(crate) use members::{MembershipChange, apply_change};

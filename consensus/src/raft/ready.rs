@@ -13,7 +13,7 @@ use vivarium_storage::wal::Record;
 /// A batch of work for the driver.
 #[derive(Debug, Default)]
 pub(crate) struct Ready {
-    /// Identifies this batch in [`Input::Persisted`].
+    /// Identifies this batch in [`GroupInput::Persisted`].
     pub number: u64,
     /// Records for the log, in order. They must be queued before [`Group::advance`].
     pub records: Vec<Record>,
@@ -24,7 +24,7 @@ pub(crate) struct Ready {
     pub checkpoint: bool,
     /// Entries to apply, in order.
     pub committed: Vec<Committed>,
-    /// Answers to [`Input::ReadIndex`], as (number, index).
+    /// Answers to [`GroupInput::ReadIndex`], as (number, index).
     pub reads: Vec<(u64, u64)>,
 }
 

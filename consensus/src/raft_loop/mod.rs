@@ -19,7 +19,7 @@ pub(crate) use applier::{Applier, ApplierConfig};
 pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};
-pub(crate) use proposal::{CommitReply, CommitRequest, Proposal, Rejection, commit_channel};
+pub(crate) use proposal::{CommitRejection, CommitReply, CommitRequest, Proposal, commit_channel};
 pub use reconfiguration::VOTERS_MAX;
 pub(crate) use status::RaftStatus;
 

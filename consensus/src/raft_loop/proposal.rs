@@ -1,7 +1,7 @@
 //! A commit proposal, and the handshake that decides whether the driver took it or its caller abandoned it.
 
 use crate::conflict_check::{AccessMode, Conflict, Contender, ReadSet};
-use crate::state_machine::{EncodedCommit, Outcome};
+use crate::state_machine::{CommitOutcome, EncodedCommit};
 use crate::{Error, Result};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -31,13 +31,13 @@ pub(crate) struct Proposal {
 
 /// The leader's reply to a proposal.
 pub(crate) enum CommitReply {
-    Decided(std::result::Result<Outcome, Rejection>),
+    Decided(std::result::Result<CommitOutcome, CommitRejection>),
     /// Backpressure: nothing was written, and the commit is returned so that it can be resubmitted without a copy.
     Busy(Box<CommitRequest>),
 }
 
 /// Why a proposal was not committed.
-pub(crate) enum Rejection {
+pub(crate) enum CommitRejection {
     /// A conflict, and how the rejected transaction accesses the contended range.
     Conflict(Conflict, AccessMode),
     Failed(Error),
@@ -72,12 +72,12 @@ impl CommitResponder {
     }
 
     /// Sends the result. The receiver may be dropped.
-    pub fn respond(self, outcome: Result<Outcome>) {
-        let _ = self.answer.send(CommitReply::Decided(outcome.map_err(Rejection::Failed)));
+    pub fn respond(self, outcome: Result<CommitOutcome>) {
+        let _ = self.answer.send(CommitReply::Decided(outcome.map_err(CommitRejection::Failed)));
     }
 
     /// Rejects the proposal.
-    pub fn reject(self, rejection: Rejection) {
+    pub fn reject(self, rejection: CommitRejection) {
         let _ = self.answer.send(CommitReply::Decided(Err(rejection)));
     }
 

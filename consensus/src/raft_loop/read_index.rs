@@ -1,7 +1,7 @@
 //! Batches linearizable reads: one read index round serves all readers that arrived since the previous one.
 
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
-use crate::raft::{Group, GroupFailed, Input};
+use crate::raft::{Group, GroupFailed, GroupInput};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use tokio::sync::oneshot;
@@ -92,7 +92,7 @@ impl PendingReads {
             self.answer(self.next_round, group.committed_index());
             return Ok(true);
         }
-        group.step(Input::ReadIndex(self.next_round))?;
+        group.step(GroupInput::ReadIndex(self.next_round))?;
         Ok(true)
     }
 

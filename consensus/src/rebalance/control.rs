@@ -49,9 +49,9 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
     let ids: BTreeSet<u64> = member_table.present().map(|(id, _)| id).chain([node.identity.node]).collect();
     let map = stored.as_deref().cloned().unwrap_or_else(|| ShardMap::fully_replicated(ids.iter().copied()));
     let index = node.progress.applied();
-    let survey = node.shards.survey(index, None, |_| false).await?;
+    let poll = node.shards.poll_replicas(index, None, |_| false).await?;
     let describe = |id: &u64| {
-        let report = survey.0.get(id).cloned();
+        let report = poll.0.get(id).cloned();
         let reported =
             || Placement { zone: report.as_ref().map(|it| it.zone.clone()).unwrap_or_default(), is_leaving: false };
         let placement = map.members.get(id).cloned().unwrap_or_else(reported);
@@ -60,7 +60,7 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
     let nodes: Vec<NodeShards> = ids.iter().map(describe).collect();
     let wanted = map.replicas.on(nodes.iter().filter(|node| !node.placement.is_leaving).count());
     // A node that lags far behind reports outdated shards, and cannot serve current reads.
-    let current = || survey.0.values().filter(|report| report.index >= index);
+    let current = || poll.0.values().filter(|report| report.index >= index);
     let serving = |shard| current().filter(|report| report.served.contains(shard)).count();
     let has_followed = |node: &NodeShards| {
         let has_followed = |report: &ShardReport| report.held == node.assignment.holds && report.released.is_empty();
@@ -76,7 +76,7 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
         is_settled: stored.is_none() || is_planned && nodes.iter().all(has_followed),
         nodes,
         under_replicated: ShardSet::ALL.iter().filter(|shard| serving(*shard) < wanted).collect(),
-        unavailable: ShardSet::ALL - survey.served(index),
+        unavailable: ShardSet::ALL - poll.served(index),
     })
 }
 
@@ -113,12 +113,12 @@ async fn first_map(node: &Arc<RunningNode>, transaction: &mut Transaction) -> Re
         return refuse(&outdated, "shards need a newer release on every node; upgrade or remove these first");
     }
     // Without its zone, a node would be given shards that must move again.
-    let mut survey = node.shards.survey(0, None, |_| false).await?;
-    let silent: Vec<u64> = ids.iter().copied().filter(|id| !survey.0.contains_key(id)).collect();
+    let mut poll = node.shards.poll_replicas(0, None, |_| false).await?;
+    let silent: Vec<u64> = ids.iter().copied().filter(|id| !poll.0.contains_key(id)).collect();
     if !silent.is_empty() {
         return refuse(&silent, "every node must be reachable when data is first sharded; start or remove these");
     }
     transaction.require_level(FeatureLevel::SHARDS)?;
-    let mut placement = |id: &u64| Some((*id, Placement { zone: survey.0.remove(id)?.zone, is_leaving: false }));
+    let mut placement = |id: &u64| Some((*id, Placement { zone: poll.0.remove(id)?.zone, is_leaving: false }));
     Ok(ShardMap { members: ids.iter().filter_map(&mut placement).collect(), ..ShardMap::fully_replicated(ids) })
 }

@@ -20,9 +20,9 @@ const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// When the next round begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
+pub(crate) enum NextRound {
     /// Immediately: more work is pending.
-    Busy,
+    Now,
     /// After a pause.
-    Idle,
+    AfterPause,
 }

@@ -2,9 +2,9 @@
 //!
 //! Only this task cuts over and releases, one after the other, so it never releases a shard that it has just reported.
 
-use super::{COMMIT_TIME_MAX, Pace};
+use super::{COMMIT_TIME_MAX, NextRound};
 use crate::running_node::RunningNode;
-use crate::shard_rpc::{ShardRequest, ShardResponse, Survey};
+use crate::shard_rpc::{ReplicaPoll, ShardRequest, ShardResponse};
 use crate::shards::{Assignment, ShardMap};
 use crate::transaction::{Consistency, Transaction, update_shard_map};
 use crate::{Error, Result};
@@ -30,15 +30,15 @@ impl Mover {
     ///
     /// # Errors
     /// Transaction errors; storage errors, after which the node has stopped.
-    pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<Pace> {
-        let Some(map) = node.address_book.shard_map() else { return Ok(Pace::Idle) };
+    pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<NextRound> {
+        let Some(map) = node.address_book.shard_map() else { return Ok(NextRound::AfterPause) };
         let (id, holdings) = (node.identity.node, node.store.snapshot().holdings().clone());
         let Assignment { holds, copies, target } = map.assignment(id);
         if !holdings.released.is_empty() && !mutant("copy-05") {
             disk_latency(DiskWriter::Store).await;
             let bytes_max = if buggify("buggify: a shard is deleted in tiny batches") { 512 } else { DELETE_BYTES };
             fatal(node, node.store.delete_released(bytes_max).map_err(Error::from))?;
-            return Ok(Pace::Busy);
+            return Ok(NextRound::Now);
         }
         let is_registered = map.members.get(&id).is_some_and(|member| member.zone == node.shards.zone);
         if !(copies & holdings.held).is_empty() || !is_registered && !node.address_book.member_table().is_removed(id) {
@@ -49,15 +49,18 @@ impl Mover {
         let missing = (holds | copies) - holdings.held;
         if !(holdings.copying - missing).is_empty() {
             fatal(node, node.shards.assign(|holdings| holdings.held | (holdings.copying & missing)))?;
-            return Ok(Pace::Busy);
+            return Ok(NextRound::Now);
         }
         // A release that must wait for other replicas does not delay a copy.
         let is_between_copies = holdings.copying.is_empty();
-        if !surplus.is_empty() && is_between_copies && release(node).await.unwrap_or(Pace::Idle) == Pace::Busy {
-            return Ok(Pace::Busy);
+        if !surplus.is_empty()
+            && is_between_copies
+            && release(node).await.unwrap_or(NextRound::AfterPause) == NextRound::Now
+        {
+            return Ok(NextRound::Now);
         }
         if missing.is_empty() {
-            return Ok(Pace::Idle);
+            return Ok(NextRound::AfterPause);
         }
         match self.source.filter(|_| !is_between_copies) {
             Some(source) => self.copy_chunk(node, source).await,
@@ -66,30 +69,30 @@ impl Mover {
     }
 
     /// Finds the peer that has most of `shards`, and copies those.
-    async fn choose_source(&mut self, node: &RunningNode, shards: ShardSet) -> Result<Pace> {
+    async fn choose_source(&mut self, node: &RunningNode, shards: ShardSet) -> Result<NextRound> {
         let (id, index) = (node.identity.node, node.progress.applied());
-        let survey = node.shards.survey(index, Some(id), |_| false).await?;
-        let offers = survey.0.iter().filter(|(_, report)| report.index >= index);
+        let poll = node.shards.poll_replicas(index, Some(id), |_| false).await?;
+        let offers = poll.0.iter().filter(|(_, report)| report.index >= index);
         let offers = offers.map(|(peer, report)| (*peer, report.held & shards)).filter(|(_, held)| !held.is_empty());
         // Break ties so that different nodes choose different sources.
         let best = offers.max_by_key(|(peer, held)| (held.len(), id.wrapping_sub(*peer)));
-        let Some((source, shards)) = best else { return Ok(Pace::Idle) };
+        let Some((source, shards)) = best else { return Ok(NextRound::AfterPause) };
         tracing::info!(source, %shards, "copying shards");
         fatal(node, node.shards.assign(|holdings| holdings.held | shards))?;
         self.source = Some(source);
-        Ok(Pace::Busy)
+        Ok(NextRound::Now)
     }
 
-    async fn copy_chunk(&mut self, node: &RunningNode, source: u64) -> Result<Pace> {
+    async fn copy_chunk(&mut self, node: &RunningNode, source: u64) -> Result<NextRound> {
         let Some(request) = fatal(node, node.store.request_chunk().map_err(Error::from))? else {
-            return Ok(Pace::Busy);
+            return Ok(NextRound::Now);
         };
         let (shards, deadline) = (request.shards(), now() + CHUNK_TIME_MAX);
         let response = node.shards.client.call(source, &ShardRequest::Chunk(request), deadline).await;
         let Some(ShardResponse::Chunk(chunk)) = response else {
             sometimes("a copy loses its source");
             self.source = None;
-            return Ok(Pace::Idle);
+            return Ok(NextRound::AfterPause);
         };
         loop {
             disk_latency(DiskWriter::Store).await;
@@ -99,42 +102,42 @@ impl Mover {
                 ChunkOutcome::Completed => {
                     sometimes("shards are copied");
                     tracing::info!(%shards, "finished copying shards");
-                    return Ok(Pace::Busy);
+                    return Ok(NextRound::Now);
                 }
-                ChunkOutcome::Imported | ChunkOutcome::Stale => return Ok(Pace::Busy),
+                ChunkOutcome::Imported | ChunkOutcome::Stale => return Ok(NextRound::Now),
             }
         }
     }
 }
 
 /// Records this node's zone and its completed copies in the map.
-async fn report(node: &Arc<RunningNode>) -> Result<Pace> {
+async fn report(node: &Arc<RunningNode>) -> Result<NextRound> {
     let id = node.identity.node;
     let record = |map: &mut ShardMap| {
         map.members.entry(id).or_default().zone.clone_from(&node.shards.zone);
         map.cut_over(id, node.store.snapshot().holdings().held);
         Ok(())
     };
-    update_shard_map(node, now() + COMMIT_TIME_MAX, record).await.map(|()| Pace::Busy)
+    update_shard_map(node, now() + COMMIT_TIME_MAX, record).await.map(|()| NextRound::Now)
 }
 
 /// Releases the shards that the newest map does not assign to this node, and that a majority of their replicas serves.
-async fn release(node: &Arc<RunningNode>) -> Result<Pace> {
+async fn release(node: &Arc<RunningNode>) -> Result<NextRound> {
     let id = node.identity.node;
     // A node that replays its log sees maps that no longer apply.
     let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, now() + COMMIT_TIME_MAX).await?;
-    let (index, Some(map)) = (transaction.index(), transaction.shard_map()?) else { return Ok(Pace::Idle) };
+    let (index, Some(map)) = (transaction.index(), transaction.shard_map()?) else { return Ok(NextRound::AfterPause) };
     drop(transaction);
     let Assignment { holds, copies, target } = map.assignment(id);
     let surplus = node.store.snapshot().holdings().held - holds - copies - target;
-    let is_enough = |survey: &Survey| (surplus - survey.served_by_majority(&map, index)).is_empty();
-    let shards = surplus & node.shards.survey(index, Some(id), is_enough).await?.served_by_majority(&map, index);
+    let is_enough = |poll: &ReplicaPoll| (surplus - poll.served_by_majority(&map, index)).is_empty();
+    let shards = surplus & node.shards.poll_replicas(index, Some(id), is_enough).await?.served_by_majority(&map, index);
     if shards.is_empty() {
-        return Ok(Pace::Idle);
+        return Ok(NextRound::AfterPause);
     }
     sometimes("shards are released");
     tracing::info!(%shards, "releasing shards");
-    fatal(node, node.shards.assign(|holdings| holdings.held - shards)).map(|()| Pace::Busy)
+    fatal(node, node.shards.assign(|holdings| holdings.held - shards)).map(|()| NextRound::Now)
 }
 
 /// Stops the node if its store has failed, as after a failed apply. A malformed chunk changes nothing.

@@ -1,13 +1,13 @@
 //! The leader's task that commits the next steps of the shard map, and removes the members that have been drained.
 
-use super::{COMMIT_TIME_MAX, Pace};
+use super::{COMMIT_TIME_MAX, NextRound};
 use crate::Result;
 use crate::membership::{mark_removed, read_table};
 use crate::raft::Role;
 use crate::rpc::Request;
 use crate::running_node::RunningNode;
-use crate::shard_rpc::Survey;
-use crate::shards::{Assignment, NodeView, Placement, ShardMap, Step, next_step};
+use crate::shard_rpc::ReplicaPoll;
+use crate::shards::{Assignment, NodeView, Placement, PlacementStep, ShardMap, next_step};
 use crate::state_machine::MemberTable;
 use crate::transaction::{CommitOptions, Consistency, Transaction};
 use std::collections::BTreeMap;
@@ -30,22 +30,22 @@ impl Planner {
     ///
     /// # Errors
     /// Transaction errors.
-    pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<Pace> {
+    pub async fn round(&mut self, node: &Arc<RunningNode>) -> Result<NextRound> {
         let has_work = |map: Arc<ShardMap>| has_work(&map, &node.address_book.member_table());
         if node.raft_status.load().role != Role::Leader || !node.address_book.shard_map().is_some_and(has_work) {
             self.unhealthy.clear();
-            return Ok(Pace::Idle);
+            return Ok(NextRound::AfterPause);
         }
         let deadline = now() + COMMIT_TIME_MAX;
         let mut transaction = Transaction::begin(node.clone(), Consistency::Strong, deadline).await?;
-        let Some(before) = transaction.shard_map()? else { return Ok(Pace::Idle) };
+        let Some(before) = transaction.shard_map()? else { return Ok(NextRound::AfterPause) };
         let (member_table, mut map) = (read_table(&mut transaction).await?, before.clone());
         map.members.retain(|id, _| !member_table.is_removed(*id));
-        let survey = node.shards.survey(transaction.index(), None, |_| false).await?;
-        self.take_steps(&mut map, &survey, transaction.index());
+        let poll = node.shards.poll_replicas(transaction.index(), None, |_| false).await?;
+        self.take_steps(&mut map, &poll, transaction.index());
         if map != before {
             transaction.put_shard_map(&map);
-            return transaction.commit(CommitOptions::default(), deadline).await.map(|_| Pace::Busy);
+            return transaction.commit(CommitOptions::default(), deadline).await.map(|_| NextRound::Now);
         }
         drop(transaction);
         let is_drained = |id: u64| map.assignment(id) == Assignment::default();
@@ -54,13 +54,13 @@ impl Planner {
             mark_removed(node, id, deadline).await?;
             sometimes("a node is removed after its shards have moved");
         }
-        Ok(Pace::Idle)
+        Ok(NextRound::AfterPause)
     }
 
-    fn take_steps(&mut self, map: &mut ShardMap, survey: &Survey, index: u64) {
+    fn take_steps(&mut self, map: &mut ShardMap, poll: &ReplicaPoll, index: u64) {
         let is_healthy = |id: &u64| {
             let is_complete = |held| (map.assignment(*id).holds - held).is_empty();
-            survey.0.get(id).is_some_and(|report| report.index >= index && is_complete(report.held))
+            poll.0.get(id).is_some_and(|report| report.index >= index && is_complete(report.held))
         };
         let unhealthy = map.members.keys().filter(|id| !is_healthy(id));
         self.unhealthy = unhealthy.map(|id| (*id, self.unhealthy.get(id).copied().unwrap_or_else(now))).collect();
@@ -68,8 +68,7 @@ impl Planner {
         let recently_healthy = views(map, |id| self.unhealthy.get(&id).is_none_or(|since| now() < *since + GRACE));
         // A step needs the nodes to be healthy now, except that a copy outlasts a short outage of its source.
         while let Some(step) = next_step(map, &healthy) {
-            let ends_copy =
-                matches!(step, Step::Remove { node, shards } if !(shards & map.assignment(node).copies).is_empty());
+            let ends_copy = matches!(step, PlacementStep::Remove { node, shards } if !(shards & map.assignment(node).copies).is_empty());
             if ends_copy && next_step(map, &recently_healthy).as_ref() != Some(&step) {
                 break;
             }

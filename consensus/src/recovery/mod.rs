@@ -21,14 +21,14 @@ use crate::state_machine::stored_configuration;
 use std::path::Path;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::{Runtime, mutant, sometimes};
-use vivarium_storage::wal::{GROUP, Recovered};
+use vivarium_storage::wal::{GROUP, RecoveredGroup};
 use vivarium_storage::{DataFolder, Epoch, Error, Identity, Leftovers, Store, StoreOptions, Wal};
 
 /// The opened store and log.
 pub(crate) struct Recovery {
     pub store: Store,
     pub wal: Wal,
-    pub recovered: Recovered,
+    pub recovered: RecoveredGroup,
 }
 
 /// The number of the first node of a cluster.
@@ -185,7 +185,7 @@ pub(crate) fn open_group(
 }
 
 /// Completes a snapshot installation whose checkpoint record is in the log, and discards any other.
-fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &Recovered) -> Result<()> {
+fn roll_forward(folder: &DataFolder, options: &StoreOptions, recovered: &RecoveredGroup) -> Result<()> {
     let incoming = folder.incoming();
     if incoming.exists() {
         match Store::open(&incoming, options.clone()).map(|store| store.position()) {
@@ -226,7 +226,7 @@ fn is_behind(folder: &DataFolder, options: &StoreOptions, checkpoint: Position) 
     }
 }
 
-fn rebuild(dir: &Path, options: &StoreOptions, recovered: &Recovered, error: Error) -> Result<Store> {
+fn rebuild(dir: &Path, options: &StoreOptions, recovered: &RecoveredGroup, error: Error) -> Result<Store> {
     if recovered.first.0 > 0 {
         return Err(corrupt(
             dir,
@@ -241,7 +241,7 @@ fn rebuild(dir: &Path, options: &StoreOptions, recovered: &Recovered, error: Err
     Ok(Store::open(dir, options.clone())?)
 }
 
-fn check_consistency(folder: &DataFolder, position: Position, recovered: &Recovered, wal: &Wal) -> Result<()> {
+fn check_consistency(folder: &DataFolder, position: Position, recovered: &RecoveredGroup, wal: &Wal) -> Result<()> {
     let (dir, first, last) = (folder.store(), recovered.first.0, recovered.last.0);
     if position.index < first {
         let detail =
@@ -261,7 +261,7 @@ fn check_consistency(folder: &DataFolder, position: Position, recovered: &Recove
 }
 
 /// Describes how the store contradicts the log, which must cover every applied entry.
-fn mismatch(position: Position, recovered: &Recovered, wal: &Wal) -> Option<String> {
+fn mismatch(position: Position, recovered: &RecoveredGroup, wal: &Wal) -> Option<String> {
     let (at, last) = (position.index, recovered.last.0);
     if at > last {
         return Some(format!("it ends at entry {at}, and the log at {last}: the log was lost or replaced"));

@@ -4,8 +4,8 @@ use super::leader_client::{CallError, LEADER_POLL_INTERVAL, LEADER_WAIT_MAX, Lea
 use super::message::{QueuePosition, Response, encode_commit};
 use crate::conflict_check::{AccessMode, Conflict, Contender};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
-use crate::raft_loop::{CommitReply, CommitRequest, Rejection};
-use crate::state_machine::Outcome;
+use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest};
+use crate::state_machine::CommitOutcome;
 use crate::{Error, Result};
 use std::time::Duration;
 use vivarium_storage::Version;
@@ -19,7 +19,7 @@ impl LeaderClient {
     ///
     /// # Errors
     /// As [`crate::Transaction::commit`].
-    pub fn commit(&self, commit: CommitRequest, deadline: Instant) -> BoxFuture<'_, Result<Outcome>> {
+    pub fn commit(&self, commit: CommitRequest, deadline: Instant) -> BoxFuture<'_, Result<CommitOutcome>> {
         Box::pin(async move {
             let contender = commit.contender;
             let outcome = match self.wait_if_contended(&commit, deadline).await {
@@ -31,8 +31,8 @@ impl LeaderClient {
                     contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
                     Ok(outcome)
                 }
-                Err(Rejection::Failed(error)) => Err(error),
-                Err(Rejection::Conflict(conflict, mode)) => {
+                Err(CommitRejection::Failed(error)) => Err(error),
+                Err(CommitRejection::Conflict(conflict, mode)) => {
                     Err(self.await_retry(contender, conflict, mode, deadline).await)
                 }
             }
@@ -57,8 +57,8 @@ impl LeaderClient {
                 contender.into_iter().for_each(|contender| self.retry_queues.leave(contender));
                 Ok(Response::Committed { version: outcome.version.0, answer: outcome.answer })
             }
-            Err(Rejection::Failed(error)) => Err(error),
-            Err(Rejection::Conflict(conflict, mode)) => {
+            Err(CommitRejection::Failed(error)) => Err(error),
+            Err(CommitRejection::Conflict(conflict, mode)) => {
                 let (version, contended) = (conflict.version.0, conflict.contended.clone());
                 let conflict = self.await_retry(contender, conflict, mode, deadline).await;
                 if queue_position.is_some() {
@@ -107,7 +107,7 @@ impl LeaderClient {
         &self,
         mut commit: CommitRequest,
         deadline: Instant,
-    ) -> std::result::Result<Outcome, Rejection> {
+    ) -> std::result::Result<CommitOutcome, CommitRejection> {
         let leader_deadline = deadline.min(now() + LEADER_WAIT_MAX);
         // After a lost response, the outcome stays unknown until another response arrives.
         let mut lost = false;
@@ -118,8 +118,8 @@ impl LeaderClient {
         loop {
             let tried = match self.location() {
                 LeaderLocation::Local => match self.commit_locally(commit, deadline).await {
-                    CommitReply::Decided(Err(Rejection::Failed(error))) if lost => {
-                        return Err(Rejection::Failed(after_lost_response(error)));
+                    CommitReply::Decided(Err(CommitRejection::Failed(error))) if lost => {
+                        return Err(CommitRejection::Failed(after_lost_response(error)));
                     }
                     CommitReply::Decided(outcome) => return outcome,
                     CommitReply::Busy(returned) => {
@@ -148,12 +148,12 @@ impl LeaderClient {
                     // Wait for the local apply, so that clients read their own writes at any consistency level. A
                     // timeout does not undo the commit.
                     let _ = self.progress.wait_for_version(version, deadline).await;
-                    return Ok(Outcome { version, answer });
+                    return Ok(CommitOutcome { version, answer });
                 }
                 Ok(Response::Conflict { version, contended, mode }) => {
-                    return Err(Rejection::Conflict(Conflict { version: Version(version), contended }, mode));
+                    return Err(CommitRejection::Conflict(Conflict { version: Version(version), contended }, mode));
                 }
-                Ok(_) => return Err(Rejection::Failed(Error::UnknownOutcome)),
+                Ok(_) => return Err(CommitRejection::Failed(Error::UnknownOutcome)),
                 // A leader of an earlier release.
                 Err(CallError::NotExecuted(Error::Refused(_))) if queue_position.is_some() => {
                     queue_position = None;
@@ -164,17 +164,17 @@ impl LeaderClient {
                     lost = true;
                     Error::UnknownOutcome
                 }
-                Err(CallError::OutcomeUnknown) => return Err(Rejection::Failed(Error::UnknownOutcome)),
+                Err(CallError::OutcomeUnknown) => return Err(CommitRejection::Failed(Error::UnknownOutcome)),
                 Err(CallError::NotExecuted(error @ (Error::Unavailable { .. } | Error::DeadlineExceeded))) => error,
                 Err(CallError::NotExecuted(error)) => {
-                    return Err(Rejection::Failed(if lost { after_lost_response(error) } else { error }));
+                    return Err(CommitRejection::Failed(if lost { after_lost_response(error) } else { error }));
                 }
             };
             if now() + LEADER_POLL_INTERVAL >= if lost { deadline } else { leader_deadline } {
-                return Err(Rejection::Failed(if lost { Error::UnknownOutcome } else { failure }));
+                return Err(CommitRejection::Failed(if lost { Error::UnknownOutcome } else { failure }));
             }
             let checked = self.progress.check();
-            checked.map_err(|error| Rejection::Failed(if lost { after_lost_response(error) } else { error }))?;
+            checked.map_err(|error| CommitRejection::Failed(if lost { after_lost_response(error) } else { error }))?;
             runtime::sleep(LEADER_POLL_INTERVAL).await;
         }
     }

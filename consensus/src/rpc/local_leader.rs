@@ -4,7 +4,7 @@ use super::leader_client::LeaderClient;
 use super::message::{Request, Response};
 use crate::progress::{RETRY_WITHOUT_LEADER, with_deadline};
 use crate::raft::Role;
-use crate::raft_loop::{CommitReply, CommitRequest, DriverMessage, Proposal, Rejection, commit_channel};
+use crate::raft_loop::{CommitRejection, CommitReply, CommitRequest, DriverMessage, Proposal, commit_channel};
 use crate::{Error, Result};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -45,7 +45,7 @@ impl LeaderClient {
 
     /// Submits a commit once to this node, which leads.
     pub async fn commit_locally(&self, mut commit: CommitRequest, deadline: Instant) -> CommitReply {
-        let failed = |error| CommitReply::Decided(Err(Rejection::Failed(error)));
+        let failed = |error| CommitReply::Decided(Err(CommitRejection::Failed(error)));
         if now() >= deadline {
             return failed(Error::DeadlineExceeded);
         }

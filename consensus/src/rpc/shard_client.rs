@@ -1,13 +1,13 @@
 //! Carries the requests about shards inside RPC requests.
 
 use super::message::{Request, Response};
-use crate::shard_rpc::Call;
+use crate::shard_rpc::ShardCall;
 use crate::transport::{Transport, WaitPolicy};
 use vivarium_storage::runtime::now;
 
 /// Calls peers over `transport`. A call to a disconnected peer fails immediately, since another replica may be
 /// available.
-pub(crate) fn shard_call(transport: Option<Transport>) -> Call {
+pub(crate) fn shard_call(transport: Option<Transport>) -> ShardCall {
     Box::new(move |peer, body, deadline| {
         let transport = transport.clone();
         Box::pin(async move {

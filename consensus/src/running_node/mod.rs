@@ -4,7 +4,7 @@ mod cluster_access;
 mod status;
 
 pub(crate) use cluster_access::ClusterAccess;
-pub use status::Status;
+pub use status::NodeStatus;
 
 use crate::address_book::AddressBook;
 use crate::conflict_check::RetryQueues;
@@ -16,7 +16,7 @@ use crate::raft_loop::{Applier, ApplierConfig, Driver, DriverConfig, DriverMessa
 use crate::recovery::{self, Recovery};
 use crate::rpc::{ClusterClock, LeaderClient, shard_call};
 use crate::shard_rpc::{LocalShards, ShardClient};
-use crate::state_machine::PartLog;
+use crate::state_machine::PrepareLog;
 use crate::state_transfer::SnapshotSender;
 use crate::store_repair::{self, StoreRepair};
 use crate::transport::Transport;
@@ -232,10 +232,10 @@ impl RunningNode {
         }
     }
 
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> NodeStatus {
         let raft_status = self.raft_status.load();
         let progress = &self.progress;
-        Status {
+        NodeStatus {
             cluster: self.identity.cluster.to_string(),
             node: self.identity.node,
             role: raft_status.role,
@@ -339,7 +339,7 @@ fn local_shards(
     let call = shard_call(access.address_book.transport().cloned());
     let client = ShardClient::new(node, access.address_book.clone(), progress.clone(), call);
     let progress = progress.clone();
-    let parts = PartLog::open(wal.clone())?.reporting(move |error| {
+    let parts = PrepareLog::open(wal.clone())?.reporting(move |error| {
         // A node that closes or reopens has closed its log.
         if progress.check().is_ok() {
             progress.stop(error.to_string());

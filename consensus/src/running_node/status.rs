@@ -6,7 +6,7 @@ use vivarium_storage::Version;
 
 /// The status of a node.
 #[derive(Clone, Debug, Serialize)]
-pub struct Status {
+pub struct NodeStatus {
     /// The cluster's id.
     pub cluster: String,
     /// The node's Raft id within the cluster.

@@ -16,7 +16,7 @@ const SUSPICION_TIME: Duration = Duration::from_secs(2);
 const WARN_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Maps (peer, request, deadline) to the response; `None` if the peer failed or could not be reached.
-pub(crate) type Call = Box<dyn Fn(u64, Vec<u8>, Instant) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
+pub(crate) type ShardCall = Box<dyn Fn(u64, Vec<u8>, Instant) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
 /// A node's client for shard requests to its peers. It does not keep the store open.
 pub(crate) struct ShardClient {
@@ -24,7 +24,7 @@ pub(crate) struct ShardClient {
     pub node: u64,
     pub address_book: Arc<AddressBook>,
     pub progress: Arc<Progress>,
-    call: Call,
+    call: ShardCall,
     calls: AtomicU64,
     /// When each peer last failed.
     failed: Mutex<BTreeMap<u64, Instant>>,
@@ -32,7 +32,7 @@ pub(crate) struct ShardClient {
 }
 
 impl ShardClient {
-    pub fn new(node: u64, address_book: Arc<AddressBook>, progress: Arc<Progress>, call: Call) -> ShardClient {
+    pub fn new(node: u64, address_book: Arc<AddressBook>, progress: Arc<Progress>, call: ShardCall) -> ShardClient {
         let (calls, failed, warned_at) = Default::default();
         ShardClient { node, address_book, progress, call, calls, failed, warned_at }
     }

@@ -3,12 +3,12 @@
 use super::client::ShardClient;
 use super::message::{ShardRequest, ShardResponse};
 use super::pins::Pins;
-use super::read::{Answer, Found, Read};
-use super::survey::{REPORT_WAIT_MAX, ShardReport};
+use super::read::{ReadPage, ReadResult, ShardRead};
+use super::replica_poll::{REPORT_WAIT_MAX, ShardReport};
 use crate::log_holds::LogHolds;
 use crate::progress::RETRY_WHEN_FULL;
 use crate::shards::ShardMap;
-use crate::state_machine::PartLog;
+use crate::state_machine::PrepareLog;
 use crate::{Error, Result};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,7 +22,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The shards of an open node.
 pub(crate) struct LocalShards {
     pub client: Arc<ShardClient>,
-    pub parts: Arc<PartLog>,
+    pub parts: Arc<PrepareLog>,
     pub pins: Pins,
     /// The node's failure domain.
     pub zone: String,
@@ -38,7 +38,7 @@ pub(crate) struct LocalShards {
 }
 
 impl LocalShards {
-    pub fn new(client: ShardClient, store: Store, parts: PartLog, log_holds: Arc<LogHolds>, zone: String) -> Self {
+    pub fn new(client: ShardClient, store: Store, parts: PrepareLog, log_holds: Arc<LogHolds>, zone: String) -> Self {
         LocalShards {
             client: Arc::new(client),
             parts: Arc::new(parts),
@@ -173,12 +173,12 @@ impl LocalShards {
         }
     }
 
-    fn answer(&self, shards: ShardSet, at: Version, read: &Read) -> vivarium_storage::Result<ShardResponse> {
+    fn answer(&self, shards: ShardSet, at: Version, read: &ShardRead) -> vivarium_storage::Result<ShardResponse> {
         let snapshot = self.store.snapshot();
         let answer = match read {
-            Read::Pin { id } => snapshot.pin_shards(shards, at)?.map(|pinned| {
+            ShardRead::Pin { id } => snapshot.pin_shards(shards, at)?.map(|pinned| {
                 let pin = self.pins.insert(id ^ shards.0, pinned);
-                Ok(Answer { found: Found::Pin(pin), rest: None })
+                Ok(ReadPage { found: ReadResult::Pin(pin), rest: None })
             }),
             read => snapshot.read_shards(shards, at).map(|reader| read.only(shards).run(&reader)),
         };

@@ -1,8 +1,8 @@
 //! The requests and responses about shards, and their encoding: docs/internals/wire.md, "Shards".
 
-use super::read::{Answer, Read};
-use super::survey::ShardReport;
-use crate::state_machine::{Part, Prepared};
+use super::read::{ReadPage, ShardRead};
+use super::replica_poll::ShardReport;
+use crate::state_machine::{PreparedTransaction, PreparedWrites};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::Version;
@@ -14,14 +14,14 @@ pub(crate) enum ShardRequest {
     /// Report, once this entry is applied or a second has passed.
     Report { index: u64 },
     /// Read these shards as of a version.
-    Read { shards: ShardSet, at: Version, read: Read },
+    Read { shards: ShardSet, at: Version, read: ShardRead },
     /// The next chunk of a copy.
     Chunk(ChunkRequest),
     /// Store this part durably: the vote of a two-phase commit.
-    Prepare(Part),
+    Prepare(PreparedWrites),
     /// Return the stored part of a transaction for these shards.
-    Part { prepared: Prepared, shards: ShardSet },
-    /// A page of the shards that [`Read::Pin`] has pinned.
+    Part { prepared: PreparedTransaction, shards: ShardSet },
+    /// A page of the shards that [`ShardRead::Pin`] has pinned.
     Page { pin: u64, cursor: ExportCursor },
     /// Release a pin.
     Unpin(u64),
@@ -37,9 +37,9 @@ pub(crate) enum ShardResponse {
         oldest: Version,
     },
     Report(ShardReport),
-    Answer(Answer),
+    Answer(ReadPage),
     Chunk(ShardChunk),
-    Part(Part),
+    Part(PreparedWrites),
     Page(ExportPage),
 }
 
@@ -80,15 +80,19 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state_machine::PartValue;
+    use crate::state_machine::PreparedValue;
     use proptest::prelude::*;
     use vivarium_storage::Space;
 
     #[test]
     fn the_encodings_are_stable() {
-        let (shards, prepared) = (ShardSet(6), Prepared { id: 300, expires: Version(9) });
-        let read = Read::Get { space: Space::Document, keys: vec![(1, [7, 8].into())] };
-        let part = Part { prepared, shards, values: vec![PartValue { nth: 3, shard: 2, value: [5][..].into() }] };
+        let (shards, prepared) = (ShardSet(6), PreparedTransaction { id: 300, expires: Version(9) });
+        let read = ShardRead::Get { space: Space::Document, keys: vec![(1, [7, 8].into())] };
+        let part = PreparedWrites {
+            prepared,
+            shards,
+            values: vec![PreparedValue { nth: 3, shard: 2, value: [5][..].into() }],
+        };
         let requests = [
             (ShardRequest::Report { index: 5 }, &[0, 5][..]),
             (ShardRequest::Read { shards, at: Version(4), read }, &[1, 6, 4, 0, 1, 1, 1, 2, 7, 8]),

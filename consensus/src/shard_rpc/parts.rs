@@ -2,7 +2,7 @@
 
 use super::local::LocalShards;
 use super::message::{ShardRequest, ShardResponse};
-use crate::state_machine::{Decision, Part, Prepared};
+use crate::state_machine::{Decision, PreparedTransaction, PreparedWrites};
 use crate::{Error, Result};
 use futures_util::future::join_all;
 use std::time::Duration;
@@ -49,8 +49,8 @@ impl LocalShards {
     }
 
     /// Fetches a transaction's part for `shards` from peers. Also returns whether every queried peer responded.
-    pub async fn fetch_part(&self, prepared: Prepared, shards: ShardSet) -> (Part, bool) {
-        let (client, mut found, mut have_all_responded) = (&self.client, Part::empty(prepared), true);
+    pub async fn fetch_part(&self, prepared: PreparedTransaction, shards: ShardSet) -> (PreparedWrites, bool) {
+        let (client, mut found, mut have_all_responded) = (&self.client, PreparedWrites::empty(prepared), true);
         let ask = |peer, shards| async move {
             match client.call(peer, &ShardRequest::Part { prepared, shards }, now() + FETCH_TIME_MAX).await {
                 Some(ShardResponse::Part(part)) if part.prepared == prepared => Some(part),
@@ -78,16 +78,16 @@ impl LocalShards {
 
     /// Releases those of `shards` that are being copied, or that another replica serves at `index`. False if there are none.
     async fn abandon(&self, shards: ShardSet, index: u64) -> Result<bool> {
-        let survey = self.survey(index, Some(self.client.node), |_| false).await?;
+        let poll = self.poll_replicas(index, Some(self.client.node), |_| false).await?;
         // The replicas may have joined after this entry.
-        for (node, address) in survey.0.values().flat_map(|report| &report.members) {
+        for (node, address) in poll.0.values().flat_map(|report| &report.members) {
             if self.client.address_book.member_table().get(*node).is_none() {
                 self.client.address_book.learn(*node, address);
             }
         }
         let mut abandoned = ShardSet::EMPTY;
         self.assign(|holdings| {
-            abandoned = shards & (holdings.copying | survey.served(index));
+            abandoned = shards & (holdings.copying | poll.served(index));
             (holdings.held | holdings.copying) - abandoned
         })?;
         if abandoned.is_empty() {

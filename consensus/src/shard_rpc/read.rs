@@ -13,7 +13,7 @@ const ANSWER_BYTES: usize = 1 << 20;
 
 /// One batch of reads. Keys and scans carry their index in the batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Read {
+pub(crate) enum ShardRead {
     Get {
         space: Space,
         keys: Vec<(usize, Key)>,
@@ -21,7 +21,7 @@ pub(crate) enum Read {
     Scan {
         space: Space,
         scans: Vec<(usize, Scan)>,
-        values: Values,
+        values: ScanValues,
     },
     Changes {
         collection: (DatabaseId, CollectionId),
@@ -41,7 +41,7 @@ pub(crate) enum Read {
 
 /// How a scan returns values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Values {
+pub(crate) enum ScanValues {
     Whole,
     /// Their lengths, as four big-endian bytes.
     Lengths,
@@ -49,14 +49,14 @@ pub(crate) enum Values {
 
 /// The rows that a replica has read, and the remaining read.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Answer {
-    pub found: Found,
-    pub rest: Option<Read>,
+pub(crate) struct ReadPage {
+    pub found: ReadResult,
+    pub rest: Option<ShardRead>,
 }
 
-/// The result of a [`Read`].
+/// The result of a [`ShardRead`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Found {
+pub(crate) enum ReadResult {
     Rows(Vec<Row>),
     Changes(ChangePage),
     Versions(Vec<CommitChanges>),
@@ -67,39 +67,39 @@ pub(crate) enum Found {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Row {
     pub nth: usize,
-    /// Empty for [`Read::Get`].
+    /// Empty for [`ShardRead::Get`].
     pub key: Bytes,
     pub cell: Cell,
 }
 
-impl Read {
+impl ShardRead {
     /// The shards that it may find rows in.
     pub fn shards(&self) -> ShardSet {
         match self {
-            Read::Get { space, keys } => keys.iter().filter_map(|(_, key)| Shard::of_key(*space, key)).collect(),
-            Read::Scan { space, scans, .. } => {
+            ShardRead::Get { space, keys } => keys.iter().filter_map(|(_, key)| Shard::of_key(*space, key)).collect(),
+            ShardRead::Scan { space, scans, .. } => {
                 scans.iter().fold(ShardSet::EMPTY, |all, (_, scan)| all | ShardSet::of_range(*space, &scan.range))
             }
-            Read::Versions { key, .. } => Shard::of_key(Space::Document, key).into_iter().collect(),
-            Read::Changes { .. } | Read::Pin { .. } => ShardSet::ALL,
+            ShardRead::Versions { key, .. } => Shard::of_key(Space::Document, key).into_iter().collect(),
+            ShardRead::Changes { .. } | ShardRead::Pin { .. } => ShardSet::ALL,
         }
     }
 
     /// Restricts the read to the keys and scans that overlap `shards`.
-    pub(super) fn only(&self, shards: ShardSet) -> Read {
+    pub(super) fn only(&self, shards: ShardSet) -> ShardRead {
         match *self {
-            Read::Get { space, ref keys } => {
+            ShardRead::Get { space, ref keys } => {
                 let is_wanted =
                     |(_, key): &&(usize, Key)| Shard::of_key(space, key).is_some_and(|of| shards.contains(of));
-                Read::Get { space, keys: keys.iter().filter(is_wanted).cloned().collect() }
+                ShardRead::Get { space, keys: keys.iter().filter(is_wanted).cloned().collect() }
             }
-            Read::Scan { space, ref scans, values } => {
+            ShardRead::Scan { space, ref scans, values } => {
                 let is_wanted =
                     |(_, scan): &&(usize, Scan)| !(ShardSet::of_range(space, &scan.range) & shards).is_empty();
-                Read::Scan { space, scans: scans.iter().filter(is_wanted).cloned().collect(), values }
+                ShardRead::Scan { space, scans: scans.iter().filter(is_wanted).cloned().collect(), values }
             }
-            Read::Versions { ref key, .. } if (self.shards() & shards).is_empty() => {
-                Read::Versions { key: key.clone(), limit: 0 }
+            ShardRead::Versions { ref key, .. } if (self.shards() & shards).is_empty() => {
+                ShardRead::Versions { key: key.clone(), limit: 0 }
             }
             _ => self.clone(),
         }
@@ -108,37 +108,37 @@ impl Read {
     /// True if it reads key-value pairs.
     pub(super) fn is_of_pairs(&self) -> bool {
         match self {
-            Read::Get { space, .. } | Read::Scan { space, .. } => *space == Space::KeyValue,
-            Read::Changes { .. } | Read::Versions { .. } => false,
-            Read::Pin { .. } => true,
+            ShardRead::Get { space, .. } | ShardRead::Scan { space, .. } => *space == Space::KeyValue,
+            ShardRead::Changes { .. } | ShardRead::Versions { .. } => false,
+            ShardRead::Pin { .. } => true,
         }
     }
 
-    /// Runs the result of [`Read::only`].
-    pub(super) fn run(self, reader: &ShardReader<'_>) -> Result<Answer> {
+    /// Runs the result of [`ShardRead::only`].
+    pub(super) fn run(self, reader: &ShardReader<'_>) -> Result<ReadPage> {
         let bytes_max = if buggify("buggify: a replica answers with a few rows") { 256 } else { ANSWER_BYTES };
-        let whole = |found| Answer { found, rest: None };
+        let whole = |found| ReadPage { found, rest: None };
         match self {
-            Read::Get { space, keys } => get(reader, space, keys, bytes_max),
-            Read::Scan { space, scans, values } => {
+            ShardRead::Get { space, keys } => get(reader, space, keys, bytes_max),
+            ShardRead::Scan { space, scans, values } => {
                 let (mut rows, scans) = scan(reader, space, scans, bytes_max)?;
-                for Row { cell, .. } in rows.iter_mut().filter(|_| values == Values::Lengths) {
+                for Row { cell, .. } in rows.iter_mut().filter(|_| values == ScanValues::Lengths) {
                     cell.value = (cell.value.len() as u32).to_be_bytes()[..].into();
                 }
-                let rest = (!scans.is_empty()).then_some(Read::Scan { space, scans, values });
-                Ok(Answer { found: Found::Rows(rows), rest })
+                let rest = (!scans.is_empty()).then_some(ShardRead::Scan { space, scans, values });
+                Ok(ReadPage { found: ReadResult::Rows(rows), rest })
             }
-            Read::Changes { collection, after, limit } => {
-                Ok(whole(Found::Changes(reader.changes(collection, after, limit)?)))
+            ShardRead::Changes { collection, after, limit } => {
+                Ok(whole(ReadResult::Changes(reader.changes(collection, after, limit)?)))
             }
-            Read::Versions { limit: 0, .. } => Ok(whole(Found::Versions(Vec::new()))),
-            Read::Versions { key, limit } => Ok(whole(Found::Versions(reader.versions(&key, limit)?))),
-            Read::Pin { .. } => unreachable!("only shards that the reader's snapshot lacks are pinned"),
+            ShardRead::Versions { limit: 0, .. } => Ok(whole(ReadResult::Versions(Vec::new()))),
+            ShardRead::Versions { key, limit } => Ok(whole(ReadResult::Versions(reader.versions(&key, limit)?))),
+            ShardRead::Pin { .. } => unreachable!("only shards that the reader's snapshot lacks are pinned"),
         }
     }
 }
 
-fn get(reader: &ShardReader<'_>, space: Space, keys: Vec<(usize, Key)>, bytes_max: usize) -> Result<Answer> {
+fn get(reader: &ShardReader<'_>, space: Space, keys: Vec<(usize, Key)>, bytes_max: usize) -> Result<ReadPage> {
     let (mut keys, mut rows, mut bytes) = (keys.into_iter(), Vec::new(), 0);
     while bytes < bytes_max
         && let Some((nth, key)) = keys.next()
@@ -147,8 +147,8 @@ fn get(reader: &ShardReader<'_>, space: Space, keys: Vec<(usize, Key)>, bytes_ma
         bytes += key.len() + cell.as_ref().map_or(0, |cell| cell.value.len());
         rows.extend(cell.map(|cell| Row { nth, key: Bytes::default(), cell }));
     }
-    let rest = (keys.len() > 0).then(|| Read::Get { space, keys: keys.collect() });
-    Ok(Answer { found: Found::Rows(rows), rest })
+    let rest = (keys.len() > 0).then(|| ShardRead::Get { space, keys: keys.collect() });
+    Ok(ReadPage { found: ReadResult::Rows(rows), rest })
 }
 
 type Scans = Vec<(usize, Scan)>;

@@ -4,7 +4,7 @@
 
 use super::local::LocalShards;
 use super::message::{ShardRequest, ShardResponse};
-use super::read::{Answer, Found, Read};
+use super::read::{ReadPage, ReadResult, ShardRead};
 use crate::{Error, Result};
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
@@ -42,9 +42,9 @@ impl LocalShards {
     pub async fn read(
         &self,
         (snapshot, at): (&Snapshot, Version),
-        (shards, read): (ShardSet, Read),
+        (shards, read): (ShardSet, ShardRead),
         deadline: Option<Instant>,
-    ) -> Result<(Vec<(u64, Found)>, Duration)> {
+    ) -> Result<(Vec<(u64, ReadResult)>, Duration)> {
         let (mut found, local) = (Vec::new(), shards & snapshot.holdings().held);
         let (failed, answered_at) = (BTreeSet::new(), now());
         let mut routing = Routing { local: self, at, deadline, answered_at, patience: PATIENCE, failed, gone: None };
@@ -52,7 +52,7 @@ impl LocalShards {
         let mut local_read = (!local.is_empty()).then(|| read.only(local));
         while let Some(read) = local_read {
             let reader = snapshot.read_shards(local, at).expect("the snapshot holds them, and has the version");
-            let Answer { found: rows, rest } = read.run(&reader)?;
+            let ReadPage { found: rows, rest } = read.run(&reader)?;
             found.push((self.client.node, rows));
             if rest.is_some() {
                 tokio::task::yield_now().await;
@@ -72,9 +72,9 @@ impl Routing<'_> {
     /// Sends each of `reads` to a cover, and returns the remaining reads.
     async fn round(
         &mut self,
-        reads: Vec<(ShardSet, Read)>,
-        found: &mut Vec<(u64, Found)>,
-    ) -> Result<Vec<(ShardSet, Read)>> {
+        reads: Vec<(ShardSet, ShardRead)>,
+        found: &mut Vec<(u64, ReadResult)>,
+    ) -> Result<Vec<(ShardSet, ShardRead)>> {
         self.local.client.progress.check()?;
         let mut calls = Vec::new();
         for (shards, read) in &reads {
@@ -107,7 +107,7 @@ impl Routing<'_> {
         Ok(left)
     }
 
-    async fn call(&self, node: u64, shards: ShardSet, read: &Read) -> Option<ShardResponse> {
+    async fn call(&self, node: u64, shards: ShardSet, read: &ShardRead) -> Option<ShardResponse> {
         let has_alternative = self.cover(shards, |other| other != node).is_ok();
         let deadline = if has_alternative { self.deadline().min(now() + self.patience) } else { self.deadline() };
         // The last replica tried may be dead, and the others merely slow.
@@ -130,7 +130,7 @@ impl Routing<'_> {
     }
 
     /// Waits before retrying the replicas, or fails the read.
-    async fn pause(&mut self, shards: ShardSet, read: &Read) -> Result<()> {
+    async fn pause(&mut self, shards: ShardSet, read: &ShardRead) -> Result<()> {
         match self.gone {
             Some(_) if read.is_of_pairs() => return Err(Error::Reopened),
             Some(oldest) => return Err(Error::VersionGone { version: self.at, oldest }),

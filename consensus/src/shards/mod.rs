@@ -8,4 +8,4 @@ mod placement;
 mod tests;
 
 pub use map::{Assignment, Placement, Replicas, ShardMap, ZONE_BYTES_MAX};
-pub use placement::{NodeView, Step, next_step};
+pub use placement::{NodeView, PlacementStep, next_step};

@@ -28,7 +28,7 @@ pub struct NodeView {
 
 /// One change to the map, for one commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum PlacementStep {
     /// Replace the targets of all nodes.
     Plan(BTreeMap<u64, ShardSet>),
     /// A node begins to copy shards that one reachable node holds. [`ShardMap::cut_over`] ends the copy.
@@ -48,7 +48,7 @@ pub enum Step {
 }
 
 /// The next step; `None` if the map is done, paused, or waits for a copy or for a node.
-pub fn next_step(map: &ShardMap, nodes: &[NodeView]) -> Option<Step> {
+pub fn next_step(map: &ShardMap, nodes: &[NodeView]) -> Option<PlacementStep> {
     let mut staying: Vec<_> = nodes.iter().filter(|node| !node.is_leaving).collect();
     if map.is_paused || staying.is_empty() {
         return None;
@@ -64,14 +64,14 @@ impl ShardMap {
     ///
     /// # Panics
     /// If it removes the last replica of a shard.
-    pub fn apply(&mut self, step: &Step) {
+    pub fn apply(&mut self, step: &PlacementStep) {
         match step {
-            Step::Plan(targets) => {
+            PlacementStep::Plan(targets) => {
                 self.nodes.values_mut().for_each(|node| node.target = ShardSet::EMPTY);
                 targets.iter().for_each(|(node, target)| self.nodes.entry(*node).or_default().target = *target);
             }
-            Step::Copy { node, shards } => self.nodes.entry(*node).or_default().copies = *shards,
-            Step::Remove { node, shards } => {
+            PlacementStep::Copy { node, shards } => self.nodes.entry(*node).or_default().copies = *shards,
+            PlacementStep::Remove { node, shards } => {
                 let Assignment { holds, copies, .. } = self.nodes.entry(*node).or_default();
                 (*holds, *copies) = (*holds - *shards, *copies - *shards);
             }
@@ -82,7 +82,7 @@ impl ShardMap {
 }
 
 /// A new target, as close as possible to the current placement, if the current one is not balanced over `staying`.
-fn plan(map: &ShardMap, staying: &[&NodeView]) -> Option<Step> {
+fn plan(map: &ShardMap, staying: &[&NodeView]) -> Option<PlacementStep> {
     let count = map.replicas.on(staying.len());
     let is_placed = |(id, node): (u64, Assignment)| node.target.is_empty() || staying.iter().any(|node| node.id == id);
     if map.assignments().all(is_placed) && Layout::new(staying, |id| map.assignment(id).target).is_balanced(count) {
@@ -90,11 +90,11 @@ fn plan(map: &ShardMap, staying: &[&NodeView]) -> Option<Step> {
     }
     let mut layout = Layout::new(staying, |id| map.assignment(id).holds | map.assignment(id).copies);
     layout.balance(count);
-    Some(Step::Plan(staying.iter().enumerate().map(|(nth, node)| (node.id, layout.shards(nth))).collect()))
+    Some(PlacementStep::Plan(staying.iter().enumerate().map(|(nth, node)| (node.id, layout.shards(nth))).collect()))
 }
 
 /// Removes replicas whose successors are in place, and ends copies that are not wanted or have lost their source.
-fn removal(map: &ShardMap, reachable: &[(u64, Assignment)]) -> Option<Step> {
+fn removal(map: &ShardMap, reachable: &[(u64, Assignment)]) -> Option<PlacementStep> {
     let is_settled = |shard: &Shard| {
         let targets = || map.nodes.values().filter(|node| node.target.contains(*shard));
         // A planted bug: a replica is removed while its successor is still copying.
@@ -105,19 +105,19 @@ fn removal(map: &ShardMap, reachable: &[(u64, Assignment)]) -> Option<Step> {
     let settled: ShardSet = ShardSet::ALL.iter().filter(is_settled).collect();
     map.assignments().find_map(|(node, Assignment { holds, copies, target })| {
         let shards = ((holds - target) & settled) | (copies - from_one_source(copies & target, reachable));
-        (!shards.is_empty()).then_some(Step::Remove { node, shards })
+        (!shards.is_empty()).then_some(PlacementStep::Remove { node, shards })
     })
 }
 
 /// Begins the largest copy that is possible.
-fn copy(reachable: &[(u64, Assignment)]) -> Option<Step> {
+fn copy(reachable: &[(u64, Assignment)]) -> Option<PlacementStep> {
     let idle: Vec<_> = reachable.iter().filter(|(_, node)| node.copies.is_empty()).collect();
     if reachable.len() - idle.len() >= COPIES_MAX {
         return None;
     }
     let copies = idle.iter().map(|(id, node)| (*id, from_one_source(node.target - node.holds, reachable)));
     let (node, shards) = copies.filter(|(_, shards)| !shards.is_empty()).max_by_key(|(_, shards)| shards.len())?;
-    Some(Step::Copy { node, shards })
+    Some(PlacementStep::Copy { node, shards })
 }
 
 /// The largest part of `shards` that one reachable node holds.

@@ -53,8 +53,10 @@ impl Cluster {
         assert_ne!(self.map, before, "{step:?} changes nothing");
         assert_eq!(ShardMap::decode(&self.map.encode()).unwrap(), self.map);
         match step {
-            Step::Plan(_) => assert!(!matches!(next_step(&self.map, &self.nodes), Some(Step::Plan(_)))),
-            Step::Copy { node, shards } => {
+            PlacementStep::Plan(_) => {
+                assert!(!matches!(next_step(&self.map, &self.nodes), Some(PlacementStep::Plan(_))))
+            }
+            PlacementStep::Copy { node, shards } => {
                 let reachable = || self.nodes.iter().filter(|node| node.is_reachable);
                 assert!(reachable().any(|view| view.id == node && !view.is_leaving));
                 assert!(reachable().any(|source| (shards - before.assignment(source.id).holds).is_empty()));
@@ -62,7 +64,7 @@ impl Cluster {
                 assert!(reachable().filter(|node| !before.assignment(node.id).copies.is_empty()).count() < COPIES_MAX);
                 self.copied += shards.len();
             }
-            Step::Remove { node, shards } => {
+            PlacementStep::Remove { node, shards } => {
                 let count = self.map.replicas.on(self.staying().count());
                 for shard in (shards & before.assignment(node).holds).iter() {
                     let left = || self.holders(shard).filter(|node| !node.is_leaving);
@@ -246,8 +248,8 @@ fn only_odd_numbers_of_replicas_are_taken() {
 #[test]
 fn the_row_encoding_is_stable() {
     let mut map = ShardMap { replicas: Replicas::Three, is_paused: true, ..ShardMap::fully_replicated([1]) };
-    map.apply(&Step::Plan([(1, ShardSet(0xF0)), (258, ShardSet(7))].into()));
-    map.apply(&Step::Copy { node: 258, shards: ShardSet(6) });
+    map.apply(&PlacementStep::Plan([(1, ShardSet(0xF0)), (258, ShardSet(7))].into()));
+    map.apply(&PlacementStep::Copy { node: 258, shards: ShardSet(6) });
     let numbers = [1, u64::MAX, 0, 0xF0, 258, 0, 6, 7].map(u64::to_be_bytes).concat();
     map.members.insert(1, Placement { zone: "a".to_owned(), is_leaving: true });
     let member = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, b'a'];

@@ -3,7 +3,7 @@
 //! The version has a fixed offset, so the leader can fill it in without re-encoding the writes.
 
 use super::idempotency::IdempotencyKey;
-use super::part::{Decision, Prepared};
+use super::prepared_writes::{Decision, PreparedTransaction};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -96,7 +96,7 @@ impl EncodedCommit {
     }
 
     /// Makes it the decision of a two-phase commit.
-    pub fn into_decision(mut self, Prepared { id, expires }: Prepared) -> EncodedCommit {
+    pub fn into_decision(mut self, PreparedTransaction { id, expires }: PreparedTransaction) -> EncodedCommit {
         self.0[1] = DECISION;
         self.0.splice(HEADER_BYTES..HEADER_BYTES, id.to_le_bytes().into_iter().chain(expires.0.to_le_bytes()));
         self
@@ -173,10 +173,10 @@ impl Commit {
     }
 }
 
-fn split_prepared(body: &[u8]) -> Result<(Prepared, &[u8]), String> {
+fn split_prepared(body: &[u8]) -> Result<(PreparedTransaction, &[u8]), String> {
     let (head, rest) = body.split_at_checked(PREPARED_BYTES).ok_or("a decision is truncated")?;
     let id = u128::from_le_bytes(*head.first_chunk().expect("it has more than 16 bytes"));
-    Ok((Prepared { id, expires: Version(read(&head[16..])) }, rest))
+    Ok((PreparedTransaction { id, expires: Version(read(&head[16..])) }, rest))
 }
 
 fn header(kind: u8, version: Version) -> Vec<u8> {

@@ -31,7 +31,7 @@ pub struct IdempotencyKey(
 
 /// The result of a commit, which is stored if it carried an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct CommitOutcome {
     /// The commit version.
     pub version: Version,
     /// See [`crate::CommitOptions::answer`].
@@ -41,7 +41,7 @@ pub struct Outcome {
 /// A stored outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IdempotencyRecord {
-    pub outcome: Outcome,
+    pub outcome: CommitOutcome,
     /// The first version at which it has expired.
     pub expiry: Version,
 }
@@ -51,7 +51,7 @@ pub(crate) enum Deduplication {
     /// The key is new: apply these mutations along with the entry's writes.
     First(Vec<Mutation>),
     /// The key is known: skip the entry's writes and return this outcome.
-    Duplicate(Outcome),
+    Duplicate(CommitOutcome),
 }
 
 impl IdempotencyRecord {
@@ -74,7 +74,7 @@ impl IdempotencyRecord {
                 detail: format!("{} bytes in format {:?}", bytes.len(), bytes.first()),
             })?;
         let number = |at: usize| u64::from_le_bytes(header[at..at + 8].try_into().expect("the header is complete"));
-        let outcome = Outcome { version: Version(number(1)), answer: answer.to_vec() };
+        let outcome = CommitOutcome { version: Version(number(1)), answer: answer.to_vec() };
         Ok(IdempotencyRecord { outcome, expiry: Version(number(9)) })
     }
 }
@@ -96,7 +96,7 @@ pub(crate) fn deduplicate(
     snapshot: &Snapshot,
     pending: &mut WriteSet,
     key: &IdempotencyKey,
-    outcome: Outcome,
+    outcome: CommitOutcome,
 ) -> Result<Deduplication> {
     let stored_key = key_of(key);
     let earlier = match pending.get(Space::Meta, &stored_key) {
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn the_record_encoding_is_stable() {
-        let outcome = Outcome { version: Version(3), answer: b"yes".to_vec() };
+        let outcome = CommitOutcome { version: Version(3), answer: b"yes".to_vec() };
         let record = IdempotencyRecord { outcome, expiry: Version(0x0201) };
         let bytes = record.encode();
         let expected = [&[1, 3, 0, 0, 0, 0, 0, 0, 0][..], &[1, 2, 0, 0, 0, 0, 0, 0], b"yes"];

@@ -7,8 +7,8 @@ mod configuration;
 mod feature_level;
 pub(crate) mod idempotency;
 mod member_table;
-mod part;
-mod part_log;
+mod prepare_log;
+mod prepared_writes;
 mod recovery_commit;
 #[cfg(test)]
 mod tests;
@@ -16,10 +16,10 @@ mod tests;
 pub(crate) use command::{EncodedCommit, Write, watermark};
 pub(crate) use configuration::stored_configuration;
 pub use feature_level::FeatureLevel;
-pub use idempotency::{IDEMPOTENCY_MINUTES, IdempotencyKey, Outcome};
+pub use idempotency::{CommitOutcome, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub(crate) use member_table::{JoinId, MEMBER_PREFIX, MemberRecord, MemberTable, PriorJoin, member_key, member_scan};
-pub(crate) use part::{Decision, Part, PartValue, Prepared, part_shard};
-pub(crate) use part_log::PartLog;
+pub(crate) use prepare_log::PrepareLog;
+pub(crate) use prepared_writes::{Decision, PreparedTransaction, PreparedValue, PreparedWrites, part_shard};
 pub(crate) use recovery_commit::recovery_commit;
 
 use crate::Result;
@@ -40,7 +40,7 @@ use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Version};
 pub(crate) struct StateMachine {
     store: Store,
     /// `None` where the log has no decisions.
-    parts: Option<Arc<PartLog>>,
+    parts: Option<Arc<PrepareLog>>,
 }
 
 /// A committed entry.
@@ -55,11 +55,11 @@ pub(crate) struct Entry {
 
 /// The result of applying a batch.
 #[derive(Debug)]
-pub(crate) struct Applied {
+pub(crate) struct AppliedBatch {
     /// The position of the last entry.
     pub position: Position,
     /// One item per entry, in order: the outcome if it is an awaited commit.
-    pub outcomes: Vec<Option<Outcome>>,
+    pub outcomes: Vec<Option<CommitOutcome>>,
     /// The member table, the shard map or the Raft configuration was written.
     pub membership_changed: bool,
     /// The keys that the entries wrote, in order.
@@ -70,7 +70,7 @@ pub(crate) struct Applied {
 struct Decoded {
     position: Position,
     mutations: Vec<Mutation>,
-    outcome: Option<Outcome>,
+    outcome: Option<CommitOutcome>,
 }
 
 impl Entry {
@@ -94,7 +94,7 @@ impl StateMachine {
     }
 
     /// Lets it apply decisions whose parts are in `parts`.
-    pub fn with_parts(self, parts: Arc<PartLog>) -> StateMachine {
+    pub fn with_parts(self, parts: Arc<PrepareLog>) -> StateMachine {
         StateMachine { parts: Some(parts), ..self }
     }
 
@@ -105,7 +105,7 @@ impl StateMachine {
     ///
     /// # Panics
     /// If the entries do not follow the store's position without a gap, or their versions do not ascend.
-    pub fn apply(&mut self, entries: Vec<Entry>) -> Result<Applied> {
+    pub fn apply(&mut self, entries: Vec<Entry>) -> Result<AppliedBatch> {
         let snapshot = self.store.snapshot();
         let mut position = snapshot.position();
         let mut records = WriteSet::default();
@@ -129,7 +129,7 @@ impl StateMachine {
             written.extend(written_keys(entry.position.version, entry.mutations));
             outcomes.push(entry.outcome);
         }
-        Ok(Applied { position, outcomes, membership_changed, written })
+        Ok(AppliedBatch { position, outcomes, membership_changed, written })
     }
 
     /// `records` holds the idempotency records that earlier entries of the batch changed.
@@ -185,7 +185,7 @@ impl StateMachine {
         let needed = decision.shards() & (snapshot.holdings().held | snapshot.holdings().copying);
         let part = match &self.parts {
             Some(parts) => parts.find(decision.prepared, needed)?,
-            None => Part::empty(decision.prepared),
+            None => PreparedWrites::empty(decision.prepared),
         };
         if part.shards != needed && !mutant("prepare-05") {
             return Err(crate::Error::ShardsUnavailable(needed - part.shards));
@@ -195,10 +195,16 @@ impl StateMachine {
 }
 
 /// The writes of a commit, including its idempotency record; none for a duplicate.
-fn commit_mutations(commit: Commit, snapshot: &Snapshot, records: &mut WriteSet) -> Result<(Vec<Mutation>, Outcome)> {
+fn commit_mutations(
+    commit: Commit,
+    snapshot: &Snapshot,
+    records: &mut WriteSet,
+) -> Result<(Vec<Mutation>, CommitOutcome)> {
     let Commit { version, mut mutations, idempotency, .. } = commit;
-    let Some((key, answer)) = idempotency else { return Ok((mutations, Outcome { version, answer: Vec::new() })) };
-    let outcome = Outcome { version, answer };
+    let Some((key, answer)) = idempotency else {
+        return Ok((mutations, CommitOutcome { version, answer: Vec::new() }));
+    };
+    let outcome = CommitOutcome { version, answer };
     match idempotency::deduplicate(snapshot, records, &key, outcome.clone())? {
         Deduplication::First(more) => {
             mutations.extend(more);

@@ -20,7 +20,7 @@ fn fixture() -> Fixture {
 }
 
 impl Fixture {
-    fn apply(&mut self, batch: Vec<Entry>) -> Result<Applied> {
+    fn apply(&mut self, batch: Vec<Entry>) -> Result<AppliedBatch> {
         self.machine.apply(batch)
     }
 
@@ -103,7 +103,7 @@ proptest! {
             let cell = snapshot.get_many(Space::KeyValue, &keys, snapshot.version()).unwrap().remove(0).unwrap();
             prop_assert_eq!((cell.version, &*cell.value), (Version(at), &index.to_le_bytes()[..]));
             if let Some(record) = idempotency::find(&snapshot, &IdempotencyKey(vec![key])).unwrap() {
-                prop_assert_eq!(record.outcome, Outcome { version: Version(at), answer: index.to_le_bytes().to_vec() });
+                prop_assert_eq!(record.outcome, CommitOutcome { version: Version(at), answer: index.to_le_bytes().to_vec() });
             }
         }
     }

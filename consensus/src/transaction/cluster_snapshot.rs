@@ -2,7 +2,7 @@
 
 use super::read_budget::ReadBudget;
 use crate::running_node::RunningNode;
-use crate::shard_rpc::{Found, LocalShards, Read, Row, Values};
+use crate::shard_rpc::{LocalShards, ReadResult, Row, ScanValues, ShardRead};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl ClusterSnapshot {
             }
             return Ok((bytes, last.filter(|_| rows == scan.limit)));
         };
-        let read = Read::Scan { space, scans: vec![(0, scan.clone())], values: Values::Lengths };
+        let read = ShardRead::Scan { space, scans: vec![(0, scan.clone())], values: ScanValues::Lengths };
         for (key, cell) in reader.merge_scans(space, std::slice::from_ref(scan), read).await?.concat() {
             let length = (*cell.value).try_into().map(u32::from_be_bytes).map_err(|_| malformed())?;
             (rows, bytes) = (rows + 1, bytes + key.len() as u64 + u64::from(length));
@@ -102,7 +102,7 @@ impl<'a> RoutedReader<'a> {
                     None => cells[nth] = self.snapshot.get_many(space, &keys[nth..=nth], self.at)?.pop().flatten(),
                 }
             }
-            for Row { nth, cell, .. } in self.rows(Read::Get { space, keys: sharded }).await? {
+            for Row { nth, cell, .. } in self.rows(ShardRead::Get { space, keys: sharded }).await? {
                 *cells.get_mut(nth).ok_or_else(malformed)? = Some(cell);
             }
             Ok(cells)
@@ -112,7 +112,7 @@ impl<'a> RoutedReader<'a> {
     /// As [`Snapshot::scan_many`].
     pub fn scan_many(self, space: Space, scans: &'a [Scan]) -> BoxFuture<'a, Result<Vec<Rows>>> {
         let numbered = scans.iter().cloned().enumerate().collect();
-        Box::pin(self.merge_scans(space, scans, Read::Scan { space, scans: numbered, values: Values::Whole }))
+        Box::pin(self.merge_scans(space, scans, ShardRead::Scan { space, scans: numbered, values: ScanValues::Whole }))
     }
 
     /// As [`Snapshot::visit_keys`].
@@ -123,7 +123,7 @@ impl<'a> RoutedReader<'a> {
         visit: &'a mut (dyn FnMut(&[u8]) + Send),
     ) -> BoxFuture<'a, Result<Option<Bytes>>> {
         Box::pin(async move {
-            let read = Read::Scan { space, scans: vec![(0, scan.clone())], values: Values::Lengths };
+            let read = ShardRead::Scan { space, scans: vec![(0, scan.clone())], values: ScanValues::Lengths };
             let mut rows = self.merge_scans(space, std::slice::from_ref(scan), read).await?.concat();
             rows.iter().for_each(|(key, _)| visit(key));
             Ok((rows.len() == scan.limit).then(|| rows.pop()).flatten().map(|(key, _)| key))
@@ -143,8 +143,8 @@ impl<'a> RoutedReader<'a> {
                 Error::VersionGone { oldest, .. } => Error::VersionGone { version: after, oldest },
                 error => error,
             };
-            for found in self.read(Read::Changes { collection, after, limit }).await.map_err(gone)? {
-                let Found::Changes(page) = found else { return Err(malformed()) };
+            for found in self.read(ShardRead::Changes { collection, after, limit }).await.map_err(gone)? {
+                let ReadResult::Changes(page) = found else { return Err(malformed()) };
                 // A planted bug: a page of changes extends to the end of the furthest replica's page.
                 through = if mutant("shard-10") { through } else { through.min(page.through) };
                 page.commits
@@ -169,14 +169,14 @@ impl<'a> RoutedReader<'a> {
     /// As [`Snapshot::versions`], up to the reader's version.
     pub fn versions(self, key: Key, limit: usize) -> BoxFuture<'a, Result<Vec<CommitChanges>>> {
         Box::pin(async move {
-            match self.read(Read::Versions { key, limit }).await?.pop() {
-                Some(Found::Versions(versions)) => Ok(versions),
+            match self.read(ShardRead::Versions { key, limit }).await?.pop() {
+                Some(ReadResult::Versions(versions)) => Ok(versions),
                 _ => Err(malformed()),
             }
         })
     }
 
-    async fn merge_scans(self, space: Space, scans: &[Scan], read: Read) -> Result<Vec<Rows>> {
+    async fn merge_scans(self, space: Space, scans: &[Scan], read: ShardRead) -> Result<Vec<Rows>> {
         let mut found = scans.iter().map(|scan| self.unsharded_rows(space, scan)).collect::<Result<Vec<_>>>()?;
         for Row { nth, key, cell } in self.rows(read).await? {
             found.get_mut(nth).ok_or_else(malformed)?.push((key, cell));
@@ -205,16 +205,16 @@ impl<'a> RoutedReader<'a> {
         Ok(self.snapshot.scan(space, &scan, self.at)?.collect::<vivarium_storage::Result<_>>()?)
     }
 
-    async fn rows(self, read: Read) -> Result<Vec<Row>> {
+    async fn rows(self, read: ShardRead) -> Result<Vec<Row>> {
         let mut all = Vec::new();
         for found in self.read(read).await? {
-            let Found::Rows(rows) = found else { return Err(malformed()) };
+            let ReadResult::Rows(rows) = found else { return Err(malformed()) };
             all.extend(rows);
         }
         Ok(all)
     }
 
-    async fn read(self, read: Read) -> Result<Vec<Found>> {
+    async fn read(self, read: ShardRead) -> Result<Vec<ReadResult>> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
         let (found, waited) = self.shards.read((self.snapshot, self.at), (read.shards(), read), deadline).await?;
         self.budget.inspect(|budget| budget.add_remote_wait(waited));

@@ -4,7 +4,7 @@ use super::Transaction;
 use crate::conflict_check::Contender;
 use crate::raft_loop::CommitRequest;
 use crate::running_node::RunningNode;
-use crate::state_machine::{EncodedCommit, IdempotencyKey, Outcome, Write, idempotency};
+use crate::state_machine::{CommitOutcome, EncodedCommit, IdempotencyKey, Write, idempotency};
 use crate::{Error, Result};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl Transaction {
     /// `Conflict` and `Reopened` (nothing written: retry), `Unavailable` and `DeadlineExceeded` (nothing written),
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
     /// [`crate::Node::outcome`]), `TooLarge`, `Stopped` (nothing written), `Storage` for a key that is too long.
-    pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<Outcome>> {
+    pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<CommitOutcome>> {
         Box::pin(async move {
             let outcome = self.commit_as(None, options, deadline).await;
             if matches!(outcome, Err(Error::Conflict)) {
@@ -55,7 +55,7 @@ impl Transaction {
         options: CommitOptions,
         turn: &mut RetryTicket,
         deadline: Instant,
-    ) -> BoxFuture<'_, Result<Outcome>> {
+    ) -> BoxFuture<'_, Result<CommitOutcome>> {
         Box::pin(async move {
             let contender = turn.at(&self.node);
             self.commit_as(Some(contender), options, deadline).await
@@ -67,10 +67,10 @@ impl Transaction {
         contender: Option<Contender>,
         options: CommitOptions,
         deadline: Instant,
-    ) -> Result<Outcome> {
+    ) -> Result<CommitOutcome> {
         let CommitOptions { idempotency, answer } = options;
         if self.writes.is_empty() && idempotency.is_none() {
-            return Ok(Outcome { version: self.version, answer });
+            return Ok(CommitOutcome { version: self.version, answer });
         }
         self.node.progress.check()?;
         if let Some(key) = &idempotency
@@ -111,7 +111,7 @@ impl Transaction {
             None => node.leader.commit(commit, deadline).await?,
         };
         // Without a key the answer is not stored, so return the caller's own.
-        Ok(if keyed { outcome } else { Outcome { answer, ..outcome } })
+        Ok(if keyed { outcome } else { CommitOutcome { answer, ..outcome } })
     }
 
     /// Refuses data writes while the log is full. Metadata writes are allowed, so that members can still join and
@@ -122,7 +122,7 @@ impl Transaction {
         if stalled.is_empty() || is_metadata() { Ok(()) } else { Err(Error::ShardsUnavailable(stalled)) }
     }
 
-    fn earlier_outcome(&self, key: &IdempotencyKey) -> Result<Option<Outcome>> {
+    fn earlier_outcome(&self, key: &IdempotencyKey) -> Result<Option<CommitOutcome>> {
         if mutant("txn-06") {
             return Ok(None);
         }

@@ -10,7 +10,8 @@ use crate::running_node::RunningNode;
 use crate::shard_rpc::{ShardRequest, ShardResponse};
 use crate::shards::ShardMap;
 use crate::state_machine::{
-    EncodedCommit, IdempotencyKey, Outcome, Part, PartValue, Prepared, Write, member_scan, part_shard,
+    CommitOutcome, EncodedCommit, IdempotencyKey, PreparedTransaction, PreparedValue, PreparedWrites, Write,
+    member_scan, part_shard,
 };
 use crate::{Error, Result};
 use futures_util::future::join;
@@ -27,7 +28,7 @@ const VOTE_TIME_MAX: Duration = Duration::from_secs(2);
 /// A transaction that is split into its values and its decision.
 pub(super) struct TwoPhaseCommit {
     map: ShardMap,
-    values: Part,
+    values: PreparedWrites,
     decision: EncodedCommit,
 }
 
@@ -59,7 +60,12 @@ impl Transaction {
 
 impl TwoPhaseCommit {
     /// Commits in two phases if it can, and otherwise `whole`, which is the same transaction as one entry.
-    pub fn commit(self, node: &RunningNode, whole: CommitRequest, deadline: Instant) -> BoxFuture<'_, Result<Outcome>> {
+    pub fn commit(
+        self,
+        node: &RunningNode,
+        whole: CommitRequest,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<CommitOutcome>> {
         Box::pin(async move {
             if self.prepare(node, deadline.min(now() + VOTE_TIME_MAX)).await {
                 let (read_set, written) = (whole.read_set.clone(), whole.written.clone());
@@ -131,7 +137,7 @@ impl TwoPhaseCommit {
 }
 
 /// The writes without the values of records and pairs, and those values.
-fn detach(whole: &WriteSet, expires: Version) -> (Vec<Write<'_>>, Part) {
+fn detach(whole: &WriteSet, expires: Version) -> (Vec<Write<'_>>, PreparedWrites) {
     let (mut writes, mut values, mut hash) = (Vec::new(), Vec::new(), Xxh3::new());
     hash.update(&expires.0.to_le_bytes());
     for (nth, (space, key, value)) in whole.iter().enumerate() {
@@ -141,9 +147,9 @@ fn detach(whole: &WriteSet, expires: Version) -> (Vec<Write<'_>>, Part) {
         };
         hash.update([nth as u64, shard.number().into(), value.len() as u64].map(u64::to_le_bytes).as_flattened());
         hash.update(value);
-        values.push(PartValue { nth, shard: shard.number(), value: value.into() });
+        values.push(PreparedValue { nth, shard: shard.number(), value: value.into() });
         writes.push(Write { space, key, value: Some(&[]) });
     }
     let shards = values.iter().filter_map(|value| Shard::new(value.shard)).collect();
-    (writes, Part { prepared: Prepared { id: hash.digest128(), expires }, shards, values })
+    (writes, PreparedWrites { prepared: PreparedTransaction { id: hash.digest128(), expires }, shards, values })
 }

@@ -4,7 +4,7 @@
 
 use super::connection::{Duplex, Incoming, Outgoing, first, halves};
 use super::disconnect::{DisconnectReason, LogThrottle};
-use super::frame::{self, BODY_BYTES_MAX, FRAME_BYTES_MAX, Frame, Reason};
+use super::frame::{self, BODY_BYTES_MAX, FRAME_BYTES_MAX, Frame, RefusalReason};
 use super::handshake::{Credentials, accept};
 use super::peers::Peers;
 use super::send_queue::{BATCH_BYTES_MAX, IN_FLIGHT_MAX};
@@ -150,7 +150,8 @@ async fn serve(inbound: Arc<InboundConnections>, number: u64, stream: TcpStream,
     let from = match accept(local, &mut incoming, &mut outgoing).await {
         Ok(from) => from,
         Err(disconnect) => {
-            if matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == Reason::OtherNode) {
+            if matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == RefusalReason::OtherNode)
+            {
                 inbound.receiver.misdialled();
             }
             return inbound.log_disconnect(0, remote, &disconnect);
@@ -273,7 +274,7 @@ async fn read_loop(
             }
             Ok(Frame::Ping) => responses.change(|state| state.pong_due = true),
             Ok(Frame::Refusal(refusal)) => {
-                if refusal.reason == Reason::Removed && from != 0 {
+                if refusal.reason == RefusalReason::Removed && from != 0 {
                     inbound.receiver.removed(from);
                 }
                 return refusal.refused(&inbound.local, from);

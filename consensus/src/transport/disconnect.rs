@@ -1,7 +1,7 @@
 //! Why a connection failed or ended, with advice for the operator. Each reason is logged at most every 30 seconds.
 
 use super::UNASSIGNED;
-use super::frame::{Hello, MalformedFrame, PROTOCOLS, Reason, Refusal};
+use super::frame::{Hello, MalformedFrame, PROTOCOLS, PeerRefusal, RefusalReason};
 use super::handshake::Credentials;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -44,7 +44,7 @@ pub(super) enum DisconnectReason {
     Refused(&'static str, String),
     /// This node refuses the peer.
     #[error("{1}")]
-    Refusing(Refusal, String),
+    Refusing(PeerRefusal, String),
     #[error("an answer of {0} bytes is larger than a frame")]
     ResponseTooLarge(usize),
     #[error("a request was dropped before it was answered")]
@@ -82,15 +82,18 @@ impl DisconnectReason {
 
     /// The reason that notifies a peer of its removal.
     pub fn removal_notice(local: &Credentials, node: u64) -> DisconnectReason {
-        DisconnectReason::Refusing(refusal(Reason::Removed, local), format!("node {node} was removed from the cluster"))
+        DisconnectReason::Refusing(
+            refusal(RefusalReason::Removed, local),
+            format!("node {node} was removed from the cluster"),
+        )
     }
 
     /// The refusal to send before closing, if any.
-    pub fn goodbye(&self, local: &Credentials) -> Option<Refusal> {
+    pub fn goodbye(&self, local: &Credentials) -> Option<PeerRefusal> {
         match self {
             DisconnectReason::Refusing(refusal, _) => Some(refusal.clone()),
             DisconnectReason::MalformedFrame(_) | DisconnectReason::UnexpectedFrame(_) => {
-                Some(refusal(Reason::MalformedFrame, local))
+                Some(refusal(RefusalReason::MalformedFrame, local))
             }
             _ => None,
         }
@@ -98,23 +101,23 @@ impl DisconnectReason {
 }
 
 /// A refusal by this node.
-pub(super) fn refusal(reason: Reason, local: &Credentials) -> Refusal {
+pub(super) fn refusal(reason: RefusalReason, local: &Credentials) -> PeerRefusal {
     let (protocol_min, protocol_max) = PROTOCOLS;
-    Refusal { reason, cluster: local.cluster, epoch: local.epoch, node: local.node, protocol_min, protocol_max }
+    PeerRefusal { reason, cluster: local.cluster, epoch: local.epoch, node: local.node, protocol_min, protocol_max }
 }
 
-impl Reason {
+impl RefusalReason {
     fn key(self) -> &'static str {
         match self {
-            Reason::OtherCluster => "other cluster",
-            Reason::WrongSecret => "wrong secret",
-            Reason::ProtocolTooOld => "protocol too old",
-            Reason::ProtocolTooNew => "protocol too new",
-            Reason::OtherNode => "other node",
-            Reason::MalformedFrame => "garbled for the other side",
-            Reason::OtherEpoch => "other epoch",
-            Reason::Removed => "removed",
-            Reason::Unknown(_) => "unknown refusal",
+            RefusalReason::OtherCluster => "other cluster",
+            RefusalReason::WrongSecret => "wrong secret",
+            RefusalReason::ProtocolTooOld => "protocol too old",
+            RefusalReason::ProtocolTooNew => "protocol too new",
+            RefusalReason::OtherNode => "other node",
+            RefusalReason::MalformedFrame => "garbled for the other side",
+            RefusalReason::OtherEpoch => "other epoch",
+            RefusalReason::Removed => "removed",
+            RefusalReason::Unknown(_) => "unknown refusal",
         }
     }
 
@@ -124,84 +127,86 @@ impl Reason {
         let Hello { protocol_min: low, protocol_max: high, from, to, .. } = hello;
         let (min, max) = PROTOCOLS;
         let text = match self {
-            Reason::OtherCluster => format!(
+            RefusalReason::OtherCluster => format!(
                 "node {from} of cluster {} called, this is cluster {cluster}: correct the address there, or join this \
                  cluster with an empty data directory",
                 hello.cluster
             ),
-            Reason::WrongSecret => format!(
+            RefusalReason::WrongSecret => format!(
                 "node {from} does not know the secret of this cluster: join it again with a token from \
                  `vivarium cluster token`"
             ),
-            Reason::ProtocolTooOld => format!(
+            RefusalReason::ProtocolTooOld => format!(
                 "node {from} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade node {from}"
             ),
-            Reason::ProtocolTooNew => format!(
+            RefusalReason::ProtocolTooNew => format!(
                 "node {from} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade this node"
             ),
-            Reason::OtherNode if *node == UNASSIGNED => {
+            RefusalReason::OtherNode if *node == UNASSIGNED => {
                 format!("node {from} looks for node {to} at this address, where the data folder is new")
             }
-            Reason::OtherNode => {
+            RefusalReason::OtherNode => {
                 format!("node {from} looks for node {to} at this address, which is node {node}: correct its address")
             }
-            Reason::OtherEpoch if hello.epoch < *epoch => format!(
+            RefusalReason::OtherEpoch if hello.epoch < *epoch => format!(
                 "node {from} belongs to the cluster before its recovery of {}: stop node {from}, {REJOIN_ADVICE}",
                 instant(*epoch)
             ),
-            Reason::OtherEpoch => format!(
+            RefusalReason::OtherEpoch => format!(
                 "this node belongs to the cluster before its recovery of {}, node {from} to the one after it: stop \
                  this node, {REJOIN_ADVICE}",
                 instant(hello.epoch)
             ),
-            Reason::Removed => format!("node {from} was removed from this cluster"),
-            Reason::MalformedFrame | Reason::Unknown(_) => "its message cannot be decoded".to_owned(),
+            RefusalReason::Removed => format!("node {from} was removed from this cluster"),
+            RefusalReason::MalformedFrame | RefusalReason::Unknown(_) => "its message cannot be decoded".to_owned(),
         };
         DisconnectReason::Refusing(refusal(self, local), text)
     }
 }
 
-impl Refusal {
+impl PeerRefusal {
     /// The local reason for having been refused, where `to` is the node that was expected.
     pub fn refused(&self, local: &Credentials, to: u64) -> DisconnectReason {
         let Credentials { cluster, epoch, .. } = local;
-        let Refusal { node, protocol_min: low, protocol_max: high, .. } = self;
+        let PeerRefusal { node, protocol_min: low, protocol_max: high, .. } = self;
         let (min, max) = PROTOCOLS;
         let text = match self.reason {
-            Reason::OtherCluster => format!(
+            RefusalReason::OtherCluster => format!(
                 "it belongs to cluster {}, this node to {cluster}: correct the address, or join that cluster with an \
                  empty data directory",
                 self.cluster
             ),
-            Reason::WrongSecret => format!(
+            RefusalReason::WrongSecret => format!(
                 "node {node} knows another secret for this cluster: join again with a token from `vivarium cluster token`"
             ),
-            Reason::ProtocolTooOld => format!(
+            RefusalReason::ProtocolTooOld => format!(
                 "node {node} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade this node"
             ),
-            Reason::ProtocolTooNew => format!(
+            RefusalReason::ProtocolTooNew => format!(
                 "node {node} speaks the peer protocols {low} to {high}, this node {min} to {max}: upgrade node {node}"
             ),
-            Reason::OtherNode if *node == UNASSIGNED => {
+            RefusalReason::OtherNode if *node == UNASSIGNED => {
                 format!("the data folder at the address of node {to} is new, and waits to replace it")
             }
-            Reason::OtherNode => {
+            RefusalReason::OtherNode => {
                 format!(
                     "the address belongs to node {node}, not to node {to}: correct the address of node {to}, or, if \
                      its data is lost, run `vivarium cluster remove {to}`"
                 )
             }
-            Reason::OtherEpoch if *epoch < self.epoch => format!(
+            RefusalReason::OtherEpoch if *epoch < self.epoch => format!(
                 "this node belongs to the cluster before its recovery of {}: stop this node, {REJOIN_ADVICE}",
                 instant(self.epoch)
             ),
-            Reason::OtherEpoch => format!(
+            RefusalReason::OtherEpoch => format!(
                 "node {node} belongs to the cluster before its recovery of {}: stop node {node}, {REJOIN_ADVICE}",
                 instant(*epoch)
             ),
-            Reason::Removed => format!("node {node} says that this node was removed from its cluster"),
-            Reason::MalformedFrame => format!("node {node} could not understand what this node sent: look at its log"),
-            Reason::Unknown(code) => format!("node {node} refuses for a reason of a newer version, code {code}"),
+            RefusalReason::Removed => format!("node {node} says that this node was removed from its cluster"),
+            RefusalReason::MalformedFrame => {
+                format!("node {node} could not understand what this node sent: look at its log")
+            }
+            RefusalReason::Unknown(code) => format!("node {node} refuses for a reason of a newer version, code {code}"),
         };
         DisconnectReason::Refused(self.reason.key(), text)
     }

@@ -43,7 +43,7 @@ pub(super) struct Challenge {
 
 /// Why a side closes the connection. Unknown codes are preserved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reason {
+pub(super) enum RefusalReason {
     OtherCluster,
     WrongSecret,
     ProtocolTooOld,
@@ -57,8 +57,8 @@ pub(super) enum Reason {
 
 /// Sent before closing: the reason and the sender's identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Refusal {
-    pub reason: Reason,
+pub(super) struct PeerRefusal {
+    pub reason: RefusalReason,
     pub cluster: Uuid,
     pub epoch: Epoch,
     pub node: u64,
@@ -73,7 +73,7 @@ pub(super) enum Frame {
     Challenge(Challenge),
     Proof([u8; 32]),
     Welcome,
-    Refusal(Refusal),
+    Refusal(PeerRefusal),
     Messages(Vec<(GroupId, Vec<u8>)>),
     Request { number: u64, body: Vec<u8> },
     Response { number: u64, body: Vec<u8> },
@@ -241,8 +241,8 @@ impl Frame {
             }),
             PROOF => Frame::Proof(body.array()?),
             WELCOME => Frame::Welcome,
-            REFUSAL => Frame::Refusal(Refusal {
-                reason: Reason::from_code(u8::from_le_bytes(body.array()?)),
+            REFUSAL => Frame::Refusal(PeerRefusal {
+                reason: RefusalReason::from_code(u8::from_le_bytes(body.array()?)),
                 cluster: Uuid::from_bytes(body.array()?),
                 epoch: Epoch(body.u64()?),
                 node: body.u64()?,
@@ -279,32 +279,32 @@ impl Hello {
     }
 }
 
-impl Reason {
+impl RefusalReason {
     fn code(self) -> u8 {
         match self {
-            Reason::OtherCluster => 1,
-            Reason::WrongSecret => 2,
-            Reason::ProtocolTooOld => 3,
-            Reason::ProtocolTooNew => 4,
-            Reason::OtherNode => 5,
-            Reason::MalformedFrame => 6,
-            Reason::OtherEpoch => 7,
-            Reason::Removed => 8,
-            Reason::Unknown(code) => code,
+            RefusalReason::OtherCluster => 1,
+            RefusalReason::WrongSecret => 2,
+            RefusalReason::ProtocolTooOld => 3,
+            RefusalReason::ProtocolTooNew => 4,
+            RefusalReason::OtherNode => 5,
+            RefusalReason::MalformedFrame => 6,
+            RefusalReason::OtherEpoch => 7,
+            RefusalReason::Removed => 8,
+            RefusalReason::Unknown(code) => code,
         }
     }
 
-    fn from_code(code: u8) -> Reason {
+    fn from_code(code: u8) -> RefusalReason {
         match code {
-            1 => Reason::OtherCluster,
-            2 => Reason::WrongSecret,
-            3 => Reason::ProtocolTooOld,
-            4 => Reason::ProtocolTooNew,
-            5 => Reason::OtherNode,
-            6 => Reason::MalformedFrame,
-            7 => Reason::OtherEpoch,
-            8 => Reason::Removed,
-            code => Reason::Unknown(code),
+            1 => RefusalReason::OtherCluster,
+            2 => RefusalReason::WrongSecret,
+            3 => RefusalReason::ProtocolTooOld,
+            4 => RefusalReason::ProtocolTooNew,
+            5 => RefusalReason::OtherNode,
+            6 => RefusalReason::MalformedFrame,
+            7 => RefusalReason::OtherEpoch,
+            8 => RefusalReason::Removed,
+            code => RefusalReason::Unknown(code),
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use super::connection::{Incoming, Outgoing};
 use super::disconnect::{DisconnectReason, refusal};
-use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, Reason};
+use super::frame::{Challenge, Frame, HANDSHAKE_FRAME_BYTES_MAX, Hello, MAGIC, PROTOCOLS, RefusalReason};
 use super::tls::Tls;
 use super::{Secret, UNASSIGNED};
 use hmac::{Hmac, Mac};
@@ -110,18 +110,18 @@ impl Credentials {
     fn challenge(&self, hello: &Hello) -> Result<Challenge, DisconnectReason> {
         let (min, max) = PROTOCOLS;
         let reason = if hello.protocol_max < min {
-            Some(Reason::ProtocolTooOld)
+            Some(RefusalReason::ProtocolTooOld)
         } else if hello.protocol_min > max {
-            Some(Reason::ProtocolTooNew)
+            Some(RefusalReason::ProtocolTooNew)
         } else if hello.cluster != self.cluster {
-            Some(Reason::OtherCluster)
+            Some(RefusalReason::OtherCluster)
         } else if hello.from != 0 && self.node == UNASSIGNED {
-            Some(Reason::OtherNode)
+            Some(RefusalReason::OtherNode)
         } else if hello.from != 0 && hello.epoch != self.epoch && !mutant("epoch-01") {
             // A non-member is exempt: it receives the epoch with its node id.
-            Some(Reason::OtherEpoch)
+            Some(RefusalReason::OtherEpoch)
         } else if hello.to != 0 && hello.to != self.node {
-            Some(Reason::OtherNode)
+            Some(RefusalReason::OtherNode)
         } else {
             None
         };
@@ -142,7 +142,7 @@ impl Credentials {
                  `vivarium cluster token`",
                 challenge.node
             );
-            return Err(DisconnectReason::Refusing(refusal(Reason::WrongSecret, self), text));
+            return Err(DisconnectReason::Refusing(refusal(RefusalReason::WrongSecret, self), text));
         }
         if !(hello.protocol_min..=hello.protocol_max).contains(&challenge.protocol) {
             return Err(DisconnectReason::UnexpectedFrame("a protocol that was not offered"));
@@ -243,7 +243,7 @@ async fn acceptor_handshake(
         _ => return Err(DisconnectReason::UnexpectedFrame("a frame other than a proof")),
     };
     if !local.verify(Side::Dialer, &hello, &challenge, &proof) {
-        return Err(Reason::WrongSecret.refusing(&hello, local));
+        return Err(RefusalReason::WrongSecret.refusing(&hello, local));
     }
     outgoing.write(&Frame::Welcome.bytes()).await?;
     Ok(hello.from)
@@ -311,7 +311,9 @@ mod tests {
         let hello = identity(1, 9).hello(2);
         let challenge = identity(2, 8).challenge(&hello).unwrap();
         let disconnect = identity(1, 9).respond(&hello, &challenge).unwrap_err();
-        assert!(matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == Reason::WrongSecret));
+        assert!(
+            matches!(&disconnect, DisconnectReason::Refusing(refusal, _) if refusal.reason == RefusalReason::WrongSecret)
+        );
         assert!(disconnect.to_string().starts_with("node 2 does not know this node's secret"), "{disconnect}");
     }
 

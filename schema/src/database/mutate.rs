@@ -18,7 +18,7 @@ use crate::view::Statistics;
 use crate::write::Deferred;
 use crate::{ApiError, Code, Input, Session, TransactionError};
 use serde::{Deserialize, Serialize};
-use vivarium_consensus::{IdempotencyKey, Outcome, ReadLimit, Transaction};
+use vivarium_consensus::{CommitOutcome, IdempotencyKey, ReadLimit, Transaction};
 use vivarium_storage::IndexId;
 use vivarium_storage::runtime::{self, Instant, mutant};
 
@@ -244,13 +244,13 @@ impl<'a> Mutation<'a> {
     }
 
     /// The response to the first request with the key.
-    fn replayed(&self, outcome: &Outcome) -> Result<Response, TransactionError> {
+    fn replayed(&self, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
         replayed(self.request, outcome)
     }
 }
 
 /// The response to the first request with a key.
-fn replayed(request: &Request, outcome: &Outcome) -> Result<Response, TransactionError> {
+fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
     let (remembered, rest) =
         postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
     if !fingerprint::is_of(rest.first_chunk().unwrap_or(&remembered.fingerprint), request) {

@@ -94,7 +94,7 @@ impl Cluster {
 }
 
 impl Member {
-    fn of(member: consensus::Member, asked: &consensus::Status) -> Member {
+    fn of(member: consensus::Member, asked: &consensus::NodeStatus) -> Member {
         let own = member.node == asked.node;
         let matched = if own { Some(asked.last_index) } else { member.matched_index };
         let lag = if own {

@@ -4,7 +4,7 @@
 //! plane. The leader therefore appends a row whenever the members differ from the last recorded ones.
 
 use std::time::Duration;
-use vivarium_consensus::{Role, Status};
+use vivarium_consensus::{NodeStatus, Role};
 use vivarium_http::AppState;
 use vivarium_schema::auth::Scope;
 use vivarium_schema::{Database, Session, TransactionError};
@@ -52,7 +52,7 @@ async fn record(database: &Database, members: &str) -> Result<(), TransactionErr
     database.record_audit(&session, Scope::Cluster, ACTION, members).await
 }
 
-fn describe(status: &Status) -> String {
+fn describe(status: &NodeStatus) -> String {
     let sorted = |nodes: &[u64]| {
         let mut nodes = nodes.to_vec();
         nodes.sort_unstable();

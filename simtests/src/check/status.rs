@@ -2,7 +2,7 @@
 
 use super::Violation;
 use std::collections::BTreeMap;
-use vivarium_consensus::{Role, Status};
+use vivarium_consensus::{NodeStatus, Role};
 
 /// The statuses observed so far in a run.
 #[derive(Clone, Debug, Default)]
@@ -12,7 +12,7 @@ pub struct StatusChecker {
     /// The version of the store after each entry of the log.
     versions: BTreeMap<u64, (u64, u64)>,
     /// The last status of each node, and the boot in which it was observed.
-    last: BTreeMap<u64, (u64, Status)>,
+    last: BTreeMap<u64, (u64, NodeStatus)>,
 }
 
 impl StatusChecker {
@@ -20,7 +20,7 @@ impl StatusChecker {
     ///
     /// # Errors
     /// The violated invariant.
-    pub fn observe(&mut self, generation: u64, status: &Status) -> Result<(), Violation> {
+    pub fn observe(&mut self, generation: u64, status: &NodeStatus) -> Result<(), Violation> {
         let node = status.node;
         let wrong = |class: &str, detail: String| Err(Violation::new("raft", class, detail));
         if status.role == Role::Leader {
@@ -29,7 +29,7 @@ impl StatusChecker {
                 return wrong("two-leaders", format!("nodes {leader} and {node} both led in term {}", status.term));
             }
         }
-        let Status { applied_index: applied, committed_index: committed, last_index: last, .. } = *status;
+        let NodeStatus { applied_index: applied, committed_index: committed, last_index: last, .. } = *status;
         if applied > committed || committed > last {
             let detail = format!("node {node} has applied {applied}, committed {committed}, last {last}");
             return wrong("out-of-order", detail);

@@ -13,7 +13,7 @@ use crate::workload::{Action, ItemChange, NewItem, Step, Workload};
 use madsim::time::sleep;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use vivarium_consensus::Status;
+use vivarium_consensus::NodeStatus;
 use vivarium_storage::runtime;
 
 /// Writes and reads through every node that a healed cluster must answer.
@@ -83,11 +83,11 @@ impl Cluster {
         loop {
             self.poll()?;
             let status = |index: &usize| self.slots[*index].machine.status();
-            let statuses: Vec<Status> = these.iter().filter_map(status).collect();
+            let statuses: Vec<NodeStatus> = these.iter().filter_map(status).collect();
             let numbers: BTreeSet<u64> = statuses.iter().map(|status| status.node).collect();
             let is_up = |index: &usize| self.slots[*index].handle().is_some();
             let all = these.iter().all(is_up) && statuses.len() == these.len();
-            let agreed = |status: &Status| {
+            let agreed = |status: &NodeStatus| {
                 let voters: BTreeSet<u64> = status.voters.iter().copied().collect();
                 status.leader.is_some_and(|leader| numbers.contains(&leader))
                     && (status.leader, status.term) == (statuses[0].leader, statuses[0].term)

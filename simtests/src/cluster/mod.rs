@@ -37,7 +37,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{Role, Status};
+use vivarium_consensus::{NodeStatus, Role};
 
 /// How often the supervisor polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -239,7 +239,7 @@ impl Cluster {
     }
 
     /// The node, if it is one of several voters and receives no messages.
-    fn isolated(&self, index: usize, status: &Status) -> Option<IsolatedNode> {
+    fn isolated(&self, index: usize, status: &NodeStatus) -> Option<IsolatedNode> {
         let machine = &self.slots[index].machine;
         // A node that is reopening on a slow disk publishes its term late.
         let is_prompt = !machine.is_paused() && !slow_disk::is_slow(machine.id());

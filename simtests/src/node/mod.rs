@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
-use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, Role, Status, Token, TwoPhaseOptions};
+use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, NodeStatus, Role, Token, TwoPhaseOptions};
 use vivarium_schema::database::bulk::BulkBatch;
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::plan::Limits;
@@ -78,7 +78,7 @@ pub struct StartOptions {
 }
 
 /// The latest status of a node; `None` while it is not running.
-pub type SharedStatus = Arc<Mutex<Option<Status>>>;
+pub type SharedStatus = Arc<Mutex<Option<NodeStatus>>>;
 
 /// The role in which a node starts.
 #[derive(Clone, Debug)]

@@ -142,7 +142,7 @@ impl Default for StoreOptions {
 
 /// A store's size and cache statistics.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
-pub struct Usage {
+pub struct StoreUsage {
     /// Bytes on disk.
     pub disk_bytes: u64,
     /// The part of `disk_bytes` in fjall's journals, which opening the store replays.

@@ -10,7 +10,7 @@ use super::pending::PendingWrites;
 use super::retention::Retained;
 use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
 use super::snapshot::{Engine, Snapshot};
-use super::{Apply, CATALOG, Position, Space, StoreOptions, Usage, catalog_database};
+use super::{Apply, CATALOG, Position, Space, StoreOptions, StoreUsage, catalog_database};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
 use crate::runtime::mutant;
 use crate::{DatabaseId, Error, Result, Version};
@@ -273,10 +273,10 @@ impl Store {
         *self.size() = size;
     }
     /// The last measured disk usage and entry counts, for status and metrics. Never blocks on the disk.
-    pub fn usage(&self) -> Usage {
+    pub fn usage(&self) -> StoreUsage {
         let engine = &self.inner.engine;
         let Size { disk_bytes, journal_bytes, documents } = *self.size();
-        Usage {
+        StoreUsage {
             disk_bytes,
             journal_bytes,
             documents,

@@ -2,8 +2,8 @@
 //!
 //! Invariant: entry `first.index + 1 + n` is `slots[n]`; `last` is the last slot, or `first` when there is none.
 
-use super::Recovered;
-use super::record::{FlatRecord, Kind, Location};
+use super::RecoveredGroup;
+use super::record::{FlatRecord, Location, RecordKind};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -66,11 +66,11 @@ impl GroupLog {
     /// The record is inconsistent with the preceding ones.
     pub fn apply(&mut self, item: &FlatRecord, location: Option<Location>) -> Result<(), String> {
         match item.kind {
-            Kind::Entry => return self.apply_entry(item, location),
-            Kind::HardState => self.hard_state = Some(item.payload.clone()),
-            Kind::TruncateSuffix => return self.truncate(item.index),
-            Kind::PurgePrefix => self.purge(item.index, item.term),
-            Kind::Checkpoint => {
+            RecordKind::Entry => return self.apply_entry(item, location),
+            RecordKind::HardState => self.hard_state = Some(item.payload.clone()),
+            RecordKind::TruncateSuffix => return self.truncate(item.index),
+            RecordKind::PurgePrefix => self.purge(item.index, item.term),
+            RecordKind::Checkpoint => {
                 self.checkpoint = Some((item.index, item.term, item.payload.clone()));
                 let within = if self.first_inferred { item.index <= self.first.0 } else { item.index < self.first.0 };
                 if within || self.term(item.index) == Some(item.term) {
@@ -145,8 +145,8 @@ impl GroupLog {
         self.first_inferred = false;
         Ok(())
     }
-    pub fn recovered(&self) -> Recovered {
-        Recovered {
+    pub fn recovered(&self) -> RecoveredGroup {
+        RecoveredGroup {
             hard_state: self.hard_state.as_ref().map(|payload| payload.to_vec()),
             first: self.first,
             checkpoint: self.checkpoint.as_ref().map(|(_, _, payload)| payload.to_vec()),
@@ -168,25 +168,25 @@ impl SegmentUsage {
     /// Accounts for a record written to `segment`.
     pub fn note(&mut self, item: &FlatRecord, segment: u32) {
         match item.kind {
-            Kind::Entry => {
+            RecordKind::Entry => {
                 self.truncate(item.index);
                 if self.runs.back().is_none_or(|run| run.1 != segment) {
                     self.runs.push_back((item.index, segment));
                 }
                 self.last = item.index;
             }
-            Kind::TruncateSuffix => self.truncate(item.index),
-            Kind::PurgePrefix => self.purge(item.index),
+            RecordKind::TruncateSuffix => self.truncate(item.index),
+            RecordKind::PurgePrefix => self.purge(item.index),
             // Later entries from another term are truncated by the records that follow.
-            Kind::Checkpoint => self.purge(item.index),
-            Kind::HardState => {}
+            RecordKind::Checkpoint => self.purge(item.index),
+            RecordKind::HardState => {}
         }
         // In rewrite order: the checkpoint, any later purge, the hard state.
         let nth = match item.kind {
-            Kind::Checkpoint => 0,
-            Kind::PurgePrefix => 1,
-            Kind::HardState => 2,
-            Kind::Entry | Kind::TruncateSuffix => return,
+            RecordKind::Checkpoint => 0,
+            RecordKind::PurgePrefix => 1,
+            RecordKind::HardState => 2,
+            RecordKind::Entry | RecordKind::TruncateSuffix => return,
         };
         self.markers[nth] = Some((segment, item.clone()));
     }

@@ -20,7 +20,7 @@ use crate::Result;
 use crate::runtime::{self, Runtime, buggify};
 use bytes::Bytes;
 use record::FlatRecord;
-use shared::Shared;
+use shared::SharedLog;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -98,7 +98,7 @@ impl Default for WalOptions {
 
 /// The recovered state of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveredGroup {
     /// The last hard state.
     pub hard_state: Option<Vec<u8>>,
     /// The last purged or checkpointed entry as (index, term); (0, 0) when none was.
@@ -135,7 +135,7 @@ pub struct Wal {
 }
 
 struct Inner {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
     writing: Mutex<Option<WriterHandle>>,
 }
 
@@ -155,7 +155,7 @@ impl Wal {
         let mut opened = recovery::open(dir, &options, runtime)?;
         let groups = std::mem::take(&mut opened.groups);
         let unsynced_tail = opened.unsynced_tail.take();
-        let shared = Arc::new(Shared::new(dir.into(), &options, groups, opened.segments.clone()));
+        let shared = Arc::new(SharedLog::new(dir.into(), &options, groups, opened.segments.clone()));
         let mut writer = Writer::new(dir.into(), options.segment_bytes, opened, shared.clone());
         if let Some(unsynced_tail) = unsynced_tail {
             writer.repeat(&unsynced_tail)?;
@@ -185,7 +185,7 @@ impl Wal {
         Salvage::read(self.inner.shared.dir(), group)
     }
     /// The current state of a group, including records appended since opening.
-    pub fn recovered(&self, group: GroupId) -> Recovered {
+    pub fn recovered(&self, group: GroupId) -> RecoveredGroup {
         self.inner.shared.recovered(group)
     }
     /// Queues records in order, and calls `done` once they are durable and any segments that they purge are deleted.
@@ -246,7 +246,7 @@ impl Wal {
 }
 
 #[cfg(not(madsim))]
-fn write(mut writer: Writer, shared: Arc<Shared>, _runtime: &Runtime) -> WriterHandle {
+fn write(mut writer: Writer, shared: Arc<SharedLog>, _runtime: &Runtime) -> WriterHandle {
     runtime::thread("log", move || {
         while shared.wait() {
             writer.write_next_batch();
@@ -256,7 +256,7 @@ fn write(mut writer: Writer, shared: Arc<Shared>, _runtime: &Runtime) -> WriterH
 }
 
 #[cfg(madsim)]
-fn write(writer: Writer, shared: Arc<Shared>, runtime: &Runtime) -> WriterHandle {
+fn write(writer: Writer, shared: Arc<SharedLog>, runtime: &Runtime) -> WriterHandle {
     let writer = Arc::new(Mutex::new(writer));
     let (runtime, task_writer) = (runtime.clone(), writer.clone());
     let task = runtime::spawn("log", async move {

@@ -18,7 +18,7 @@ const BATCH_MAGIC: [u8; 4] = *b"VLBT";
 
 /// Record tags. Never reused: docs/internals/format.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum RecordKind {
     Entry = 1,
     HardState = 2,
     TruncateSuffix = 3,
@@ -26,14 +26,14 @@ pub(super) enum Kind {
     Checkpoint = 5,
 }
 
-impl Kind {
-    fn from_tag(tag: u8) -> Option<Kind> {
+impl RecordKind {
+    fn from_tag(tag: u8) -> Option<RecordKind> {
         Some(match tag {
-            1 => Kind::Entry,
-            2 => Kind::HardState,
-            3 => Kind::TruncateSuffix,
-            4 => Kind::PurgePrefix,
-            5 => Kind::Checkpoint,
+            1 => RecordKind::Entry,
+            2 => RecordKind::HardState,
+            3 => RecordKind::TruncateSuffix,
+            4 => RecordKind::PurgePrefix,
+            5 => RecordKind::Checkpoint,
             _ => return None,
         })
     }
@@ -43,7 +43,7 @@ impl Kind {
 #[derive(Clone, Debug)]
 pub(super) struct FlatRecord {
     pub group: GroupId,
-    pub kind: Kind,
+    pub kind: RecordKind,
     pub term: u64,
     pub index: u64,
     /// The `Arc` identifies this append, which even an empty payload needs: its index may be overwritten while it is written.
@@ -53,17 +53,17 @@ pub(super) struct FlatRecord {
 impl FlatRecord {
     pub fn new(group: GroupId, record: Record) -> FlatRecord {
         let (kind, term, index, payload) = match record {
-            Record::Entry { term, index, payload } => (Kind::Entry, term, index, payload),
-            Record::HardState { payload } => (Kind::HardState, 0, 0, payload.into()),
-            Record::TruncateSuffix { index } => (Kind::TruncateSuffix, 0, index, Bytes::new()),
-            Record::PurgePrefix { index, term } => (Kind::PurgePrefix, term, index, Bytes::new()),
-            Record::Checkpoint { index, term, payload } => (Kind::Checkpoint, term, index, payload.into()),
+            Record::Entry { term, index, payload } => (RecordKind::Entry, term, index, payload),
+            Record::HardState { payload } => (RecordKind::HardState, 0, 0, payload.into()),
+            Record::TruncateSuffix { index } => (RecordKind::TruncateSuffix, 0, index, Bytes::new()),
+            Record::PurgePrefix { index, term } => (RecordKind::PurgePrefix, term, index, Bytes::new()),
+            Record::Checkpoint { index, term, payload } => (RecordKind::Checkpoint, term, index, payload.into()),
         };
         FlatRecord { group, kind, term, index, payload: Arc::new(payload) }
     }
     /// True if this record may allow segments to be deleted.
     pub fn purges(&self) -> bool {
-        matches!(self.kind, Kind::PurgePrefix | Kind::Checkpoint)
+        matches!(self.kind, RecordKind::PurgePrefix | RecordKind::Checkpoint)
     }
     /// Its encoded size in a batch.
     pub fn bytes(&self) -> usize {
@@ -195,7 +195,7 @@ fn record_crc(previous: u32, record: &[u8]) -> u32 {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct DecodedRecord {
     pub group: GroupId,
-    pub kind: Kind,
+    pub kind: RecordKind,
     pub term: u64,
     pub index: u64,
     /// The record's range in that buffer.
@@ -215,7 +215,7 @@ impl DecodedRecord {
         }
         let found = DecodedRecord {
             group: GroupId(u32_at(header, 8)),
-            kind: Kind::from_tag(header[12])?,
+            kind: RecordKind::from_tag(header[12])?,
             term: u64_at(header, 13),
             index: u64_at(header, 21),
             span: start..end,

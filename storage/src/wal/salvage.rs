@@ -3,11 +3,11 @@
 //! Each batch stores the preceding checksum, so batches after a damaged one can still be verified.
 
 use super::group::GroupLog;
-use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Kind, Location, read_batch};
+use super::record::{BLOCK, BatchHeader, DecodedRecord, FlatRecord, Location, RecordKind, read_batch};
 use super::segment::{self, SegmentHeader};
 use super::segment_set::SegmentSet;
-use super::shared::Shared;
-use super::{GroupId, Recovered, WalOptions};
+use super::shared::SharedLog;
+use super::{GroupId, RecoveredGroup, WalOptions};
 use crate::disk::io;
 use crate::{Error, Result};
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// The readable remainder of one group in a possibly damaged log.
 pub struct Salvage {
     /// Contiguous runs of entries, oldest first. There is at least one, possibly empty.
-    runs: Vec<Shared>,
+    runs: Vec<SharedLog>,
     group: GroupId,
     damage: Vec<String>,
     last_max: Option<u64>,
@@ -44,7 +44,7 @@ impl Salvage {
         runs.push(entries);
         let run = |entries| {
             let groups = BTreeMap::from([(group, entries)]);
-            Shared::new(dir.into(), &WalOptions::default(), groups, segments.clone())
+            SharedLog::new(dir.into(), &WalOptions::default(), groups, segments.clone())
         };
         Ok(Salvage { runs: runs.into_iter().map(run).collect(), group, damage, last_max })
     }
@@ -55,7 +55,7 @@ impl Salvage {
     }
 
     /// The state of the last run: entries after `first` are complete, earlier ones are purged or have gaps.
-    pub fn recovered(&self) -> Recovered {
+    pub fn recovered(&self) -> RecoveredGroup {
         self.runs.last().expect("there is one").recovered(self.group)
     }
 
@@ -83,9 +83,9 @@ impl Salvage {
     }
 
     /// The run that contains `index` or starts right after it.
-    fn run(&self, index: u64) -> Option<&Shared> {
+    fn run(&self, index: u64) -> Option<&SharedLog> {
         self.runs.iter().find(|run| {
-            let Recovered { first, last, .. } = run.recovered(self.group);
+            let RecoveredGroup { first, last, .. } = run.recovered(self.group);
             (first.0..=last.0).contains(&index)
         })
     }
@@ -237,7 +237,7 @@ impl<'a> Reader<'a> {
             bytes: u32::try_from(found.span.len()).expect("a record is below 4 GiB"),
             previous: found.previous,
         };
-        if found.kind == Kind::Entry && found.index > self.entries.last_index() + 1 {
+        if found.kind == RecordKind::Entry && found.index > self.entries.last_index() + 1 {
             self.begin_run();
         }
         if let Err(detail) = self.entries.apply(&item, Some(location)) {
@@ -246,12 +246,12 @@ impl<'a> Reader<'a> {
             return;
         }
         match found.kind {
-            Kind::Entry => self.last_max = Some(found.index),
+            RecordKind::Entry => self.last_max = Some(found.index),
             // The log continues after this index.
-            Kind::PurgePrefix | Kind::Checkpoint => {
+            RecordKind::PurgePrefix | RecordKind::Checkpoint => {
                 self.last_max = Some(self.last_max.unwrap_or_default().max(found.index));
             }
-            Kind::HardState | Kind::TruncateSuffix => {}
+            RecordKind::HardState | RecordKind::TruncateSuffix => {}
         }
     }
 

@@ -3,9 +3,9 @@
 //! Invariant: a queued record is already in its group's index, and stays in memory until it has a location on disk.
 
 use super::group::GroupLog;
-use super::record::{DecodedRecord, FlatRecord, Kind, Location, RECORD_HEADER};
+use super::record::{DecodedRecord, FlatRecord, Location, RECORD_HEADER, RecordKind};
 use super::segment_set::SegmentSet;
-use super::{Completion, GroupId, Recovered, segment};
+use super::{Completion, GroupId, RecoveredGroup, segment};
 use crate::disk::io;
 use crate::runtime::buggify;
 use crate::{Error, Result};
@@ -24,7 +24,7 @@ pub(super) struct QueuedAppend {
     pub done: Completion,
 }
 
-pub(super) struct Shared {
+pub(super) struct SharedLog {
     dir: PathBuf,
     segments_kept: u32,
     cache_bytes_max: usize,
@@ -62,14 +62,14 @@ enum Source {
     Disk(Option<Arc<File>>, Location),
 }
 
-impl Shared {
+impl SharedLog {
     pub fn new(
         dir: PathBuf,
         options: &super::WalOptions,
         groups: BTreeMap<GroupId, GroupLog>,
         segments: SegmentSet,
-    ) -> Shared {
-        Shared {
+    ) -> SharedLog {
+        SharedLog {
             dir,
             segments_kept: options.segments_kept,
             cache_bytes_max: options.cache_bytes,
@@ -136,7 +136,7 @@ impl Shared {
     pub fn set_locations(&self, items: &[FlatRecord], locations: &[Location]) {
         let mut state = self.state();
         let state = &mut *state;
-        for (item, location) in items.iter().zip(locations).filter(|(item, _)| item.kind == Kind::Entry) {
+        for (item, location) in items.iter().zip(locations).filter(|(item, _)| item.kind == RecordKind::Entry) {
             let slot = state.groups.get_mut(&item.group).and_then(|group| group.slot_mut(item.index));
             let Some(slot) = slot else { continue };
             match &slot.payload {
@@ -210,7 +210,7 @@ impl Shared {
             }
         }
     }
-    pub fn recovered(&self, group: GroupId) -> Recovered {
+    pub fn recovered(&self, group: GroupId) -> RecoveredGroup {
         self.state().groups.get(&group).map(GroupLog::recovered).unwrap_or_default()
     }
     pub fn term(&self, group: GroupId, index: u64) -> Option<u64> {

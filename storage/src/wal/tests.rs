@@ -57,7 +57,7 @@ fn segment(dir: &Path, number: u32) -> PathBuf {
 fn what_was_durable_is_read_back_after_reopening() {
     let dir = scratch();
     let wal = open(dir.path(), 64 << 10).unwrap();
-    assert_eq!(wal.recovered(GROUP), Recovered::default());
+    assert_eq!(wal.recovered(GROUP), RecoveredGroup::default());
     for index in 1..=300 {
         append(&wal, vec![entry(1 + index / 100, index), hard_state(index as u8)]).unwrap();
     }
@@ -203,7 +203,7 @@ proptest! {
 /// The expected contents of one group.
 #[derive(Clone, Debug, Default)]
 struct Expected {
-    recovered: Recovered,
+    recovered: RecoveredGroup,
     entries: BTreeMap<u64, (u64, Bytes)>,
 }
 
@@ -558,7 +558,7 @@ fn a_checkpoint_beyond_the_log_replaces_it() {
 fn an_entry_that_is_replaced_while_it_is_written_keeps_its_own_payload() {
     // Nothing stays in memory once it is on disk.
     let options = WalOptions { cache_bytes: 0, ..options(1 << 20) };
-    let shared = Shared::new(PathBuf::new(), &options, BTreeMap::new(), segment_set::SegmentSet::default());
+    let shared = SharedLog::new(PathBuf::new(), &options, BTreeMap::new(), segment_set::SegmentSet::default());
     let queue = |term| {
         let items = vec![FlatRecord::new(GROUP, Record::Entry { term, index: 1, payload: vec![term as u8].into() })];
         assert!(shared.queue(items, Box::new(|_| ())).is_ok());

@@ -7,7 +7,7 @@ use super::group::SegmentUsage;
 use super::record::{BATCH_HEADER, BLOCK, BatchWriter, FlatRecord, Location};
 use super::recovery::{RecoveredLog, UnsyncedTail};
 use super::segment::{self, SegmentHeader};
-use super::shared::{QueuedAppend, Shared};
+use super::shared::{QueuedAppend, SharedLog};
 use crate::disk::{io, sync_folder};
 use crate::runtime::{mutant, sometimes};
 use crate::{Error, Result};
@@ -26,7 +26,7 @@ const BATCH_BYTES_MAX: usize = 4 << 20;
 const PREALLOCATE_BYTES_MIN: u64 = 1 << 20;
 
 pub(super) struct Writer {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
     dir: PathBuf,
     log: u64,
     segment_bytes: u64,
@@ -55,7 +55,7 @@ struct PendingBatch<'a> {
 }
 
 impl Writer {
-    pub fn new(dir: PathBuf, segment_bytes: u64, opened: RecoveredLog, shared: Arc<Shared>) -> Writer {
+    pub fn new(dir: PathBuf, segment_bytes: u64, opened: RecoveredLog, shared: Arc<SharedLog>) -> Writer {
         let (number, bytes) = opened.segments.last().expect("a log has a segment");
         Writer {
             shared,

@@ -6,7 +6,9 @@ use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
 use crate::recovery::{self, Recovery, SalvageAssessment};
 use crate::shards::ShardMap;
-use crate::state_machine::{Entry, MemberTable, PartLog, StateMachine, command, recovery_commit, stored_configuration};
+use crate::state_machine::{
+    Entry, MemberTable, PrepareLog, StateMachine, command, recovery_commit, stored_configuration,
+};
 use crate::{Error, Result};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -170,7 +172,7 @@ fn check_holdings(held: ShardSet) -> Result<()> {
 
 /// Refuses a log with a decision whose values only other nodes have.
 fn check_has_all_parts(found: &Recovery) -> Result<()> {
-    let parts = PartLog::open(found.wal.clone())?;
+    let parts = PrepareLog::open(found.wal.clone())?;
     for index in found.store.position().index + 1..=found.recovered.last.0 {
         let entry = found.wal.entries(GROUP, index..index + 1, 0)?.pop();
         if let Some(decision) = entry.and_then(|(.., payload)| command::decision(&payload)) {
@@ -274,7 +276,7 @@ pub(super) async fn write_checkpoint_record(
 
 /// Applies the entries that the store lacks, except configuration changes, which would bring the other nodes back.
 fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Result<()> {
-    let mut machine = StateMachine::new(store.clone()).with_parts(Arc::new(PartLog::open(wal.clone())?));
+    let mut machine = StateMachine::new(store.clone()).with_parts(Arc::new(PrepareLog::open(wal.clone())?));
     let mut next = store.position().index + 1;
     while next <= last {
         let entries = wal.entries(GROUP, next..last + 1, READ_BYTES_MAX)?;

@@ -13,17 +13,17 @@ use super::token::Token;
 use crate::options::ClusterOptions;
 use crate::recovery::FIRST_NODE;
 use crate::rpc::Request;
-use crate::running_node::Status;
+use crate::running_node::NodeStatus;
 use crate::state_machine::{FeatureLevel, JoinId};
 use crate::transport::{Transport, TransportOptions, UNASSIGNED};
 use crate::{Error, Result};
 use futures_util::future::join_all;
-use probe::{Answer, Newcomer, Standing};
+use probe::{Newcomer, ProbeResult, SeedState};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use verdict::Verdict;
+use verdict::FoundingVerdict;
 use vivarium_storage::runtime::{Instant, Runtime, mutant, now, sleep, sometimes};
 use vivarium_storage::{DataFolder, Epoch, Identity, Leftovers};
 
@@ -73,7 +73,7 @@ pub async fn found_or_join(dir: &Path, options: &ClusterOptions, token: &Token, 
 
 /// Whether a node that was started with [`found_or_join`] may serve clients. A sole voter may not: if it lost its
 /// folder, all seeds could be new again, and would found an empty cluster in place of the one that took writes.
-pub fn is_replicated(status: &Status) -> bool {
+pub fn is_replicated(status: &NodeStatus) -> bool {
     // A planted bug: the founder serves alone.
     status.voters.len() > 1 || mutant("found-02")
 }
@@ -108,20 +108,20 @@ impl Search<'_> {
             let answers = join_all(seeds.iter().map(|seed| probe::ask(&self.client, seed))).await;
             let earlier = all_new.take();
             let reason = match verdict::decide(seeds, &answers, self.newcomer.incarnation()) {
-                Verdict::Join(members) => match self.join(&members).await {
+                FoundingVerdict::Join(members) => match self.join(&members).await {
                     Ok(assignment) => return assignment,
                     Err(reason) => reason,
                 },
                 // The responses of one round come from different instants. A response that is equal in two rounds was
                 // true in between.
-                Verdict::Found(incarnations) => {
+                FoundingVerdict::Found(incarnations) => {
                     match earlier.filter(|(earlier, _)| *earlier == incarnations) {
                         Some((_, since)) if began >= since + CONFIRMATION_TIME => return self.found(),
                         unchanged => all_new = unchanged.or(Some((incarnations, now()))),
                     }
                     "all listed nodes are new; this one founds the cluster if they stay so".to_owned()
                 }
-                Verdict::Wait(reason) => reason,
+                FoundingVerdict::Wait(reason) => reason,
             };
             if now() >= warned.1 + if warned.0 == reason { WARN_INTERVAL } else { WARN_INTERVAL_MIN } {
                 tracing::warn!(reason, "this data folder is new, and waits to join or found its cluster");
@@ -156,7 +156,7 @@ impl Search<'_> {
 
     async fn join_through(&self, member: &str) -> std::result::Result<NodeAssignment, String> {
         // Probe again, because the round's response may have come from a cluster that no longer exists.
-        let Answer::Standing(Standing::Member { holder }) = probe::ask(&self.client, member).await else {
+        let ProbeResult::State(SeedState::Member { holder }) = probe::ask(&self.client, member).await else {
             return Err("it stopped responding".to_owned());
         };
         let (join_id, level) = (self.join_id, FeatureLevel::CURRENT);
@@ -168,8 +168,8 @@ impl Search<'_> {
             }
             Some(holder) => {
                 // Otherwise a mistyped address would evict a member that is only restarting.
-                let own = Standing::Joining { incarnation: self.newcomer.incarnation() };
-                if probe::ask(&self.client, &address).await != Answer::Standing(own) {
+                let own = SeedState::Joining { incarnation: self.newcomer.incarnation() };
+                if probe::ask(&self.client, &address).await != ProbeResult::State(own) {
                     return Err(format!(
                         "{address} is the address of node {}, and does not reach this process",
                         holder.node

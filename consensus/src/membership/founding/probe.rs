@@ -22,7 +22,7 @@ const DIALLED_TIME_MAX: Duration = Duration::from_secs(4);
 
 /// The state that a node reports in response to a probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Standing {
+pub(super) enum SeedState {
     /// A new folder. The random `incarnation` changes with each start and each attempt to join.
     New { incarnation: u64, seeds: Vec<String> },
     /// A new folder that may be about to receive a node id.
@@ -42,8 +42,8 @@ pub(super) struct Holder {
 
 /// The outcome of a probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    Standing(Standing),
+pub(super) enum ProbeResult {
+    State(SeedState),
     /// A member that cannot admit a node now.
     Leaderless,
     /// A member whose release does not support the probe.
@@ -52,26 +52,26 @@ pub(super) enum Answer {
     Silent(String),
 }
 
-impl Standing {
+impl SeedState {
     fn into_response(self) -> Response {
         Response::Bytes(postcard::to_extend(&self, Vec::new()).expect("bytes in memory can always be encoded"))
     }
 }
 
 /// Probes the node at `address`.
-pub(super) async fn ask(client: &JoinClient<'_>, address: &str) -> Answer {
+pub(super) async fn ask(client: &JoinClient<'_>, address: &str) -> ProbeResult {
     let body = Request::Probe(client.options.address().to_owned()).encode(LEADER_TIME_MAX);
     match client.send(body, address, now() + PROBE_TIME_MAX).await {
         Ok(Response::Bytes(bytes)) => match postcard::from_bytes(&bytes) {
-            Ok(standing) => Answer::Standing(standing),
-            Err(error) => Answer::Silent(format!("its response cannot be decoded: {error}")),
+            Ok(standing) => ProbeResult::State(standing),
+            Err(error) => ProbeResult::Silent(format!("its response cannot be decoded: {error}")),
         },
-        Ok(_) => Answer::Silent("it sent an unexpected response".to_owned()),
-        Err(Error::Refused(_)) => Answer::Outdated,
-        Err(Error::Unavailable { .. } | Error::DeadlineExceeded) => Answer::Leaderless,
-        Err(Error::Peer { reason, .. }) => Answer::Silent(reason),
-        Err(Error::UnknownOutcome) => Answer::Silent("its response was lost".to_owned()),
-        Err(error) => Answer::Silent(error.to_string()),
+        Ok(_) => ProbeResult::Silent("it sent an unexpected response".to_owned()),
+        Err(Error::Refused(_)) => ProbeResult::Outdated,
+        Err(Error::Unavailable { .. } | Error::DeadlineExceeded) => ProbeResult::Leaderless,
+        Err(Error::Peer { reason, .. }) => ProbeResult::Silent(reason),
+        Err(Error::UnknownOutcome) => ProbeResult::Silent("its response was lost".to_owned()),
+        Err(error) => ProbeResult::Silent(error.to_string()),
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) async fn answer_probe(node: &Arc<RunningNode>, address: &str, deadlin
     let holder = holders
         .max_by_key(|id| raft_status.voters.contains(id))
         .map(|id| Holder { node: id, is_reachable: id == node.identity.node || is_connected(id) });
-    Ok(Standing::Member { holder }.into_response())
+    Ok(SeedState::Member { holder }.into_response())
 }
 
 /// Responds to probes at the peer address while the folder is new.
@@ -127,14 +127,14 @@ impl Newcomer {
         self.state().is_joining = false;
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> SeedState {
         let State { incarnation, is_joining, dialled_at } = *self.state();
         if is_joining {
-            Standing::Joining { incarnation }
+            SeedState::Joining { incarnation }
         } else if dialled_at.is_some_and(|at| now() < at + DIALLED_TIME_MAX) {
-            Standing::Dialled
+            SeedState::Dialled
         } else {
-            Standing::New { incarnation, seeds: self.seeds.clone() }
+            SeedState::New { incarnation, seeds: self.seeds.clone() }
         }
     }
 
@@ -170,13 +170,13 @@ mod tests {
 
     #[test]
     fn the_encoding_is_stable() {
-        let bytes = |standing: Standing| standing.into_response().encode();
+        let bytes = |standing: SeedState| standing.into_response().encode();
         assert_eq!(Request::Probe("a:1".into()).encode(Duration::ZERO), [1, 0, 11, 3, b'a', b':', b'1']);
-        assert_eq!(bytes(Standing::New { incarnation: 9, seeds: vec!["a".into()] }), [1, 3, 5, 0, 9, 1, 1, b'a']);
-        assert_eq!(bytes(Standing::Joining { incarnation: 9 }), [1, 3, 2, 1, 9]);
-        assert_eq!(bytes(Standing::Dialled), [1, 3, 1, 2]);
+        assert_eq!(bytes(SeedState::New { incarnation: 9, seeds: vec!["a".into()] }), [1, 3, 5, 0, 9, 1, 1, b'a']);
+        assert_eq!(bytes(SeedState::Joining { incarnation: 9 }), [1, 3, 2, 1, 9]);
+        assert_eq!(bytes(SeedState::Dialled), [1, 3, 1, 2]);
         let holder = Some(Holder { node: 4, is_reachable: true });
-        assert_eq!(bytes(Standing::Member { holder }), [1, 3, 4, 3, 1, 4, 1]);
+        assert_eq!(bytes(SeedState::Member { holder }), [1, 3, 4, 3, 1, 4, 1]);
     }
 
     #[test]
@@ -184,9 +184,9 @@ mod tests {
         let newcomer = Newcomer::new(Vec::new(), Runtime::seeded(1));
         let before = newcomer.standing();
         newcomer.begin_join();
-        assert!(matches!(newcomer.standing(), Standing::Joining { .. }));
+        assert!(matches!(newcomer.standing(), SeedState::Joining { .. }));
         newcomer.abandon_join();
-        assert!(matches!(newcomer.standing(), Standing::New { .. }));
+        assert!(matches!(newcomer.standing(), SeedState::New { .. }));
         assert_ne!(newcomer.standing(), before);
     }
 }

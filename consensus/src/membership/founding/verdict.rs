@@ -1,6 +1,6 @@
 //! Decides from one round of probes whether a new folder joins, founds or waits.
 
-use super::probe::{Answer, Standing};
+use super::probe::{ProbeResult, SeedState};
 use std::collections::BTreeSet;
 use vivarium_storage::runtime::{mutant, sometimes};
 
@@ -14,7 +14,7 @@ const ALONE: &str = "--join lists only this node. It takes two to found a cluste
 
 /// The decision after a round of probes.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict<'a> {
+pub(super) enum FoundingVerdict<'a> {
     /// These seeds are members, and have a leader.
     Join(Vec<&'a str>),
     /// All seeds are new, in these incarnations, and this node is the first.
@@ -25,42 +25,43 @@ pub(super) enum Verdict<'a> {
 
 /// `answers` are in the order of `seeds`. `own` is this process's incarnation: addresses may be aliases or mistyped, so
 /// a node knows that it is the first only by recognising its own response.
-pub(super) fn decide<'a>(seeds: &'a [String], answers: &[Answer], own: u64) -> Verdict<'a> {
+pub(super) fn decide<'a>(seeds: &'a [String], answers: &[ProbeResult], own: u64) -> FoundingVerdict<'a> {
     let (mut members, mut incarnations, mut obstacles) = (Vec::new(), Vec::new(), Vec::new());
     for (seed, answer) in seeds.iter().zip(answers) {
         match answer {
-            Answer::Standing(Standing::Member { .. }) => members.push(seed.as_str()),
+            ProbeResult::State(SeedState::Member { .. }) => members.push(seed.as_str()),
             // With different lists, two nodes could each be the first.
-            Answer::Standing(Standing::New { seeds: theirs, .. }) if theirs != seeds => {
+            ProbeResult::State(SeedState::New { seeds: theirs, .. }) if theirs != seeds => {
                 sometimes("new nodes wait because their lists differ");
                 let theirs = theirs.join(",");
                 obstacles
                     .push(format!("{seed} has another list, {theirs}: give all the same --join, in the same order"));
             }
-            Answer::Standing(Standing::New { incarnation, .. }) => incarnations.push(*incarnation),
-            Answer::Standing(Standing::Joining { .. }) => obstacles.push(format!("{seed} is joining a cluster")),
-            Answer::Standing(Standing::Dialled) => obstacles.push(format!("{seed} {DIALLED}")),
-            Answer::Leaderless => obstacles.push(format!("{seed} {LEADERLESS}")),
-            Answer::Outdated => obstacles.push(format!("{seed} {OUTDATED}")),
+            ProbeResult::State(SeedState::New { incarnation, .. }) => incarnations.push(*incarnation),
+            ProbeResult::State(SeedState::Joining { .. }) => obstacles.push(format!("{seed} is joining a cluster")),
+            ProbeResult::State(SeedState::Dialled) => obstacles.push(format!("{seed} {DIALLED}")),
+            ProbeResult::Leaderless => obstacles.push(format!("{seed} {LEADERLESS}")),
+            ProbeResult::Outdated => obstacles.push(format!("{seed} {OUTDATED}")),
             // A planted bug: silence counts as new.
-            Answer::Silent(_) if mutant("found-01") => incarnations.push(0),
-            Answer::Silent(reason) => obstacles.push(format!("{seed} does not answer: {reason}")),
+            ProbeResult::Silent(_) if mutant("found-01") => incarnations.push(0),
+            ProbeResult::Silent(reason) => obstacles.push(format!("{seed} does not answer: {reason}")),
         }
     }
     if !members.is_empty() {
-        return Verdict::Join(members);
+        return FoundingVerdict::Join(members);
     }
-    if answers.iter().any(|answer| matches!(answer, Answer::Leaderless | Answer::Outdated)) {
+    if answers.iter().any(|answer| matches!(answer, ProbeResult::Leaderless | ProbeResult::Outdated)) {
         // The member that dials is probably that one, so the list is not at fault.
         obstacles.retain(|obstacle| !obstacle.ends_with(DIALLED));
     }
     match incarnations.first() {
-        _ if !obstacles.is_empty() => Verdict::Wait(obstacles.join("; ")),
-        Some(first) if *first != own => {
-            Verdict::Wait(format!("all listed nodes are new, and the first, {}, will found the cluster", seeds[0]))
-        }
-        _ if incarnations.iter().collect::<BTreeSet<_>>().len() < 2 => Verdict::Wait(ALONE.to_owned()),
-        _ => Verdict::Found(incarnations),
+        _ if !obstacles.is_empty() => FoundingVerdict::Wait(obstacles.join("; ")),
+        Some(first) if *first != own => FoundingVerdict::Wait(format!(
+            "all listed nodes are new, and the first, {}, will found the cluster",
+            seeds[0]
+        )),
+        _ if incarnations.iter().collect::<BTreeSet<_>>().len() < 2 => FoundingVerdict::Wait(ALONE.to_owned()),
+        _ => FoundingVerdict::Found(incarnations),
     }
 }
 
@@ -73,13 +74,13 @@ mod tests {
         ["a:1", "b:1", "c:1"].map(str::to_owned).into()
     }
 
-    fn new(incarnation: u64) -> Answer {
-        Answer::Standing(Standing::New { incarnation, seeds: seeds() })
+    fn new(incarnation: u64) -> ProbeResult {
+        ProbeResult::State(SeedState::New { incarnation, seeds: seeds() })
     }
 
-    fn reason(answers: &[Answer], own: u64) -> String {
+    fn reason(answers: &[ProbeResult], own: u64) -> String {
         match decide(&seeds(), answers, own) {
-            Verdict::Wait(reason) => reason,
+            FoundingVerdict::Wait(reason) => reason,
             verdict => panic!("{verdict:?}"),
         }
     }
@@ -87,7 +88,7 @@ mod tests {
     #[test]
     fn only_the_first_of_all_new_nodes_founds() {
         let answers = [new(1), new(2), new(3)];
-        assert_eq!(decide(&seeds(), &answers, 1), Verdict::Found(vec![1, 2, 3]));
+        assert_eq!(decide(&seeds(), &answers, 1), FoundingVerdict::Found(vec![1, 2, 3]));
         for own in [2, 3, 4] {
             assert!(reason(&answers, own).contains("the first, a:1,"));
         }
@@ -97,12 +98,15 @@ mod tests {
     fn any_other_answer_prevents_founding_and_is_named() {
         let reversed = seeds().into_iter().rev().collect();
         let cases = [
-            (Answer::Silent("refused".into()), "c:1 does not answer: refused"),
-            (Answer::Leaderless, "c:1 is a member, and has no leader"),
-            (Answer::Outdated, "c:1 is a member of an older release"),
-            (Answer::Standing(Standing::Joining { incarnation: 3 }), "c:1 is joining"),
-            (Answer::Standing(Standing::Dialled), "c:1 is new, but a member"),
-            (Answer::Standing(Standing::New { incarnation: 3, seeds: reversed }), "c:1 has another list, c:1,b:1,a:1"),
+            (ProbeResult::Silent("refused".into()), "c:1 does not answer: refused"),
+            (ProbeResult::Leaderless, "c:1 is a member, and has no leader"),
+            (ProbeResult::Outdated, "c:1 is a member of an older release"),
+            (ProbeResult::State(SeedState::Joining { incarnation: 3 }), "c:1 is joining"),
+            (ProbeResult::State(SeedState::Dialled), "c:1 is new, but a member"),
+            (
+                ProbeResult::State(SeedState::New { incarnation: 3, seeds: reversed }),
+                "c:1 has another list, c:1,b:1,a:1",
+            ),
         ];
         for (answer, expected) in cases {
             let reason = reason(&[new(1), new(2), answer], 1);
@@ -117,7 +121,7 @@ mod tests {
 
     #[test]
     fn one_member_with_a_leader_is_enough_to_join() {
-        let answers = [Answer::Outdated, Answer::Standing(Standing::Member { holder: None }), new(3)];
-        assert_eq!(decide(&seeds(), &answers, 3), Verdict::Join(vec!["b:1"]));
+        let answers = [ProbeResult::Outdated, ProbeResult::State(SeedState::Member { holder: None }), new(3)];
+        assert_eq!(decide(&seeds(), &answers, 3), FoundingVerdict::Join(vec!["b:1"]));
     }
 }

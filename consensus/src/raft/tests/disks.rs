@@ -106,7 +106,7 @@ fn an_election_waits_until_what_is_committed_is_applied() {
         cluster.tick();
     }
     assert!(followers.iter().all(|id| cluster.nodes[id].group.role() == Role::Follower));
-    cluster.node(followers[0]).group.step(Input::Applied(last)).unwrap();
+    cluster.node(followers[0]).group.step(GroupInput::Applied(last)).unwrap();
     cluster.tick();
     assert_eq!(cluster.elect(), followers[0], "it need not wait once more, and the other one votes for it");
 }
@@ -120,7 +120,7 @@ fn a_leadership_transfer_succeeds_despite_unapplied_entries() {
         cluster.node(leader).group.propose([&[1, nth][..], &[7; 100_000]].concat()).unwrap().unwrap();
         cluster.tick();
     }
-    cluster.node(leader).group.step(Input::Transfer(followers[0])).unwrap();
+    cluster.node(leader).group.step(GroupInput::Transfer(followers[0])).unwrap();
     cluster.settle();
     assert_eq!(cluster.elect(), followers[0]);
 }

@@ -91,7 +91,7 @@ impl Node {
             let position = Position { index, term: last.term, version: Version(index) };
             self.store.apply(&[Apply { position, mutations: &[] }]).unwrap();
             self.committed.extend(ready.committed);
-            self.group.step(Input::Applied(index)).unwrap();
+            self.group.step(GroupInput::Applied(index)).unwrap();
         }
         self.reads.extend(ready.reads);
         (!is_idle).then_some((ready.messages, written))
@@ -103,7 +103,7 @@ impl Node {
         while self.unsynced > 0 {
             let number = self.persisted.1.recv().unwrap();
             self.unsynced -= 1;
-            requires_sync.extend(self.group.step(Input::Persisted(number)).unwrap());
+            requires_sync.extend(self.group.step(GroupInput::Persisted(number)).unwrap());
         }
         requires_sync
     }
@@ -161,7 +161,7 @@ impl Cluster {
                 }
                 self.delivered += 1;
                 match self.node(to).group.divergence(&message) {
-                    None => drop(self.node(to).group.step(Input::Message(message)).unwrap()),
+                    None => drop(self.node(to).group.step(GroupInput::Message(message)).unwrap()),
                     Some(divergence) => {
                         self.divergences.push((to, divergence));
                         self.cut_off.insert(to);
@@ -190,7 +190,7 @@ impl Cluster {
 
     fn tick(&mut self) {
         for node in self.nodes.values_mut() {
-            node.group.step(Input::Tick).unwrap();
+            node.group.step(GroupInput::Tick).unwrap();
         }
         self.settle();
     }
@@ -269,7 +269,7 @@ fn a_minority_commits_nothing_and_cannot_serve_an_index() {
     cluster.cut_off.extend((1..=3).filter(|id| *id != leader));
     let node = cluster.node(leader);
     node.group.propose(vec![1, 10]).unwrap().unwrap();
-    node.group.step(Input::ReadIndex(1)).unwrap();
+    node.group.step(GroupInput::ReadIndex(1)).unwrap();
     cluster.settle();
     assert!(cluster.node(leader).commands().is_empty());
     assert!(cluster.node(leader).reads.is_empty());
@@ -283,7 +283,7 @@ fn leader_and_follower_learn_an_index_that_covers_every_commit() {
     cluster.settle();
     for id in 1..=3 {
         assert!(cluster.node(id).group.can_read_index());
-        cluster.node(id).group.step(Input::ReadIndex(40 + id)).unwrap();
+        cluster.node(id).group.step(GroupInput::ReadIndex(40 + id)).unwrap();
         cluster.settle();
         assert_eq!(cluster.node(id).reads, [(40 + id, place.index)]);
     }
@@ -298,12 +298,12 @@ fn no_vote_or_acknowledgement_is_sent_before_it_is_durable() {
     let (appends, _) = cluster.node(leader).perform().unwrap();
     let append = appends.into_iter().find(|message| message.to() == follower).unwrap();
     let node = cluster.node(follower);
-    node.group.step(Input::Message(append)).unwrap();
+    node.group.step(GroupInput::Message(append)).unwrap();
     let (at_once, written) = node.perform().unwrap();
     assert!(at_once.is_empty(), "{at_once:?}");
     let number = node.persisted.1.recv().unwrap();
     assert_eq!(written, Some(number));
-    let requires_sync = node.group.step(Input::Persisted(number)).unwrap();
+    let requires_sync = node.group.step(GroupInput::Persisted(number)).unwrap();
     assert_eq!(requires_sync.len(), 1);
 }
 
@@ -311,7 +311,7 @@ fn no_vote_or_acknowledgement_is_sent_before_it_is_durable() {
 fn a_group_resumes_from_its_log() {
     let dir = TempDir::new().unwrap();
     let mut node = open(&dir, 1, &[1]);
-    node.group.step(Input::Campaign).unwrap();
+    node.group.step(GroupInput::Campaign).unwrap();
     node.group.propose(vec![1, 10]).unwrap().unwrap();
     node.perform().unwrap();
     node.persisted.1.recv().unwrap();
@@ -321,12 +321,12 @@ fn a_group_resumes_from_its_log() {
     let mut node = open(&dir, 1, &[1]);
     assert_eq!((node.group.term(), node.group.last_index()), (term, last));
     assert_eq!(node.group.role(), Role::Follower);
-    node.group.step(Input::Campaign).unwrap();
+    node.group.step(GroupInput::Campaign).unwrap();
     assert_eq!((node.group.role(), node.group.term()), (Role::Leader, term + 1));
     while let Some((_, written)) = node.perform() {
         if written.is_some() {
             let number = node.persisted.1.recv().unwrap();
-            node.group.step(Input::Persisted(number)).unwrap();
+            node.group.step(GroupInput::Persisted(number)).unwrap();
         }
     }
     assert_eq!(node.commands(), [&[1, 10]]);
@@ -337,9 +337,9 @@ fn a_group_resumes_from_its_log() {
 fn a_broken_invariant_breaks_the_group_and_not_the_process() {
     let mut cluster = Cluster::new(1);
     let group = &mut cluster.node(1).group;
-    let failure = group.step(Input::Applied(99)).unwrap_err();
+    let failure = group.step(GroupInput::Applied(99)).unwrap_err();
     assert!(failure.to_string().contains("applied(99) is out of range"), "{failure}");
-    assert_eq!(group.step(Input::Tick).unwrap_err().to_string(), failure.to_string());
+    assert_eq!(group.step(GroupInput::Tick).unwrap_err().to_string(), failure.to_string());
 }
 
 /// Three nodes with a common history, a copy of node 3 as it was then, and an entry that only nodes 1 and 3 have. Node
@@ -348,7 +348,7 @@ fn with_an_old_copy() -> (Cluster, Node, TempDir) {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect();
     if leader != 1 {
-        cluster.node(leader).group.step(Input::Transfer(1)).unwrap();
+        cluster.node(leader).group.step(GroupInput::Transfer(1)).unwrap();
         cluster.settle();
     }
     assert_eq!(cluster.elect(), 1);
@@ -441,7 +441,7 @@ fn the_snapshot_notice_repeats_until_the_follower_installs_one() {
     node.wal.append(GROUP, ready.records, Box::new(move |written| done.send(written).unwrap()));
     node.group.advance().unwrap();
     durable.recv().unwrap().unwrap();
-    let requires_sync = node.group.step(Input::Persisted(ready.number)).unwrap();
+    let requires_sync = node.group.step(GroupInput::Persisted(ready.number)).unwrap();
     assert_eq!((node.group.first_index(), node.group.committed_index()), (applied.index, applied.index));
     assert!(!node.group.offer_snapshot(required, &meta).unwrap(), "it has it already");
     // After the response, the leader replicates the following entries.

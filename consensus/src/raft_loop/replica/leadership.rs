@@ -2,7 +2,7 @@
 
 use super::{Replica, StepResult};
 use crate::progress::RETRY_WITHOUT_LEADER;
-use crate::raft::{self, Input, Role};
+use crate::raft::{self, GroupInput, Role};
 use crate::raft_loop::leader_state::LeaderState;
 use crate::state_machine::command;
 use crate::{Error, Result};
@@ -20,7 +20,7 @@ impl Replica {
         let answer = if leads { Ok(()) } else { Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }) };
         // The receiver may be dropped.
         let _ = caller.send(answer);
-        if leads { self.step(Input::Transfer(to)) } else { Ok(()) }
+        if leads { self.step(GroupInput::Transfer(to)) } else { Ok(()) }
     }
 
     /// A sole voter campaigns without a timeout, as soon as all committed entries are applied.
@@ -31,8 +31,8 @@ impl Replica {
         if self.context.progress.wake_driver_at(self.group.committed_index()) {
             return Ok(false);
         }
-        self.step(Input::Applied(self.context.progress.applied()))?;
-        self.step(Input::Campaign)?;
+        self.step(GroupInput::Applied(self.context.progress.applied()))?;
+        self.step(GroupInput::Campaign)?;
         // The campaign is deferred while earlier entries are not yet durable. Their completion wakes the driver.
         Ok(self.group.role() == Role::Leader)
     }

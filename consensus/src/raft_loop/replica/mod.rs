@@ -12,13 +12,13 @@ use super::leader_state::LeaderState;
 use super::message::{DriverHandle, DriverMessage, QueueDepths};
 use super::message_sink::MessageSink;
 use super::read_index::PendingReads;
-use super::reconfiguration::{self, NextStep};
+use super::reconfiguration::{self, ReconfigurationStep};
 use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
 use crate::log_holds::LogHolds;
 use crate::progress::Progress;
-use crate::raft::{Group, GroupFailed, Input, MembershipChange, Message, SnapshotRequired};
+use crate::raft::{Group, GroupFailed, GroupInput, MembershipChange, Message, SnapshotRequired};
 use crate::state_transfer::{FetchedSnapshot, SnapshotSender};
 use crate::transport::Transport;
 use proposals::PendingCommit;
@@ -140,7 +140,7 @@ impl Replica {
         if self.install_number.is_some() {
             return Ok(());
         }
-        self.step(Input::Tick)?;
+        self.step(GroupInput::Tick)?;
         self.reconcile_configuration()
     }
 
@@ -149,11 +149,11 @@ impl Replica {
     fn reconcile_configuration(&mut self) -> StepResult {
         match reconfiguration::next_step(&self.group, &self.context.address_book.member_table()) {
             None => Ok(()),
-            Some(NextStep::TransferLeadership(to)) => {
+            Some(ReconfigurationStep::TransferLeadership(to)) => {
                 sometimes("a leader that is to go hands over");
-                self.step(Input::Transfer(to))
+                self.step(GroupInput::Transfer(to))
             }
-            Some(NextStep::Change(change)) => {
+            Some(ReconfigurationStep::Change(change)) => {
                 if let Some(entry) = self.group.propose_change(change).map_err(fatal)? {
                     tracing::info!(group = self.id.0, index = entry.index, ?change, "proposing a configuration change");
                     sometimes("the configuration changes");
@@ -177,7 +177,7 @@ impl Replica {
         if let Some(divergence) = divergence::find(&self.group, &message, &self.context) {
             return Err(divergence::stop_reason(divergence, self.group.node(), &self.context));
         }
-        self.step(Input::Message(message))?;
+        self.step(GroupInput::Message(message))?;
         match self.group.take_snapshot_required() {
             Some(required) => self.installer.on_required(required, &mut self.group).map_err(fatal),
             None => Ok(()),
@@ -195,7 +195,7 @@ impl Replica {
 
     /// Handles the completion of a log write.
     pub fn persisted(&mut self, number: u64) -> StepResult {
-        self.step(Input::Persisted(number))?;
+        self.step(GroupInput::Persisted(number))?;
         if self.install_number.is_some_and(|install_number| install_number <= number) {
             tracing::info!(index = self.group.first_index(), "checkpoint installation committed");
             self.context.progress.begin_reopening();
@@ -224,7 +224,7 @@ impl Replica {
         if self.install_number.is_some() {
             return Ok(());
         }
-        self.step(Input::Applied(self.context.progress.applied()))?;
+        self.step(GroupInput::Applied(self.context.progress.applied()))?;
         self.context.snapshot_sender.expire();
         // Retain the entries that a snapshot in transfer or a continuous backup needs, unless that would fill the disk.
         let holds = [
@@ -245,7 +245,7 @@ impl Replica {
         Ok(())
     }
 
-    fn step(&mut self, event: Input) -> StepResult {
+    fn step(&mut self, event: GroupInput) -> StepResult {
         let messages: Vec<Message> = self.group.step(event).map_err(fatal)?;
         self.send(messages);
         self.track_leadership()

@@ -4,7 +4,7 @@ use super::{Replica, StepResult, fatal};
 use crate::conflict_check::{AccessMode, Conflict, ReadSet};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::EntryId;
-use crate::raft_loop::proposal::{CommitRequest, CommitResponder, Proposal, Rejection};
+use crate::raft_loop::proposal::{CommitRejection, CommitRequest, CommitResponder, Proposal};
 use crate::state_machine::{EncodedCommit, command};
 use crate::{Error, Result};
 use tokio::sync::oneshot;
@@ -121,9 +121,9 @@ impl Replica {
         snapshot: Version,
         read_set: &ReadSet,
         written: &[(Space, Key)],
-    ) -> std::result::Result<(), Rejection> {
+    ) -> std::result::Result<(), CommitRejection> {
         let Some(leader_state) = &self.leader_state else {
-            return Err(Rejection::Failed(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
+            return Err(CommitRejection::Failed(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER }));
         };
         let forgets = buggify("buggify: the conflict window forgets");
         let conflict = match leader_state.window().find_conflict(snapshot, read_set) {
@@ -134,7 +134,7 @@ impl Replica {
         };
         sometimes("a commit conflicts");
         let writes = conflict.contended.as_ref().is_some_and(|range| written.iter().any(|key| range.covers(key)));
-        Err(Rejection::Conflict(conflict, if writes { AccessMode::Writes } else { AccessMode::Reads }))
+        Err(CommitRejection::Conflict(conflict, if writes { AccessMode::Writes } else { AccessMode::Reads }))
     }
 
     fn next_version(&self) -> Version {

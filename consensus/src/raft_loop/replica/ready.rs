@@ -1,7 +1,7 @@
 //! Processes Raft's output: appends records to the log, sends messages and passes committed entries to the applier.
 
 use super::{QUEUED_BYTES_MAX, Replica, StepResult, fatal};
-use crate::raft::{Committed, Input, Payload, Ready};
+use crate::raft::{Committed, GroupInput, Payload, Ready};
 use crate::raft_loop::applier::ApplyTask;
 use crate::state_machine::Entry;
 use vivarium_storage::runtime::{buggify, mutant, sometimes};
@@ -13,7 +13,7 @@ impl Replica {
         if self.install_number.is_some() {
             return Ok(());
         }
-        self.step(Input::Applied(self.context.progress.applied()))?;
+        self.step(GroupInput::Applied(self.context.progress.applied()))?;
         self.propose_watermark()?;
         let is_narrow = buggify("buggify: the queue of the applier is full as soon as something waits");
         self.queued_bytes_max = if is_narrow { 0 } else { QUEUED_BYTES_MAX };
@@ -111,7 +111,7 @@ impl Replica {
         if answers && buggify("buggify: a leader goes between commit and answer") {
             let mut successors =
                 self.group.followers().into_iter().filter(|follower| follower.voter && follower.active);
-            return successors.next().map_or(Ok(()), |successor| self.step(Input::Transfer(successor.node)));
+            return successors.next().map_or(Ok(()), |successor| self.step(GroupInput::Transfer(successor.node)));
         }
         Ok(())
     }

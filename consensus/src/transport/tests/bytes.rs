@@ -25,8 +25,8 @@ fn samples() -> Vec<Frame> {
         Frame::Challenge(Challenge { protocol: 2, node: 4, nonce: [0xbb; 32], proof: [0xcc; 32] }),
         Frame::Proof([0xdd; 32]),
         Frame::Welcome,
-        Frame::Refusal(Refusal {
-            reason: Reason::OtherNode,
+        Frame::Refusal(PeerRefusal {
+            reason: RefusalReason::OtherNode,
             cluster,
             epoch: Epoch(5),
             node: 4,
@@ -103,7 +103,7 @@ fn frames() -> impl Strategy<Value = Frame> {
         any::<[u8; 32]>().prop_map(Frame::Proof),
         (any::<(u64, u64, u16, u16)>(), id, reason).prop_map(|(fields, cluster, reason)| {
             let (epoch, node, protocol_min, protocol_max) = fields;
-            Frame::Refusal(Refusal { reason, cluster, epoch: Epoch(epoch), node, protocol_min, protocol_max })
+            Frame::Refusal(PeerRefusal { reason, cluster, epoch: Epoch(epoch), node, protocol_min, protocol_max })
         }),
         prop::collection::vec((any::<u32>().prop_map(GroupId), bytes()), 0..10).prop_map(Frame::Messages),
         (any::<u64>(), bytes()).prop_map(|(number, body)| Frame::Request { number, body }),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::transport::connection::{Duplex, Incoming, Outgoing, halves};
-use crate::transport::frame::{FRAME_BYTES_MAX, Frame, Reason};
+use crate::transport::frame::{FRAME_BYTES_MAX, Frame, RefusalReason};
 use crate::transport::handshake::open;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -107,7 +107,7 @@ async fn connected(two: &Transport) -> (Incoming, Outgoing) {
     (incoming, outgoing)
 }
 
-async fn told(incoming: &mut Incoming) -> Reason {
+async fn told(incoming: &mut Incoming) -> RefusalReason {
     loop {
         match incoming.frame(FRAME_BYTES_MAX).await.unwrap() {
             Frame::Refusal(refusal) => return refusal.reason,
@@ -126,7 +126,7 @@ async fn a_malformed_frame_closes_the_connection_undelivered() {
     for bad in [bad, u32::MAX.to_le_bytes().to_vec(), Frame::Welcome.bytes(), Frame::Pong.bytes()] {
         let (mut incoming, mut outgoing) = connected(&two).await;
         outgoing.write(&[&good[..], &bad, &good].concat()).await.unwrap();
-        assert_eq!(told(&mut incoming).await, Reason::MalformedFrame);
+        assert_eq!(told(&mut incoming).await, RefusalReason::MalformedFrame);
     }
     assert_eq!(*heard.heard.lock().unwrap(), vec![(1, GroupId(1), b"good".to_vec()); 4]);
 }
@@ -140,7 +140,7 @@ async fn a_peer_that_exceeds_the_in_flight_limit_is_disconnected() {
         frame::put_request(&mut batch, number, b"never");
     }
     outgoing.write(&batch).await.unwrap();
-    assert_eq!(told(&mut incoming).await, Reason::MalformedFrame);
+    assert_eq!(told(&mut incoming).await, RefusalReason::MalformedFrame);
     assert_eq!(heard.asked.lock().unwrap().len(), send_queue::IN_FLIGHT_MAX);
 }
 
@@ -170,6 +170,6 @@ async fn a_non_member_cannot_send_raft_messages() {
     };
     open(&local, 0, &mut incoming, &mut outgoing).await.unwrap();
     outgoing.write(&Frame::Messages(vec![(GroupId(1), b"x".to_vec())]).bytes()).await.unwrap();
-    assert_eq!(told(&mut incoming).await, Reason::MalformedFrame);
+    assert_eq!(told(&mut incoming).await, RefusalReason::MalformedFrame);
     assert!(heard.heard.lock().unwrap().is_empty());
 }

@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
-use vivarium_consensus::{CommitOptions, Consistency, IdempotencyKey, Node, NodeOptions, Outcome, Result, Transaction};
+use vivarium_consensus::{
+    CommitOptions, CommitOutcome, Consistency, IdempotencyKey, Node, NodeOptions, Result, Transaction,
+};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{Instant, Runtime, now};
 use vivarium_storage::{Key, KeyRange, Space, StoreOptions, Version, WalOptions};
@@ -72,7 +74,7 @@ pub async fn write(node: &Node, text: &str, value: &str) -> Version {
     commit(transaction).await.unwrap()
 }
 
-pub async fn commit_once(transaction: Transaction, name: &str, answer: &str) -> Result<Outcome> {
+pub async fn commit_once(transaction: Transaction, name: &str, answer: &str) -> Result<CommitOutcome> {
     let options = CommitOptions { idempotency: Some(once(name)), answer: answer.as_bytes().to_vec() };
     transaction.commit(options, soon()).await
 }

@@ -6,7 +6,7 @@ use crate::database::compiled_schema::CompiledSchema;
 use crate::{Catalog, TransactionError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Node, Outcome};
+use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey, Node};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
@@ -31,7 +31,7 @@ pub(in crate::database) struct Attempt<'a> {
     /// The caller's name in the audit log.
     pub actor: String,
     pub(super) commit: CommitOptions,
-    pub(super) earlier: Option<Outcome>,
+    pub(super) earlier: Option<CommitOutcome>,
 }
 
 /// One attempt of [`super::transact_internal`].

@@ -8,7 +8,7 @@ use crate::database::{Database, schema_change};
 use crate::{ApiError, Catalog, TransactionError};
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicBool, Ordering};
-use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Outcome, ReadSet, RetryTicket, Transaction};
+use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, Node, ReadSet, RetryTicket, Transaction};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::{BoxFuture, Instant};
 
@@ -115,7 +115,7 @@ pub(super) fn submit(
     options: CommitOptions,
     ticket: Option<&mut RetryTicket>,
     deadline: Instant,
-) -> BoxFuture<'_, Result<Outcome, Error>> {
+) -> BoxFuture<'_, Result<CommitOutcome, Error>> {
     match ticket {
         Some(ticket) => transaction.commit_with_ticket(options, ticket, deadline),
         None => transaction.commit(options, deadline),

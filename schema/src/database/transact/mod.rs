@@ -22,16 +22,16 @@ pub(super) use retry::RetryCause;
 use super::Database;
 use crate::TransactionError;
 use retry::Retry;
-use vivarium_consensus::{Consistency, Error, Node, Outcome};
+use vivarium_consensus::{CommitOutcome, Consistency, Error, Node};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 
 /// How a client's request ended.
 pub(super) enum Committed<T> {
     /// The body's value, and the outcome of its commit. With an idempotency key, the outcome is that of the first
     /// commit under the key, which may be a concurrent duplicate's.
-    Now(T, Outcome),
+    Now(T, CommitOutcome),
     /// An earlier request with the same idempotency key has committed. Nothing was written.
-    Earlier(Outcome),
+    Earlier(CommitOutcome),
 }
 
 impl Database {

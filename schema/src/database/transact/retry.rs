@@ -6,7 +6,7 @@ use super::{Attempt, OnUnknownOutcome, OpenTransaction, TransactOptions, WriteCh
 use crate::TransactionError;
 use crate::database::Database;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, IdempotencyKey, Node, Outcome, RetryTicket};
+use vivarium_consensus::{CommitOptions, CommitOutcome, Consistency, Error, IdempotencyKey, Node, RetryTicket};
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// Attempts without backoff: a conflicting transaction has already waited in the leader's queue.
@@ -69,7 +69,10 @@ impl<'a> Retry<'a> {
     }
 
     /// Checks and commits an attempt whose body has succeeded.
-    pub(super) fn commit<'f>(&'f mut self, attempt: Attempt<'f>) -> BoxFuture<'f, Result<Outcome, TransactionError>> {
+    pub(super) fn commit<'f>(
+        &'f mut self,
+        attempt: Attempt<'f>,
+    ) -> BoxFuture<'f, Result<CommitOutcome, TransactionError>> {
         Box::pin(async move {
             let Attempt { database, mut transaction, catalog, has_diagnostics, dual_write_refused, commit, .. } =
                 attempt;
@@ -85,14 +88,14 @@ impl<'a> Retry<'a> {
         &mut self,
         transaction: OpenTransaction,
         commit: CommitOptions,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<CommitOutcome, Error> {
         let is_empty = transaction.is_read_only() && commit.idempotency.is_none();
         if is_empty && !transaction.is_newest() {
             // Its snapshot may be stale, and an empty commit validates nothing.
             return Err(Error::Conflict);
         }
         if is_empty || self.options.is_dry_run {
-            return Ok(Outcome { version: transaction.version(), answer: commit.answer });
+            return Ok(CommitOutcome { version: transaction.version(), answer: commit.answer });
         }
         let ticket = self.options.is_queued.then_some(&mut self.attempts.ticket);
         if self.options.on_unknown_outcome != OnUnknownOutcome::Resolve || commit.idempotency.is_some() {
@@ -149,7 +152,7 @@ impl<'a> Retry<'a> {
 
     /// The final outcome under `key` after a conflict: a resent commit can conflict with its own first copy. An empty
     /// commit under the same key either returns that copy's outcome, or keeps it from committing later.
-    async fn settle(&self, key: IdempotencyKey) -> Result<Outcome, Error> {
+    async fn settle(&self, key: IdempotencyKey) -> Result<CommitOutcome, Error> {
         while runtime::now() < self.deadline {
             let transaction = begin(self.node, Consistency::Strong, self.deadline).await?;
             let commit = CommitOptions { idempotency: Some(key.clone()), answer: Vec::new() };

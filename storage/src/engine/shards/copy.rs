@@ -5,7 +5,7 @@
 
 use super::holdings::Cursor;
 use super::reader::ShardRefusal;
-use super::row::{Owner, merge_change_rows, restrict_row};
+use super::row::{RowOwner, merge_change_rows, restrict_row};
 use super::set::ShardSet;
 use super::skipped::SkippedWrite;
 use super::{Rewrite, SkippedWrites};
@@ -96,7 +96,7 @@ impl Snapshot {
             // A planted bug: history is not copied.
             let is_skipped =
                 table.holds_history() && (mutant("copy-04") || !self.needs_history(table, &key, self.watermark())?);
-            if !is_skipped && !matches!(Owner::of(table, &key)?, Owner::Everyone) {
+            if !is_skipped && !matches!(RowOwner::of(table, &key)?, RowOwner::Everyone) {
                 rows.extend(restrict_row(table, &key, value, shards)?.map(|value| (key.to_vec(), value.to_vec())));
             }
         }
@@ -170,7 +170,7 @@ impl ShardChunk {
         for (key, value) in &self.rows {
             let row = Bytes::from(&value[..]);
             let is_storable = (1..=usize::from(u16::MAX)).contains(&key.len());
-            if !is_storable || !self.spans(key) || matches!(Owner::of(table, key)?, Owner::Everyone) {
+            if !is_storable || !self.spans(key) || matches!(RowOwner::of(table, key)?, RowOwner::Everyone) {
                 return malformed("a row is outside its bounds");
             }
             verify_row(table, key, &row)?;
@@ -215,9 +215,9 @@ impl ShardChunk {
     fn write_history(&self, snapshot: &Snapshot, rewrite: &mut Rewrite) -> Result<()> {
         let (tables, table) = (&snapshot.engine.tables, self.from.table());
         for (key, value) in &self.rows {
-            let stored = match Owner::of(table, key)? {
-                Owner::Records => tables.get(&snapshot.view, table, key)?,
-                Owner::Shard(_) | Owner::Everyone => None,
+            let stored = match RowOwner::of(table, key)? {
+                RowOwner::Records => tables.get(&snapshot.view, table, key)?,
+                RowOwner::Shard(_) | RowOwner::Everyone => None,
             };
             let merged = stored.map(|stored| merge_change_rows(&stored, &value[..].into())).transpose()?;
             tables.put(&mut rewrite.batch, table, key, merged.as_deref().unwrap_or(value));

@@ -5,7 +5,7 @@
 
 use super::pair_history::EarlierPairs;
 use super::reader::ShardRefusal;
-use super::row::{Owner, merge_change_rows, restrict_row};
+use super::row::{RowOwner, merge_change_rows, restrict_row};
 use super::set::ShardSet;
 use crate::engine::cell::history_end;
 use crate::engine::fjall::{Bytes, Table};
@@ -82,7 +82,7 @@ impl PinnedShards {
         let table = TABLES.into_iter().find(|table| table.tag() == cursor.table);
         let table = table.ok_or_else(|| Error::corrupt("request for shards", "its cursor is malformed"))?;
         let mut page = self.page_with_shared_rows(table, &cursor.key)?;
-        page.rows.retain(|(key, _)| !matches!(Owner::of(table, key), Ok(Owner::Everyone)));
+        page.rows.retain(|(key, _)| !matches!(RowOwner::of(table, key), Ok(RowOwner::Everyone)));
         Ok(page)
     }
 

@@ -8,7 +8,7 @@ use crate::runtime::mutant;
 use crate::{Result, Space, Version};
 
 /// The owner of a row.
-pub(super) enum Owner {
+pub(super) enum RowOwner {
     /// Every node.
     Everyone,
     Shard(Shard),
@@ -16,11 +16,11 @@ pub(super) enum Owner {
     Records,
 }
 
-impl Owner {
+impl RowOwner {
     /// # Errors
     /// [`crate::Error::Corrupt`] for a malformed key of a history row.
-    pub fn of(table: Table, row_key: &[u8]) -> Result<Owner> {
-        let owner = |space, key: &[u8]| Shard::of_key(space, key).map_or(Owner::Everyone, Owner::Shard);
+    pub fn of(table: Table, row_key: &[u8]) -> Result<RowOwner> {
+        let owner = |space, key: &[u8]| Shard::of_key(space, key).map_or(RowOwner::Everyone, RowOwner::Shard);
         if let Some(space) = Space::of_newest(table) {
             return Ok(owner(space, row_key));
         }
@@ -28,7 +28,7 @@ impl Owner {
             Some(space) => (space, split_history_key(row_key)?.0),
             None => split_past_key(row_key).map(|(space, key, _)| (space, key))?,
         };
-        Ok(if change_row_collection(space, &key).is_some() { Owner::Records } else { owner(space, &key) })
+        Ok(if change_row_collection(space, &key).is_some() { RowOwner::Records } else { owner(space, &key) })
     }
 }
 
@@ -42,10 +42,10 @@ pub(in crate::engine) fn restrict_row(
     value: Bytes,
     shards: ShardSet,
 ) -> Result<Option<Bytes>> {
-    Ok(match Owner::of(table, key)? {
-        Owner::Everyone => Some(value),
-        Owner::Shard(shard) => shards.contains(shard).then_some(value),
-        Owner::Records => {
+    Ok(match RowOwner::of(table, key)? {
+        RowOwner::Everyone => Some(value),
+        RowOwner::Shard(shard) => shards.contains(shard).then_some(value),
+        RowOwner::Records => {
             let mut commit = decode_change_row(&Cell::decode(&value)?)?;
             commit.changes.retain(|change| shards.contains(Shard::of_record(change.id)));
             (!commit.changes.is_empty()).then(|| encode_change_row(commit.version, &commit.changes))

@@ -47,7 +47,7 @@ pub struct ShardReport {
 
 /// The reports of the nodes that responded, by id.
 #[derive(Default)]
-pub(crate) struct Survey(pub BTreeMap<u64, ShardReport>);
+pub(crate) struct ReplicaPoll(pub BTreeMap<u64, ShardReport>);
 
 impl LocalShards {
     /// Collects reports, including this node's, until all have arrived or `is_enough` holds. Each node waits briefly to
@@ -55,23 +55,28 @@ impl LocalShards {
     ///
     /// # Errors
     /// Storage errors.
-    pub async fn survey(&self, index: u64, except: Option<u64>, is_enough: impl Fn(&Survey) -> bool) -> Result<Survey> {
-        let (client, mut survey) = (&self.client, Survey::default());
+    pub async fn poll_replicas(
+        &self,
+        index: u64,
+        except: Option<u64>,
+        is_enough: impl Fn(&ReplicaPoll) -> bool,
+    ) -> Result<ReplicaPoll> {
+        let (client, mut poll) = (&self.client, ReplicaPoll::default());
         if except != Some(client.node) {
-            survey.0.insert(client.node, self.report()?);
+            poll.0.insert(client.node, self.report()?);
         }
         let (request, deadline) = (&ShardRequest::Report { index }, now() + SURVEY_TIME_MAX);
         let peers = client.peers().into_iter().filter(|peer| except != Some(*peer));
         let mut calls: FuturesUnordered<_> =
             peers.map(|peer| async move { (peer, client.call(peer, request, deadline).await) }).collect();
-        while !is_enough(&survey)
+        while !is_enough(&poll)
             && let Some((peer, response)) = calls.next().await
         {
             if let Some(ShardResponse::Report(report)) = response {
-                survey.0.insert(peer, report);
+                poll.0.insert(peer, report);
             }
         }
-        Ok(survey)
+        Ok(poll)
     }
 
     /// The subset of `shards` that no responding node other than `except` serves at `index`.
@@ -79,12 +84,12 @@ impl LocalShards {
     /// # Errors
     /// Storage errors.
     pub async fn unserved(&self, shards: ShardSet, index: u64, except: u64) -> Result<ShardSet> {
-        let survey = self.survey(index, Some(except), |survey| (shards - survey.served(index)).is_empty()).await?;
-        Ok(shards - survey.served(index))
+        let poll = self.poll_replicas(index, Some(except), |poll| (shards - poll.served(index)).is_empty()).await?;
+        Ok(shards - poll.served(index))
     }
 }
 
-impl Survey {
+impl ReplicaPoll {
     /// The shards that some node serves at `index`.
     pub fn served(&self, index: u64) -> ShardSet {
         let reports = self.0.values().filter(|report| report.index >= index);

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a part is found only once it is durable, so a replay after a crash finds every part that was applied.
 
-use super::part::{Part, Prepared};
+use super::prepared_writes::{PreparedTransaction, PreparedWrites};
 use crate::{Error, Result};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,9 +16,9 @@ use vivarium_storage::{Version, Wal};
 const FORMAT: u8 = 1;
 
 /// The parts in one node's log.
-pub(crate) struct PartLog {
+pub(crate) struct PrepareLog {
     wal: Wal,
-    index: Mutex<PartIndex>,
+    index: Mutex<PrepareIndex>,
     /// The last record that is durable.
     durable: Arc<AtomicU64>,
     stored_bytes: AtomicU64,
@@ -26,26 +26,26 @@ pub(crate) struct PartLog {
 }
 
 #[derive(Default)]
-struct PartIndex {
+struct PrepareIndex {
     /// The last record that was purged.
     purged: u64,
     /// The records after it.
-    records: VecDeque<Prepared>,
+    records: VecDeque<PreparedTransaction>,
     /// By transaction and record. A node may get the shards of one transaction in several parts.
     shards: BTreeMap<(u128, u64), ShardSet>,
 }
 
-impl PartLog {
+impl PrepareLog {
     /// Indexes the parts in `wal`.
     ///
     /// # Errors
     /// `Corrupt`.
-    pub fn open(wal: Wal) -> Result<PartLog> {
+    pub fn open(wal: Wal) -> Result<PrepareLog> {
         let recovered = wal.recovered(PARTS);
         let (purged, last) = (recovered.first.0, recovered.last.0);
-        let index = Mutex::new(PartIndex { purged, ..PartIndex::default() });
+        let index = Mutex::new(PrepareIndex { purged, ..PrepareIndex::default() });
         let (durable, stored_bytes) = (Arc::new(AtomicU64::new(last)), AtomicU64::new(0));
-        let log = PartLog { wal, index, durable, stored_bytes, on_failure: Arc::new(|_| {}) };
+        let log = PrepareLog { wal, index, durable, stored_bytes, on_failure: Arc::new(|_| {}) };
         for number in purged + 1..=last {
             let part = log.read(number)?.expect("the log has the records that it has recovered");
             log.index().push(&part);
@@ -54,15 +54,15 @@ impl PartLog {
     }
 
     /// Calls `on_failure` when a write fails, even if its caller no longer waits for it.
-    pub fn reporting(self, on_failure: impl Fn(&vivarium_storage::Error) + Send + Sync + 'static) -> PartLog {
-        PartLog { on_failure: Arc::new(on_failure), ..self }
+    pub fn reporting(self, on_failure: impl Fn(&vivarium_storage::Error) + Send + Sync + 'static) -> PrepareLog {
+        PrepareLog { on_failure: Arc::new(on_failure), ..self }
     }
 
     /// Stores a part durably.
     ///
     /// # Errors
     /// The log has failed or is closed.
-    pub async fn store(&self, part: &Part) -> Result<()> {
+    pub async fn store(&self, part: &PreparedWrites) -> Result<()> {
         let payload = postcard::to_extend(part, vec![FORMAT]).expect("bytes in memory can always be encoded").into();
         self.stored_bytes.fetch_add(part.bytes() as u64, Ordering::Relaxed);
         let ((done, written), durable) = (oneshot::channel(), self.durable.clone());
@@ -86,12 +86,12 @@ impl PartLog {
     }
 
     /// True if the log's write queue has room for a part.
-    pub fn has_room(&self, part: &Part) -> bool {
+    pub fn has_room(&self, part: &PreparedWrites) -> bool {
         self.wal.backlog().takes(part.bytes())
     }
 
     /// The shards for which it has a part of the transaction.
-    pub fn shards(&self, prepared: Prepared) -> ShardSet {
+    pub fn shards(&self, prepared: PreparedTransaction) -> ShardSet {
         self.records(prepared).into_iter().fold(ShardSet::EMPTY, |all, (_, shards)| all | shards)
     }
 
@@ -99,8 +99,8 @@ impl PartLog {
     ///
     /// # Errors
     /// Storage errors.
-    pub fn find(&self, prepared: Prepared, shards: ShardSet) -> Result<Part> {
-        let mut found = Part::empty(prepared);
+    pub fn find(&self, prepared: PreparedTransaction, shards: ShardSet) -> Result<PreparedWrites> {
+        let mut found = PreparedWrites::empty(prepared);
         for (number, stored) in self.records(prepared) {
             if !((stored & shards) - found.shards).is_empty()
                 && let Some(part) = self.read(number)?
@@ -134,13 +134,13 @@ impl PartLog {
         self.wal.append(PARTS, vec![record], Box::new(done));
     }
 
-    fn records(&self, Prepared { id, .. }: Prepared) -> Vec<(u64, ShardSet)> {
+    fn records(&self, PreparedTransaction { id, .. }: PreparedTransaction) -> Vec<(u64, ShardSet)> {
         let durable = self.durable.load(Ordering::Acquire);
         self.index().shards.range((id, 0)..=(id, durable)).map(|((_, number), shards)| (*number, *shards)).collect()
     }
 
     /// `None` after a concurrent purge.
-    fn read(&self, number: u64) -> Result<Option<Part>> {
+    fn read(&self, number: u64) -> Result<Option<PreparedWrites>> {
         let Some((.., payload)) = self.wal.entries(PARTS, number..number + 1, 0)?.pop() else { return Ok(None) };
         let part = payload.strip_prefix(&[FORMAT]).and_then(|bytes| postcard::from_bytes(bytes).ok());
         let detail = || format!("record {number} is malformed");
@@ -148,14 +148,14 @@ impl PartLog {
         Ok(Some(part.ok_or_else(corrupt)?))
     }
 
-    fn index(&self) -> MutexGuard<'_, PartIndex> {
+    fn index(&self) -> MutexGuard<'_, PrepareIndex> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl PartIndex {
+impl PrepareIndex {
     /// Returns the number of the part's record.
-    fn push(&mut self, part: &Part) -> u64 {
+    fn push(&mut self, part: &PreparedWrites) -> u64 {
         self.records.push_back(part.prepared);
         let number = self.purged + self.records.len() as u64;
         self.shards.insert((part.prepared.id, number), part.shards);
@@ -167,13 +167,17 @@ impl PartIndex {
 #[cfg(not(madsim))]
 mod tests {
     use super::*;
-    use crate::state_machine::PartValue;
+    use crate::state_machine::PreparedValue;
     use vivarium_storage::WalOptions;
     use vivarium_storage::runtime::Runtime;
 
-    fn part(id: u128, shard: u8) -> Part {
-        let values = vec![PartValue { nth: shard.into(), shard, value: [shard][..].into() }];
-        Part { prepared: Prepared { id, expires: Version(10 * id as u64) }, shards: ShardSet(1 << shard), values }
+    fn part(id: u128, shard: u8) -> PreparedWrites {
+        let values = vec![PreparedValue { nth: shard.into(), shard, value: [shard][..].into() }];
+        PreparedWrites {
+            prepared: PreparedTransaction { id, expires: Version(10 * id as u64) },
+            shards: ShardSet(1 << shard),
+            values,
+        }
     }
 
     #[tokio::test]
@@ -181,13 +185,13 @@ mod tests {
         let dir = tempfile::TempDir::new().unwrap();
         let options = WalOptions { segment_bytes: 1 << 16, ..WalOptions::default() };
         let open = || Wal::open(&dir.path().join("log"), options.clone(), &Runtime::seeded(1)).unwrap();
-        let log = PartLog::open(open()).unwrap();
+        let log = PrepareLog::open(open()).unwrap();
         for part in [part(1, 0), part(2, 3), part(2, 5), part(2, 3)] {
             log.store(&part).await.unwrap();
         }
         log.purge(Version(19));
         log.wal.close();
-        let log = PartLog::open(open()).unwrap();
+        let log = PrepareLog::open(open()).unwrap();
         assert_eq!(log.shards(part(1, 0).prepared), ShardSet::EMPTY);
         let mut both = part(2, 3);
         both.merge(&part(2, 5));
@@ -200,7 +204,7 @@ mod tests {
     #[test]
     #[cfg(debug_assertions)]
     fn planted_bugs_are_detected() {
-        let test = "state_machine::part_log::tests::parts_add_up_survive_a_restart_and_stay_until_they_expire";
+        let test = "state_machine::prepare_log::tests::parts_add_up_survive_a_restart_and_stay_until_they_expire";
         vivarium_storage::runtime::mutation_testing::assert_killed("prepare-03", test);
     }
 }

@@ -8,7 +8,7 @@ use vivarium_storage::{Space, Version};
 
 /// Ties a decision to its parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Prepared {
+pub(crate) struct PreparedTransaction {
     /// A hash of the values, so that equal ids mean equal parts.
     pub id: u128,
     /// The leader accepts no decision at or after this version, so a part may be deleted once the log has passed it.
@@ -17,15 +17,15 @@ pub(crate) struct Prepared {
 
 /// All values that a transaction writes into some shards.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Part {
-    pub prepared: Prepared,
+pub(crate) struct PreparedWrites {
+    pub prepared: PreparedTransaction,
     pub shards: ShardSet,
-    pub values: Vec<PartValue>,
+    pub values: Vec<PreparedValue>,
 }
 
 /// The value of one write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PartValue {
+pub(crate) struct PreparedValue {
     /// The write's index in the decision.
     pub nth: usize,
     /// The number of its shard.
@@ -36,7 +36,7 @@ pub(crate) struct PartValue {
 /// A commit in which the values of records and pairs are empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Decision {
-    pub prepared: Prepared,
+    pub prepared: PreparedTransaction,
     pub commit: Commit,
 }
 
@@ -45,22 +45,22 @@ pub(crate) fn part_shard(space: Space, key: &[u8]) -> Option<Shard> {
     matches!(space, Space::Document | Space::KeyValue).then(|| Shard::of_key(space, key)).flatten()
 }
 
-impl Part {
+impl PreparedWrites {
     /// A part with no shards.
-    pub fn empty(prepared: Prepared) -> Part {
-        Part { prepared, shards: ShardSet::EMPTY, values: Vec::new() }
+    pub fn empty(prepared: PreparedTransaction) -> PreparedWrites {
+        PreparedWrites { prepared, shards: ShardSet::EMPTY, values: Vec::new() }
     }
 
     /// Restricts the part to `shards`.
-    pub fn only(&self, shards: ShardSet) -> Part {
-        let is_wanted = |value: &&PartValue| Shard::new(value.shard).is_some_and(|shard| shards.contains(shard));
+    pub fn only(&self, shards: ShardSet) -> PreparedWrites {
+        let is_wanted = |value: &&PreparedValue| Shard::new(value.shard).is_some_and(|shard| shards.contains(shard));
         let values = self.values.iter().filter(is_wanted).cloned().collect();
-        Part { prepared: self.prepared, shards: self.shards & shards, values }
+        PreparedWrites { prepared: self.prepared, shards: self.shards & shards, values }
     }
 
     /// Adds the shards of another part of the same transaction.
-    pub fn merge(&mut self, other: &Part) {
-        let Part { shards, values, .. } = other.only(ShardSet::ALL - self.shards);
+    pub fn merge(&mut self, other: &PreparedWrites) {
+        let PreparedWrites { shards, values, .. } = other.only(ShardSet::ALL - self.shards);
         self.shards = self.shards | shards;
         self.values.extend(values);
     }
@@ -79,8 +79,8 @@ impl Decision {
     }
 
     /// The commit with the values of `part`. Those of other shards stay empty.
-    pub fn complete(mut self, part: &Part) -> Commit {
-        for PartValue { nth, value, .. } in &part.values {
+    pub fn complete(mut self, part: &PreparedWrites) -> Commit {
+        for PreparedValue { nth, value, .. } in &part.values {
             if let Some(write) = self.commit.mutations.get_mut(*nth) {
                 write.value = Some((**value).into());
             }
