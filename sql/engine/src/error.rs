@@ -1,5 +1,6 @@
 //! Statement errors, with the fields of PostgreSQL's protocol.
 
+use crate::SqlState;
 use std::fmt::{self, Display};
 
 /// The result of anything in this crate.
@@ -8,8 +9,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// A failure with its SQLSTATE.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
-    /// The five characters of the SQLSTATE.
-    pub code: &'static str,
+    /// The SQLSTATE.
+    pub code: SqlState,
     /// What went wrong, as a lowercase fragment.
     pub message: String,
     /// Additional information about the error.
@@ -31,18 +32,18 @@ pub enum Object {
 
 impl Error {
     /// Returns an error with neither detail nor hint.
-    pub fn new(code: &'static str, message: impl Into<String>) -> Self {
+    pub fn new(code: SqlState, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), detail: None, hint: None, names: Vec::new() }
     }
 
     /// Returns 0A000: "`what` is not supported".
     pub fn unsupported(what: impl Display) -> Self {
-        Self::new("0A000", format!("{what} is not supported"))
+        Self::new(SqlState::FEATURE_NOT_SUPPORTED, format!("{what} is not supported"))
     }
 
     /// Returns 42601.
     pub fn syntax(message: impl Into<String>) -> Self {
-        Self::new("42601", message)
+        Self::new(SqlState::SYNTAX_ERROR, message)
     }
 
     /// Adds a detail.
@@ -62,28 +63,31 @@ impl Error {
     }
 
     pub(crate) fn out_of_range(what: impl Display) -> Self {
-        Self::new("22003", format!("{what} out of range"))
+        Self::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{what} out of range"))
     }
 
     pub(crate) fn invalid_argument(message: impl Into<String>) -> Self {
-        Self::new("22023", message)
+        Self::new(SqlState::INVALID_PARAMETER_VALUE, message)
     }
 
     pub(crate) fn invalid_text(ty: impl Display, text: &str) -> Self {
-        Self::new("22P02", format!("invalid input syntax for type {ty}: \"{}\"", excerpt(text)))
+        Self::new(
+            SqlState::INVALID_TEXT_REPRESENTATION,
+            format!("invalid input syntax for type {ty}: \"{}\"", excerpt(text)),
+        )
     }
 
     pub(crate) fn division_by_zero() -> Self {
-        Self::new("22012", "division by zero")
+        Self::new(SqlState::DIVISION_BY_ZERO, "division by zero")
     }
 
     pub(crate) fn too_complex(message: impl Into<String>) -> Self {
-        Self::new("54001", message)
+        Self::new(SqlState::STATEMENT_TOO_COMPLEX, message)
     }
 
     /// The source returned a value that does not match its column's type.
     pub(crate) fn mistyped(expected: impl Display) -> Self {
-        Self::new("XX000", format!("a value is not of type {expected}"))
+        Self::new(SqlState::INTERNAL_ERROR, format!("a value is not of type {expected}"))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Plans and executes SQL queries with PostgreSQL's semantics. It does not depend on collections, sockets or clocks.
 //!
-//! [`parse`] returns syntax trees, [`prepare`] binds a query to the tables of a [`Source`], and
+//! [`parse`] returns syntax trees, [`prepare`] binds a query to the tables of a [`DataSource`], and
 //! [`Prepared::execute`] streams its rows. A host that applies writes binds their parts with a [`Binder`]
 //! and runs them in an [`Execution`].
 
@@ -12,6 +12,7 @@ pub mod hint;
 mod parse;
 mod plan;
 mod source;
+mod sqlstate;
 mod statement;
 mod types;
 mod value;
@@ -22,8 +23,9 @@ pub use function::quote_identifier;
 pub use jiff::tz::TimeZone;
 pub use parse::{TEXT_BYTES_MAX, identifier, object_name, parse, parse_type};
 pub use source::{
-    Column, Comparison, Explained, Filter, Order, Returns, Scan, Scanned, Session, Signature, Source, Table, Utc,
+    Column, Comparison, DataSource, Explained, Filter, Order, Returns, Scan, Scanned, Session, Signature, Table, Utc,
 };
+pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, prepare};
 pub use types::{NO_MODIFIER, Type};
 pub use value::{Array, Interval, Numeric, Record, Row, Value, datetime::time_zone};

@@ -3,7 +3,7 @@
 
 use jiff::tz::TimeZone;
 
-use crate::{Error, NO_MODIFIER, Result, Row, Type, Value};
+use crate::{Error, NO_MODIFIER, Result, Row, SqlState, Type, Value};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
@@ -18,7 +18,7 @@ pub trait Session {
     /// # Errors
     /// If there is no such object: 42P01 for a `regclass`.
     fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
-        let code = if ty == Type::RegClass { "42P01" } else { "42704" };
+        let code = if ty == Type::RegClass { SqlState::UNDEFINED_TABLE } else { SqlState::UNDEFINED_OBJECT };
         Err(Error::new(code, format!("{ty} \"{name}\" does not exist")))
     }
 
@@ -42,7 +42,7 @@ impl Session for Utc {
 }
 
 /// The tables and functions that a statement sees.
-pub trait Source: Session + Send + Sync {
+pub trait DataSource: Session + Send + Sync {
     /// Returns the table of this name, looking through the search path if there is no schema. Names are folded.
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>>;
 
@@ -51,10 +51,10 @@ pub trait Source: Session + Send + Sync {
         None
     }
 
-    /// Begins to read a table that [`Source::table`] of this source, or of an earlier one, has returned.
+    /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
 
-    /// Describes how [`Source::scan`] would read, for `EXPLAIN`.
+    /// Describes how [`DataSource::scan`] would read, for `EXPLAIN`.
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained>;
 
     /// Returns the overloads of a function of the host, by its name without a schema. They take precedence over the

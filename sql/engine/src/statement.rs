@@ -6,8 +6,8 @@ use std::sync::Arc;
 use sqlparser::ast;
 
 use crate::{
-    Binder, Column, Error, Result, Row, Source, Type, Value,
-    execute::{Context, Demand, Env},
+    Binder, Column, DataSource, Error, Result, Row, SqlState, Type, Value,
+    execute::{Context, Env, Pushdown},
     plan::{Expr, Plan},
     value::row_size,
 };
@@ -19,7 +19,7 @@ pub const MEMORY_BYTES_MAX: usize = 256 << 20;
 ///
 /// # Errors
 /// Class 42 for queries that PostgreSQL also rejects, 0A000 for features that only this engine lacks.
-pub fn prepare(query: &ast::Query, declared: &[Type], source: &dyn Source) -> Result<Prepared> {
+pub fn prepare(query: &ast::Query, declared: &[Type], source: &dyn DataSource) -> Result<Prepared> {
     let mut binder = Binder::new(source, declared);
     let query = binder.query(query)?;
     Ok(Prepared { query, parameters: binder.parameters() })
@@ -36,7 +36,7 @@ pub struct Prepared {
 
 impl Prepared {
     /// Starts execution, with one value of the declared type for each parameter.
-    pub fn execute(&self, source: Arc<dyn Source>, parameters: Row) -> Result<Rows> {
+    pub fn execute(&self, source: Arc<dyn DataSource>, parameters: Row) -> Result<Rows> {
         Execution::new(source, parameters).rows(&self.query)
     }
 }
@@ -77,18 +77,18 @@ pub type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
 
 impl Execution {
     /// Begins a run with [`MEMORY_BYTES_MAX`].
-    pub fn new(source: Arc<dyn Source>, parameters: Row) -> Self {
+    pub fn new(source: Arc<dyn DataSource>, parameters: Row) -> Self {
         Self::with_memory(source, parameters, MEMORY_BYTES_MAX)
     }
 
     /// Starts a run that fails with 53200 when it uses more than `bytes_max` bytes.
-    pub fn with_memory(source: Arc<dyn Source>, parameters: Row, bytes_max: usize) -> Self {
+    pub fn with_memory(source: Arc<dyn DataSource>, parameters: Row, bytes_max: usize) -> Self {
         Self(Arc::new(Owner(Context::new(source, parameters, bytes_max).into())))
     }
 
     /// Begins to compute a query's rows. One that sorts or groups reads its input before this returns.
     pub fn rows(&self, query: &Query) -> Result<Rows> {
-        let mut running = Some((self.0.0.open(&query.plan, &[], Demand::default())?, self.0.clone()));
+        let mut running = Some((self.0.0.open(&query.plan, &[], Pushdown::default())?, self.0.clone()));
         Ok(Box::new(std::iter::from_fn(move || {
             let next = running.as_mut()?.0.next().map(|row| row.and_then(bounded));
             running.take_if(|_| !matches!(next, Some(Ok(_))));
@@ -119,7 +119,10 @@ impl Drop for Owner {
 /// A row may repeat one large value many times at no cost, until the host writes it out.
 fn bounded(row: Row) -> Result<Row> {
     if row_size(&row) > MEMORY_BYTES_MAX {
-        return Err(Error::new("54000", format!("a row is larger than {} MiB", MEMORY_BYTES_MAX >> 20)));
+        return Err(Error::new(
+            SqlState::PROGRAM_LIMIT_EXCEEDED,
+            format!("a row is larger than {} MiB", MEMORY_BYTES_MAX >> 20),
+        ));
     }
     Ok(row)
 }

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo};
 
-use crate::{Error, Result, parse::object_name};
+use crate::{Error, Result, SqlState, parse::object_name};
 
 /// The type of a column, a parameter or an expression. The variants carry PostgreSQL's internal names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -263,7 +263,9 @@ impl Type {
             [name] | ["pg_catalog", name] => Self::from_name(name),
             _ => None,
         };
-        found.ok_or_else(|| Error::new("42704", format!("type \"{}\" does not exist", path.join("."))))
+        found.ok_or_else(|| {
+            Error::new(SqlState::UNDEFINED_OBJECT, format!("type \"{}\" does not exist", path.join(".")))
+        })
     }
 }
 

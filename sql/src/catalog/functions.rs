@@ -8,7 +8,7 @@ use sqlparser::dialect::PostgreSqlDialect;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use vivarium_sql_engine::Type::{self, Bool, Int4, Int8, Name, Oid, RegClass, Text};
-use vivarium_sql_engine::{Column, Error, Result, Returns, Signature, Value, object_name, parse_type};
+use vivarium_sql_engine::{Column, Error, Result, Returns, Signature, SqlState, Value, object_name, parse_type};
 
 /// Longer than two quoted names with a dot between them.
 const NAME_BYTES_MAX: usize = 2_000;
@@ -72,7 +72,7 @@ impl SystemCatalog {
                 let schema = if is_pretty { String::new() } else { format!("{SCHEMA}.") };
                 relation.and_then(|index| objects.index_definition(index, &schema)).into()
             }
-            "pg_get_userbyid" if oid == USER_OID => self.asker.user.as_str().into(),
+            "pg_get_userbyid" if oid == USER_OID => self.session_user.name.as_str().into(),
             "pg_get_userbyid" => format!("unknown (OID={oid})").into(),
             "pg_get_serial_sequence" => self.serial_sequence(text(&arguments[0]), text(&arguments[1]))?.into(),
             "obj_description" => self.description(oid, arguments.get(1).map(text)).into(),
@@ -110,17 +110,31 @@ impl SystemCatalog {
             [.., schema] => NAMESPACES.into_iter().filter(|namespace| namespace.name == schema).collect(),
         };
         let (found, code, what) = match ty {
-            RegClass => {
-                (searched.iter().find_map(|it| Some(objects.relation_named(*it, last)?.oid)), "42P01", "relation")
-            }
+            RegClass => (
+                searched.iter().find_map(|it| Some(objects.relation_named(*it, last)?.oid)),
+                SqlState::UNDEFINED_TABLE,
+                "relation",
+            ),
             Type::RegType => {
                 let mut enums = objects.enums.iter().filter(|_| searched.contains(&PUBLIC));
-                (enums.find(|(_, at)| self.tables.enums[**at].name == *last).map(|(oid, _)| *oid), "42704", "type")
+                (
+                    enums.find(|(_, at)| self.tables.enums[**at].name == *last).map(|(oid, _)| *oid),
+                    SqlState::UNDEFINED_OBJECT,
+                    "type",
+                )
             }
-            Type::RegNamespace => (NAMESPACES.iter().find(|it| it.name == last).map(|it| it.oid), "3F000", "schema"),
-            Type::RegRole => ((*last == self.asker.user).then_some(USER_OID), "42704", "role"),
-            Type::RegProc => (procedures().find(|(_, name)| name == last).map(|(oid, _)| oid), "42883", "function"),
-            _ => (None, "42704", "object"),
+            Type::RegNamespace => {
+                (NAMESPACES.iter().find(|it| it.name == last).map(|it| it.oid), SqlState::INVALID_SCHEMA_NAME, "schema")
+            }
+            Type::RegRole => {
+                ((*last == self.session_user.name).then_some(USER_OID), SqlState::UNDEFINED_OBJECT, "role")
+            }
+            Type::RegProc => (
+                procedures().find(|(_, name)| name == last).map(|(oid, _)| oid),
+                SqlState::UNDEFINED_FUNCTION,
+                "function",
+            ),
+            _ => (None, SqlState::UNDEFINED_OBJECT, "object"),
         };
         found.ok_or_else(|| Error::new(code, format!("{what} \"{}\" does not exist", path.join("."))))
     }
@@ -131,7 +145,7 @@ impl SystemCatalog {
             RegClass => self.objects().relations.get(&oid).map(Relation::reference),
             Type::RegType => self.objects().enums.get(&oid).map(|at| quote(&self.tables.enums[*at].name)),
             Type::RegNamespace => NAMESPACES.iter().find(|it| it.oid == oid).map(|it| it.name.to_owned()),
-            Type::RegRole => (oid == USER_OID).then(|| quote(&self.asker.user)),
+            Type::RegRole => (oid == USER_OID).then(|| quote(&self.session_user.name)),
             Type::RegProc => procedures().find(|(each, _)| *each == oid).map(|(_, name)| name),
             _ => None,
         }
@@ -146,7 +160,7 @@ impl SystemCatalog {
             "INSERT" => table.operations.create,
             "UPDATE" => table.operations.update && table.links.is_none(),
             "DELETE" | "TRUNCATE" => table.operations.delete,
-            _ => self.asker.is_admin,
+            _ => self.session_user.is_admin,
         }
     }
 
@@ -157,7 +171,9 @@ impl SystemCatalog {
         let object = match (function, before) {
             ("has_column_privilege", [.., object, _])
             | ("has_table_privilege" | "has_any_column_privilege", [.., object]) => object,
-            _ => return Ok(Some(self.asker.is_admin || privileges.any(|it| ["USAGE", "CONNECT"].contains(&it)))),
+            _ => {
+                return Ok(Some(self.session_user.is_admin || privileges.any(|it| ["USAGE", "CONNECT"].contains(&it))));
+            }
         };
         let oid = if let Value::Int(oid) = object {
             u32::try_from(*oid).unwrap_or(0)
@@ -198,8 +214,12 @@ impl SystemCatalog {
     fn serial_sequence(&self, table: &str, column: &str) -> Result<Option<String>> {
         let relations = &self.objects().relations;
         let relation = &relations[&self.object_id(RegClass, table)?];
-        let missing =
-            || Error::new("42703", format!("column \"{column}\" of relation \"{}\" does not exist", relation.name));
+        let missing = || {
+            Error::new(
+                SqlState::UNDEFINED_COLUMN,
+                format!("column \"{column}\" of relation \"{}\" does not exist", relation.name),
+            )
+        };
         let number = relation.attributes.iter().find(|it| it.sql.name == column).ok_or_else(missing)?.number;
         let is_it = |it: &&Relation| matches!(it.kind, Kind::Sequence { table, column, .. } if (table, column) == (relation.oid, number));
         Ok(relations.values().find(is_it).map(|sequence| format!("{SCHEMA}.{}", quote(&sequence.name))))
@@ -275,5 +295,5 @@ fn path(name: &str) -> Result<Vec<String>> {
 }
 
 fn invalid_name() -> Error {
-    Error::new("42602", "invalid name syntax")
+    Error::new(SqlState::INVALID_NAME, "invalid name syntax")
 }

@@ -8,12 +8,12 @@ use vivarium_schema::catalog::OnDelete;
 use vivarium_sql_engine::Type;
 
 pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
-    let (objects, asker) = (catalog.objects(), &catalog.asker);
+    let (objects, session_user) = (catalog.objects(), &catalog.session_user);
     let mut writer = Writer { catalog, rows };
     match view {
         "schemata" => NAMESPACES.iter().for_each(|namespace| {
-            let row = writer.rows.add().set("catalog_name", &*asker.database);
-            row.set("schema_name", namespace.name).set("schema_owner", &*asker.user);
+            let row = writer.rows.add().set("catalog_name", &*session_user.database);
+            row.set("schema_name", namespace.name).set("schema_owner", &*session_user.name);
         }),
         "tables" => objects.tables().for_each(|table| writer.table(table)),
         "columns" => objects.tables().for_each(|table| table.columns().for_each(|it| writer.column(table, it))),
@@ -30,7 +30,7 @@ struct Writer<'a> {
 impl Writer<'_> {
     /// Sets `PREFIX_catalog`, `PREFIX_schema` and `PREFIX_name`.
     fn name(&mut self, prefix: &str, namespace: Namespace, name: &str) -> &mut Rows {
-        self.rows.set(&format!("{prefix}_catalog"), &*self.catalog.asker.database);
+        self.rows.set(&format!("{prefix}_catalog"), &*self.catalog.session_user.database);
         self.rows.set(&format!("{prefix}_schema"), namespace.name).set(&format!("{prefix}_name"), name)
     }
 
@@ -46,7 +46,7 @@ impl Writer<'_> {
     }
 
     fn privileges(&mut self, table: &Relation) {
-        let (catalog, user) = (self.catalog, &*self.catalog.asker.user);
+        let (catalog, user) = (self.catalog, &*self.catalog.session_user.name);
         for privilege in ["SELECT", "INSERT", "UPDATE", "DELETE"].into_iter().filter(|it| catalog.allows(table, it)) {
             let row = self.add_for(table).set("grantor", user).set("grantee", user).set("privilege_type", privilege);
             row.set("is_grantable", "NO").set("with_hierarchy", yes(privilege == "SELECT"));
@@ -60,7 +60,7 @@ impl Writer<'_> {
         row.set("dtd_identifier", attribute.number.to_string()).set("column_default", attribute.default.as_deref());
         row.set("is_nullable", yes(!attribute.not_null)).set("is_updatable", yes(catalog.allows(table, "UPDATE")));
         row.set("data_type", if ty.element().is_some() { "ARRAY".to_owned() } else { ty.to_string() });
-        row.set("udt_catalog", &*catalog.asker.database).set("udt_name", ty.name());
+        row.set("udt_catalog", &*catalog.session_user.database).set("udt_name", ty.name());
         row.set("is_identity", yes(attribute.identity.is_some()));
         if let Some(start) = attribute.identity {
             row.set("identity_generation", "BY DEFAULT").set("identity_start", start.to_string());

@@ -16,11 +16,11 @@ use vivarium_sql_engine::{self as engine, Row, Scan, Scanned};
 
 /// The user and database of the session that reads the catalogs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asker {
+pub struct SessionUser {
     /// The session's database, which is the only one that is listed.
     pub database: String,
     /// The session's user, who is the only role, and is shown as the owner of everything.
-    pub user: String,
+    pub name: String,
     /// Whether no access rule applies to it.
     pub is_admin: bool,
 }
@@ -28,7 +28,7 @@ pub struct Asker {
 /// The system catalogs of one session and one schema version. Each part is built on first use.
 pub struct SystemCatalog {
     tables: Arc<Tables>,
-    asker: Asker,
+    session_user: SessionUser,
     objects: OnceLock<Objects>,
     /// One for each of [`Layout::all`].
     rows: Vec<OnceLock<Vec<Row>>>,
@@ -36,9 +36,9 @@ pub struct SystemCatalog {
 
 impl SystemCatalog {
     /// The catalogs of a role's tables.
-    pub fn new(tables: Arc<Tables>, asker: Asker) -> SystemCatalog {
+    pub fn new(tables: Arc<Tables>, session_user: SessionUser) -> SystemCatalog {
         let rows = Layout::all().iter().map(|_| OnceLock::new()).collect();
-        SystemCatalog { tables, asker, objects: OnceLock::new(), rows }
+        SystemCatalog { tables, session_user, objects: OnceLock::new(), rows }
     }
 
     /// A table of the catalogs. Without a schema it is one of `pg_catalog`, which comes first in every search path.

@@ -17,13 +17,13 @@ const BTREE: u32 = 403;
 const DEFAULT_COLLATION: u32 = 100;
 
 pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
-    let (objects, asker) = (catalog.objects(), &catalog.asker);
+    let (objects, session_user) = (catalog.objects(), &catalog.session_user);
     let mut add_named = |column: &str, named: &[(u32, &str)]| {
         named.iter().for_each(|(oid, name)| _ = rows.add().set("oid", *oid).set(column, *name));
     };
     match table {
         "pg_namespace" => add_named("nspname", &NAMESPACES.map(|each| (each.oid, each.name))),
-        "pg_database" => add_named("datname", &[(DATABASE_OID, &asker.database)]),
+        "pg_database" => add_named("datname", &[(DATABASE_OID, &session_user.database)]),
         "pg_tablespace" => add_named("spcname", &[(1663, "pg_default")]),
         "pg_collation" => add_named("collname", &[(DEFAULT_COLLATION, "default"), (950, "C"), (951, "POSIX")]),
         "pg_proc" => procedures().for_each(|(oid, name)| add_named("proname", &[(oid, &name)])),
@@ -32,10 +32,16 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
             rows.add().set("oid", BTREE).set("amname", "btree").set("amtype", "i");
         }
         "pg_roles" => {
-            rows.add().set("rolname", &*asker.user).set("rolsuper", asker.is_admin).set("rolbypassrls", asker.is_admin);
+            rows.add()
+                .set("rolname", &*session_user.name)
+                .set("rolsuper", session_user.is_admin)
+                .set("rolbypassrls", session_user.is_admin);
         }
         "pg_user" => {
-            rows.add().set("usename", &*asker.user).set("usesuper", asker.is_admin).set("usebypassrls", asker.is_admin);
+            rows.add()
+                .set("usename", &*session_user.name)
+                .set("usesuper", session_user.is_admin)
+                .set("usebypassrls", session_user.is_admin);
         }
         "pg_class" => objects.relations.values().for_each(|relation| class(catalog, relation, rows)),
         "pg_attribute" => objects.relations.values().for_each(|relation| attributes(relation, rows)),
@@ -213,7 +219,7 @@ fn sequence(catalog_table: &str, relation: &Relation, rows: &mut Rows) {
 
 /// The row of a relation in one of the views.
 fn listed(catalog: &SystemCatalog, view: &str, relation: &Relation, rows: &mut Rows) {
-    let (objects, name, owner) = (catalog.objects(), &*relation.name, &*catalog.asker.user);
+    let (objects, name, owner) = (catalog.objects(), &*relation.name, &*catalog.session_user.name);
     match (view, &relation.kind) {
         ("pg_tables", Kind::Table(_) | Kind::SystemTable) => {
             let has_indexes = matches!(relation.kind, Kind::Table(at) if !catalog.tables.tables[at].indexes.is_empty());

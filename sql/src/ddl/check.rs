@@ -7,7 +7,7 @@ use crate::tables::names::{self, Scope};
 use sqlparser::ast::{BinaryOperator as Operator, Expr, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
-use vivarium_sql_engine::{Error, Result, Type, identifier};
+use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 
 impl Schema {
     pub(super) fn add_check(&mut self, table: &str, expr: &Expr, given: Option<String>) -> Result<()> {
@@ -67,7 +67,9 @@ struct Translator<'a> {
 
 impl Translator<'_> {
     fn predicate(&mut self, expr: &Expr, depth: usize) -> Result<Input> {
-        let depth = depth.checked_sub(1).ok_or_else(|| Error::new("54001", "the check nests too deep"))?;
+        let depth = depth
+            .checked_sub(1)
+            .ok_or_else(|| Error::new(SqlState::STATEMENT_TOO_COMPLEX, "the check nests too deep"))?;
         let negated = |predicate: Input, negated: bool| if negated { object("not", predicate) } else { predicate };
         match unnested(expr) {
             Expr::BinaryOp { op: op @ (Operator::And | Operator::Or), .. } => {
@@ -149,7 +151,10 @@ impl Translator<'_> {
     fn matches(&mut self, column: &Expr, (operator, pattern): (&str, String), case: Case) -> Result<Input> {
         let slot = self.column(column)?;
         if slot.sql.ty.category() != 'S' {
-            return Err(Error::new("42883", format!("column \"{}\" is not of a text type", slot.sql.name)));
+            return Err(Error::new(
+                SqlState::UNDEFINED_FUNCTION,
+                format!("column \"{}\" is not of a text type", slot.sql.name),
+            ));
         }
         let mut filter = vec![(operator.to_owned(), Input::String(pattern))];
         filter.extend((case == Case::Ignored).then(|| ("ignoreCase".to_owned(), Input::Bool(true))));

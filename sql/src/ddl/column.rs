@@ -8,7 +8,7 @@ use sqlparser::ast::{AlterColumnOperation, ColumnDef, ColumnOption};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{capitalize, snake_case};
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{self as engine, Error, Result, identifier};
+use vivarium_sql_engine::{self as engine, Error, Result, SqlState, identifier};
 
 /// The SDL's limit on fields, which includes the id and the inverse sides of relations.
 pub(super) const FIELDS_MAX: usize = 500;
@@ -50,7 +50,10 @@ impl Schema {
             AlterColumnOperation::SetNotNull => self.require(table, column),
             AlterColumnOperation::DropNotNull => {
                 if entry.primary_key().is_some_and(|key| key.columns.iter().any(|each| each == column)) {
-                    return Err(Error::new("42P16", format!("column \"{column}\" is in a primary key")));
+                    return Err(Error::new(
+                        SqlState::INVALID_TABLE_DEFINITION,
+                        format!("column \"{column}\" is in a primary key"),
+                    ));
                 }
                 set_optional(self.member(table, &field));
                 Ok(())
@@ -145,7 +148,10 @@ impl Schema {
     pub(super) fn number(&mut self, table: &str, column: &str, numbering: Numbering) -> Result<()> {
         let field = self.own_field(table, column)?;
         if !self.column(table, column)?.sql.ty.is_integer() {
-            return Err(Error::new("22023", "identity column type must be smallint, integer, or bigint"));
+            return Err(Error::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                "identity column type must be smallint, integer, or bigint",
+            ));
         }
         if self.tables[table].foreign_key(column).is_some() {
             return Err(Error::unsupported("numbering a foreign key"));
@@ -170,7 +176,10 @@ impl Schema {
     pub(super) fn column_field(&self, table: &str, column: &str) -> Result<String> {
         let type_name = &self.tables[table].type_name;
         if self.definition(type_name).is_some_and(|item| item.members.len() >= FIELDS_MAX) {
-            return Err(Error::new("54011", format!("a table has at most {} columns", FIELDS_MAX - 1)));
+            return Err(Error::new(
+                SqlState::TOO_MANY_COLUMNS,
+                format!("a table has at most {} columns", FIELDS_MAX - 1),
+            ));
         }
         let name = camel_case(column, "column");
         let qualified = format!("{}{}", self.root_names(type_name).0, capitalize(&name));
@@ -180,7 +189,10 @@ impl Schema {
     fn refuse_column(&self, table: &str, name: &str) -> Result<()> {
         // The new column may take the name of the hidden one.
         if self.column(table, name).is_ok_and(|slot| !slot.sql.hidden) {
-            return Err(Error::new("42701", format!("column \"{name}\" of relation \"{table}\" already exists")));
+            return Err(Error::new(
+                SqlState::DUPLICATE_COLUMN,
+                format!("column \"{name}\" of relation \"{table}\" already exists"),
+            ));
         }
         check_name(name)
     }

@@ -7,7 +7,7 @@ use sqlparser::ast::{self, ArrayElemTypeDef, DataType, Expr, SequenceOptions};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{ColumnType, Scalar};
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type};
+use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type};
 
 /// The longest `varchar` whose check compiles within the limit on regular expressions.
 const LENGTH_MAX: i32 = 1_000;
@@ -131,7 +131,9 @@ impl FieldType {
 impl Numbering {
     pub(super) fn starting(start: &Expr) -> Result<Numbering> {
         let number = if let Some(Constant::Text(digits)) = constant(start) { digits.parse().ok() } else { None };
-        number.map(|start| Numbering(Some(start))).ok_or_else(|| Error::new("22023", "numbers start at a bigint"))
+        number
+            .map(|start| Numbering(Some(start)))
+            .ok_or_else(|| Error::new(SqlState::INVALID_PARAMETER_VALUE, "numbers start at a bigint"))
     }
 
     /// Reads the options of an identity.

@@ -10,7 +10,7 @@ use crate::tables::{input_json, value};
 use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
-use vivarium_sql_engine::{Error, Result, Type, Utc, Value, object_name};
+use vivarium_sql_engine::{Error, Result, SqlState, Type, Utc, Value, object_name};
 
 /// How deep the expression of a default, a check or a generated column nests. The SDL's parser allows little more.
 pub(super) const DEPTH_MAX: usize = 20;
@@ -85,7 +85,8 @@ impl Schema {
         let probed =
             self.probe(table, std::slice::from_ref(&field), |item| item.members[1].directives.push(default.clone()));
         probed.map_err(|detail| {
-            Error::new("22023", format!("invalid default of column \"{column}\"")).with_detail(detail)
+            Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid default of column \"{column}\""))
+                .with_detail(detail)
         })?;
         self.member(table, &field).directives.push(default);
         Ok(())
@@ -124,8 +125,12 @@ impl Schema {
             }
             (Value::Text(text), Some(declared)) => {
                 let found = declared.members.iter().find(|member| label(member) == **text);
-                let refusal =
-                    || Error::new("22P02", format!("invalid input value for enum {}: \"{text}\"", declared.name));
+                let refusal = || {
+                    Error::new(
+                        SqlState::INVALID_TEXT_REPRESENTATION,
+                        format!("invalid input value for enum {}: \"{text}\"", declared.name),
+                    )
+                };
                 found.map(|member| Input::Enum(member.name.clone())).ok_or_else(refusal)
             }
             _ => value::to_input(ty, value),
@@ -214,7 +219,9 @@ fn parse(constant: &Constant, ty: Type) -> Result<Value> {
         (Constant::List(items), Some(element)) => {
             items.iter().map(|item| parse(item, element)).collect::<Result<Vec<_>>>().map(Value::array)
         }
-        (Constant::List(_), None) => Err(Error::new("42804", format!("an array is not a valid value of type {ty}"))),
+        (Constant::List(_), None) => {
+            Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("an array is not a valid value of type {ty}")))
+        }
     }
 }
 

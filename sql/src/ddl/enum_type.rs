@@ -8,7 +8,7 @@ use sqlparser::ast::{self, AlterTypeAddValuePosition as Position, AlterTypeOpera
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
 use vivarium_schema::sdl::outline::Item;
-use vivarium_sql_engine::{Error, Result, identifier};
+use vivarium_sql_engine::{Error, Result, SqlState, identifier};
 
 /// The SDL's limit.
 const VALUES_MAX: usize = 1_000;
@@ -92,7 +92,10 @@ impl Schema {
 
     /// The SDL's name of an enum that a statement names.
     pub(super) fn enum_type(&self, name: &str) -> Result<String> {
-        self.enums.get(name).cloned().ok_or_else(|| Error::new("42704", format!("type \"{name}\" does not exist")))
+        self.enums
+            .get(name)
+            .cloned()
+            .ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist")))
     }
 
     fn create_enum(&mut self, name: &str, labels: &[String]) -> Result<String> {
@@ -111,7 +114,7 @@ impl Schema {
 
     fn refuse_type(&self, name: &str) -> Result<()> {
         if self.enums.contains_key(name) {
-            return Err(Error::new("42710", format!("type \"{name}\" already exists")));
+            return Err(Error::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));
         }
         check_name(name)
     }
@@ -125,7 +128,7 @@ pub(super) fn label(value: &Item) -> String {
 fn add_value(item: &mut Item, at: usize, label: &str) -> Result<()> {
     refuse_label(item, label)?;
     if item.members.len() >= VALUES_MAX {
-        return Err(Error::new("54000", format!("an enum has at most {VALUES_MAX} values")));
+        return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("an enum has at most {VALUES_MAX} values")));
     }
     let mut value = Item::member(&value_name(item, label), "");
     name_value(&mut value, label);
@@ -143,12 +146,14 @@ fn name_value(value: &mut Item, label: &str) {
 
 fn position(item: &Item, wanted: &str) -> Result<usize> {
     let found = item.members.iter().position(|value| label(value) == wanted);
-    found.ok_or_else(|| Error::new("22023", format!("\"{wanted}\" is not an existing enum label")))
+    found.ok_or_else(|| {
+        Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("\"{wanted}\" is not an existing enum label"))
+    })
 }
 
 fn refuse_label(item: &Item, label: &str) -> Result<()> {
     if position(item, label).is_ok() {
-        return Err(Error::new("42710", format!("enum label \"{label}\" already exists")));
+        return Err(Error::new(SqlState::DUPLICATE_OBJECT, format!("enum label \"{label}\" already exists")));
     }
     if label.is_empty() { Ok(()) } else { check_name(label) }
 }

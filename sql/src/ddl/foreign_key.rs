@@ -12,7 +12,7 @@ use sqlparser::ast::{ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::capitalize;
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, Result, identifier};
+use vivarium_sql_engine::{Error, Result, SqlState, identifier};
 
 impl Schema {
     pub(super) fn add_foreign_key(
@@ -138,7 +138,7 @@ impl Schema {
         let (target, target_columns) = self.referenced(constraint)?;
         if columns.len() != target_columns.len() {
             let message = "number of referencing and referenced columns for foreign key disagree";
-            return Err(Error::new("42830", message));
+            return Err(Error::new(SqlState::INVALID_FOREIGN_KEY, message));
         }
         let mut pairs = Vec::new();
         for (column, target_column) in columns.iter().zip(target_columns) {
@@ -149,7 +149,8 @@ impl Schema {
                 let detail = format!(
                     "Key columns \"{column}\" and \"{target_column}\" are of incompatible types: {here} and {there}."
                 );
-                return Err(Error::new("42804", "foreign key constraint cannot be implemented").with_detail(detail));
+                return Err(Error::new(SqlState::DATATYPE_MISMATCH, "foreign key constraint cannot be implemented")
+                    .with_detail(detail));
             }
             let at = self.tables[table].columns.iter().position(|slot| slot.sql.name == *column);
             pairs.push((at.expect("it was found above"), column.clone(), target_column));
@@ -170,14 +171,19 @@ impl Schema {
         let (entry, mut columns) =
             (self.records(&target)?, Vec::from_iter(constraint.referred_columns.iter().map(identifier)));
         if columns.is_empty() {
-            let missing = || Error::new("42830", format!("there is no primary key for referenced table \"{target}\""));
+            let missing = || {
+                Error::new(
+                    SqlState::INVALID_FOREIGN_KEY,
+                    format!("there is no primary key for referenced table \"{target}\""),
+                )
+            };
             columns.clone_from(&entry.primary_key().ok_or_else(missing)?.columns);
         }
         columns.iter().try_for_each(|column| self.column(&target, column).map(drop))?;
         if !entry.indexes.iter().any(|index| index.kind <= IndexKind::Unique && has_columns(index, &columns)) {
             let message =
                 format!("there is no unique constraint matching given keys for referenced table \"{target}\"");
-            return Err(Error::new("42830", message));
+            return Err(Error::new(SqlState::INVALID_FOREIGN_KEY, message));
         }
         Ok((target, columns))
     }
@@ -230,7 +236,7 @@ impl Schema {
         let [type_name, target_type] = [table, &key.target].map(|table| &self.tables[table].type_name);
         if self.definition(target_type).is_some_and(|item| item.members.len() >= FIELDS_MAX) {
             return Err(Error::new(
-                "54011",
+                SqlState::TOO_MANY_COLUMNS,
                 format!("\"{}\" has {FIELDS_MAX} columns and references to it", key.target),
             ));
         }

@@ -6,7 +6,7 @@ use crate::tables::{IndexKind, names};
 use sqlparser::ast::{self, Expr, IndexColumn, IndexType, ObjectName};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
-use vivarium_sql_engine::{Error, Result, Type, identifier};
+use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 
 /// The SDL's limits.
 const ELEMENTS_MAX: usize = 8;
@@ -52,7 +52,10 @@ impl Schema {
     ) -> Result<()> {
         let entry = self.records(table)?;
         if kind == IndexKind::Primary && entry.primary_key().is_some() {
-            return Err(Error::new("42P16", format!("multiple primary keys for table \"{table}\" are not allowed")));
+            return Err(Error::new(
+                SqlState::INVALID_TABLE_DEFINITION,
+                format!("multiple primary keys for table \"{table}\" are not allowed"),
+            ));
         }
         let derived = names::index(table, columns.iter().map(String::as_str), kind);
         let given = given.map(|name| index_name(&name)).filter(|name| *name != index_name(&derived));
@@ -74,7 +77,10 @@ impl Schema {
             None => {}
         }
         if self.tables[table].indexes.iter().filter(|index| index.kind != IndexKind::Relation).count() >= INDEXES_MAX {
-            return Err(Error::new("54000", format!("a table has at most {INDEXES_MAX} indexes")));
+            return Err(Error::new(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                format!("a table has at most {INDEXES_MAX} indexes"),
+            ));
         }
         if kind == IndexKind::Primary {
             self.refuse_other_key(table)?;
@@ -196,7 +202,10 @@ impl Schema {
                 return Ok(if kind == IndexKind::Plain { paths } else { Vec::new() });
             }
             if columns[..at].contains(column) {
-                return Err(Error::new("42701", format!("column \"{column}\" appears twice in the index")));
+                return Err(Error::new(
+                    SqlState::DUPLICATE_COLUMN,
+                    format!("column \"{column}\" appears twice in the index"),
+                ));
             }
             let (ty, is_unique) = (slot.sql.ty, kind <= IndexKind::Unique);
             lists += usize::from(ty.element().is_some());
@@ -215,7 +224,7 @@ impl Schema {
         }
         paths.dedup();
         if paths.len() > ELEMENTS_MAX {
-            return Err(Error::new("54011", format!("an index has at most {ELEMENTS_MAX} columns")));
+            return Err(Error::new(SqlState::TOO_MANY_COLUMNS, format!("an index has at most {ELEMENTS_MAX} columns")));
         }
         Ok(paths)
     }
@@ -238,7 +247,7 @@ impl Schema {
         let named =
             |name: String| Some((self.tables.iter().find(|(_, it)| it.index(&name).is_some())?.0.clone(), name));
         let found = named(name.clone()).or_else(|| named(index_name(&name)));
-        found.ok_or_else(|| Error::new("42704", format!("index \"{name}\" does not exist")))
+        found.ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, format!("index \"{name}\" does not exist")))
     }
 }
 

@@ -25,7 +25,7 @@ use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
 use vivarium_schema::sdl::{self, SchemaError};
-use vivarium_sql_engine::{Error, Result, TimeZone, hint};
+use vivarium_sql_engine::{Error, Result, SqlState, TimeZone, hint};
 use vivarium_storage::CollectionId;
 
 /// A schema that DDL statements are editing.
@@ -36,7 +36,7 @@ pub struct Draft {
 
 /// The result of a DDL statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub struct DdlResult {
     /// Its command tag, such as `CREATE TABLE`.
     pub tag: &'static str,
     /// Notices about parts that were skipped or applied differently.
@@ -45,7 +45,7 @@ pub struct Outcome {
 
 /// One schema change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct SchemaChangeStep {
     /// The SDL to apply. Its breaking changes are intended, but none may be forced.
     pub sdl: String,
     /// The tables that must be empty when it is applied.
@@ -92,12 +92,12 @@ impl Draft {
     ///
     /// # Errors
     /// The error that PostgreSQL would return, or 0A000 with a hint. The draft is then unchanged.
-    pub fn apply(&mut self, statement: &Statement) -> Result<Outcome> {
+    pub fn apply(&mut self, statement: &Statement) -> Result<DdlResult> {
         let mut schema = self.schema.clone();
         let tag = apply(&mut schema, statement)?;
         let notices = std::mem::take(&mut schema.notices);
         self.schema = schema;
-        Ok(Outcome { tag, notices })
+        Ok(DdlResult { tag, notices })
     }
 
     /// The SDL so far, which [`Draft::finish`] has yet to check.
@@ -115,13 +115,13 @@ impl Draft {
     ///
     /// # Errors
     /// 42P16 if the rest of the SDL does not fit the edits, such as a rule that names a dropped column.
-    pub fn finish(&self) -> Result<Vec<Step>> {
+    pub fn finish(&self) -> Result<Vec<SchemaChangeStep>> {
         let last = [self.schema.filling_text(), self.sdl()];
         let mut texts = Vec::from_iter(self.schema.steps.iter().map(ToString::to_string).chain(last));
         texts.dedup();
         let step = |sdl: String| {
             sdl::declare(&sdl, None).map_err(|errors| invalid_schema(&errors))?;
-            Ok(Step { sdl, must_be_empty: self.schema.must_be_empty.clone() })
+            Ok(SchemaChangeStep { sdl, must_be_empty: self.schema.must_be_empty.clone() })
         };
         texts.into_iter().map(step).collect()
     }
@@ -216,7 +216,7 @@ fn invalid_schema(errors: &[SchemaError]) -> Error {
     /// The number of errors to report; clients display more poorly.
     const SHOWN_MAX: usize = 5;
     let sentences = Vec::from_iter(errors.iter().take(SHOWN_MAX).map(|error| error.message.as_str()));
-    Error::new("42P16", "the statement does not fit the rest of the schema")
+    Error::new(SqlState::INVALID_TABLE_DEFINITION, "the statement does not fit the rest of the schema")
         .with_detail(sentences.join("\n"))
         .with_hint("Change the SDL itself: `vivarium schema print` shows it.")
 }

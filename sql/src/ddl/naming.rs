@@ -7,7 +7,7 @@ use vivarium_schema::Input;
 use vivarium_schema::catalog::capitalize;
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::sdl::{self, root_fields};
-use vivarium_sql_engine::{Error, Result};
+use vivarium_sql_engine::{Error, Result, SqlState};
 
 /// How many numbered variants of a type's name are tried.
 const VARIANTS_MAX: usize = 100;
@@ -78,7 +78,7 @@ impl Schema {
                 return Ok(item);
             }
         }
-        Err(Error::new("42710", format!("no free name is left for the type {stem}")))
+        Err(Error::new(SqlState::DUPLICATE_OBJECT, format!("no free name is left for the type {stem}")))
     }
 
     /// The definitions that conflict with `item`.

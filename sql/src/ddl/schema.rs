@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
-use vivarium_sql_engine::{self as engine, Error, Result, object_name};
+use vivarium_sql_engine::{self as engine, Error, Result, SqlState, object_name};
 use vivarium_storage::CollectionId;
 
 #[derive(Clone, Debug, Default)]
@@ -90,8 +90,8 @@ pub(super) struct CheckEntry {
 
 impl Schema {
     pub(super) fn of(catalog: &Catalog) -> Result<Schema> {
-        let outline =
-            Outline::parse(&catalog.sdl).map_err(|errors| Error { code: "XX000", ..invalid_schema(&errors) })?;
+        let outline = Outline::parse(&catalog.sdl)
+            .map_err(|errors| Error { code: SqlState::INTERNAL_ERROR, ..invalid_schema(&errors) })?;
         // A collection that no role may list has no table, but its name and references still count.
         let mut listed = catalog.clone();
         for collection in &mut listed.collections {
@@ -111,7 +111,9 @@ impl Schema {
 
     /// A table that a statement names.
     pub(super) fn table(&self, name: &str) -> Result<&Entry> {
-        self.tables.get(name).ok_or_else(|| Error::new("42P01", format!("relation \"{name}\" does not exist")))
+        self.tables
+            .get(name)
+            .ok_or_else(|| Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist")))
     }
 
     /// The record table (not a link table) that a statement names.
@@ -131,7 +133,9 @@ impl Schema {
 
     pub(super) fn column(&self, table: &str, name: &str) -> Result<&Slot> {
         let found = self.table(table)?.columns.iter().find(|slot| slot.sql.name == name);
-        found.ok_or_else(|| Error::new("42703", format!("column \"{name}\" of relation \"{table}\" does not exist")))
+        found.ok_or_else(|| {
+            Error::new(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" of relation \"{table}\" does not exist"))
+        })
     }
 
     /// A column that is known to exist.
@@ -196,7 +200,7 @@ impl Schema {
 
     pub(super) fn refuse_taken(&self, name: &str) -> Result<()> {
         if self.has_relation(name) {
-            return Err(Error::new("42P07", format!("relation \"{name}\" already exists")));
+            return Err(Error::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
         }
         check_name(name)
     }
@@ -205,7 +209,10 @@ impl Schema {
         let entry = &self.tables[table];
         let names = entry.checks.iter().map(|each| &each.name).chain(entry.foreign_keys.iter().map(|each| &each.name));
         if names.into_iter().any(|each| each == name) {
-            return Err(Error::new("42710", format!("constraint \"{name}\" for relation \"{table}\" already exists")));
+            return Err(Error::new(
+                SqlState::DUPLICATE_OBJECT,
+                format!("constraint \"{name}\" for relation \"{table}\" already exists"),
+            ));
         }
         check_name(name)
     }
@@ -336,7 +343,8 @@ pub(super) fn unqualified_path(path: &[String]) -> Result<String> {
     match path {
         [name] => Ok(name.clone()),
         [schema, name] if schema == SCHEMA => Ok(name.clone()),
-        [schema, _] => Err(Error::new("3F000", format!("schema \"{schema}\" does not exist")).with_hint(ONE_SCHEMA)),
+        [schema, _] => Err(Error::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{schema}\" does not exist"))
+            .with_hint(ONE_SCHEMA)),
         _ => Err(Error::syntax("improper qualified name")),
     }
 }
@@ -345,13 +353,19 @@ pub(super) fn unqualified_path(path: &[String]) -> Result<String> {
 pub(super) fn check_name(name: &str) -> Result<()> {
     const NAME_BYTES_MAX: usize = 255;
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains('\0') {
-        return Err(Error::new("42602", format!("a name has 1 to {NAME_BYTES_MAX} bytes, and no NUL character")));
+        return Err(Error::new(
+            SqlState::INVALID_NAME,
+            format!("a name has 1 to {NAME_BYTES_MAX} bytes, and no NUL character"),
+        ));
     }
     Ok(())
 }
 
 /// 2BP01.
 pub(super) fn has_dependents(what: &str, dependent: &str) -> Error {
-    Error::new("2BP01", format!("cannot drop {what} because other objects depend on it"))
-        .with_detail(format!("{dependent} depends on {what}"))
+    Error::new(
+        SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+        format!("cannot drop {what} because other objects depend on it"),
+    )
+    .with_detail(format!("{dependent} depends on {what}"))
 }

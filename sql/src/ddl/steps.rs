@@ -8,7 +8,7 @@
 
 use super::schema::{Schema, is_required, named_type};
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, Result};
+use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::CollectionId;
 
 /// Each step is a separate schema change, and holds a copy of the text.
@@ -106,7 +106,7 @@ impl Schema {
     fn end_step(&mut self) -> Result<()> {
         if self.steps.len() >= STEPS_MAX {
             let message = format!("the transaction needs more than {STEPS_MAX} schema changes");
-            return Err(Error::new("54000", message).with_hint("Commit in between."));
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).with_hint("Commit in between."));
         }
         self.steps.push(self.filling_text().into());
         self.refusing_earlier.append(&mut self.refusing);

@@ -11,7 +11,7 @@ use sqlparser::ast::{
 };
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
-use vivarium_sql_engine::{self as engine, Error, Result, Type, hint, identifier, object_name};
+use vivarium_sql_engine::{self as engine, Error, Result, SqlState, Type, hint, identifier, object_name};
 
 /// The SDL's limit on types.
 const TYPES_MAX: usize = 1_000;
@@ -74,7 +74,7 @@ impl Schema {
             } else if options.if_exists {
                 self.notices.push(format!("table \"{name}\" does not exist, skipping"));
             } else {
-                return Err(Error::new("42P01", format!("table \"{name}\" does not exist")));
+                return Err(Error::new(SqlState::UNDEFINED_TABLE, format!("table \"{name}\" does not exist")));
             }
         }
         for table in &tables {
@@ -136,7 +136,10 @@ impl Schema {
 
     pub(super) fn refuse_more_types(&self) -> Result<()> {
         if self.outline.definitions.len() >= TYPES_MAX {
-            return Err(Error::new("54000", format!("a database has at most {TYPES_MAX} tables and types")));
+            return Err(Error::new(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                format!("a database has at most {TYPES_MAX} tables and types"),
+            ));
         }
         Ok(())
     }
@@ -273,7 +276,7 @@ impl Schema {
         let keys = entry.indexes.iter().filter(|index| index.kind <= IndexKind::Unique).map(|index| &*index.name);
         let others = entry.foreign_keys.iter().map(|key| &*key.name).chain(entry.checks.iter().map(|each| &*each.name));
         let names = Vec::from_iter(keys.chain(others)).join(", ");
-        Err(Error::new("42704", message)
+        Err(Error::new(SqlState::UNDEFINED_OBJECT, message)
             .with_hint(format!("It has: {}.", if names.is_empty() { "none" } else { &names })))
     }
 

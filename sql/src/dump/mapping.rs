@@ -3,7 +3,7 @@
 //! Invariant: every column that has values is mapped, or the mapping fails.
 
 use super::decoding::Datum;
-use super::source::{self, Source};
+use super::source::{self, SourceSchema};
 use super::tokens::Name;
 use super::value::{Zone, convert};
 use super::{excerpt, ids};
@@ -31,7 +31,7 @@ pub struct Mapping {
 pub struct TableMapping {
     /// Its name at the source.
     pub name: Name,
-    /// Its index in [`Source::tables`].
+    /// Its index in [`SourceSchema::tables`].
     pub source: usize,
     /// The type name of its collection; for a link table, that of the first end.
     pub collection: String,
@@ -88,7 +88,7 @@ pub(super) struct Reference {
 
 /// The inputs for building the tables of one mapping.
 struct Builder<'a> {
-    source: &'a Source,
+    source: &'a SourceSchema,
     catalog: &'a Catalog,
     enums: &'a [tables::Enum],
     /// The source's tables in write order, each with its destination table.
@@ -100,7 +100,7 @@ impl Mapping {
     ///
     /// # Errors
     /// A message that names what the schema lacks.
-    pub fn new(source: &Source, catalog: &Catalog, zone: TimeZone) -> Result<Mapping, String> {
+    pub fn new(source: &SourceSchema, catalog: &Catalog, zone: TimeZone) -> Result<Mapping, String> {
         let here = Tables::of(catalog);
         let pair = |(at, name): (usize, String)| Ok((at, here.table(&name).ok_or(format!("It has no table {name}."))?));
         let pairs = source.named().into_iter().map(pair).collect::<Result<_, String>>()?;
@@ -118,7 +118,7 @@ impl Mapping {
     }
 
     /// Whether the schema has any of the source's tables.
-    pub fn overlaps(source: &Source, catalog: &Catalog) -> bool {
+    pub fn overlaps(source: &SourceSchema, catalog: &Catalog) -> bool {
         let here = Tables::of(catalog);
         source.named().iter().any(|(_, name)| here.table(name).is_some())
     }

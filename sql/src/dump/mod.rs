@@ -1,6 +1,6 @@
 //! Turns PostgreSQL dumps and decoded changes into a schema, records and steps. It does no I/O itself.
 //!
-//! A [`Reader`] returns the rows and the [`Source`] of a dump, [`translate`] its SDL, and a [`Mapping`]
+//! A [`Reader`] returns the rows and the [`SourceSchema`] of a dump, [`translate`] its SDL, and a [`Mapping`]
 //! the record of each row. [`NetChanges`] merges the [`Message`]s of a replication slot, and a [`Plan`]
 //! orders them.
 
@@ -8,7 +8,7 @@ pub mod copy;
 mod decoding;
 mod ids;
 mod mapping;
-mod net;
+mod net_changes;
 mod order;
 mod plan;
 mod reader;
@@ -23,11 +23,11 @@ mod value;
 
 pub use decoding::{Datum, Lsn, Message};
 pub use mapping::{Mapping, Shape, TableMapping};
-pub use net::NetChanges;
+pub use net_changes::NetChanges;
 pub use plan::Plan;
 pub use reader::{Reader, Row};
 pub use remark::Remark;
-pub use source::Source;
+pub use source::SourceSchema;
 pub use split::ITEM_BYTES_MAX;
 pub use tokens::Name;
 pub use translate::{Timestamps, Translation, translate};

@@ -1,11 +1,11 @@
 //! The names and write order of the source's tables: referenced tables come first, and cycles are broken.
 
-use super::source::{ForeignKey, Source};
+use super::source::{ForeignKey, SourceSchema};
 use super::tokens::Name;
 use crate::tables::names::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl Source {
+impl SourceSchema {
     /// The tables in write order, each with its destination name: its own, or prefixed with its schema if that is
     /// taken.
     pub(super) fn named(&self) -> Vec<(usize, String)> {

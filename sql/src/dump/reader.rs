@@ -1,9 +1,9 @@
 //! Reads a dump in one pass: yields its rows, from `COPY` blocks and `INSERT`s, and collects its declarations.
 //!
-//! Keys come after the rows and values decide some types, so the [`Source`] is complete only at the end.
+//! Keys come after the rows and values decide some types, so the [`SourceSchema`] is complete only at the end.
 
 use super::copy::{self, Cells};
-use super::source::Source;
+use super::source::SourceSchema;
 use super::split::{Item, Splitter};
 use super::tokens::{Cursor, Name};
 use super::value::{Zone, convert, may_misfit};
@@ -15,7 +15,7 @@ use vivarium_sql_engine::{TimeZone, Type};
 /// A row of a dump.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Row {
-    /// The index of its table in [`Source::tables`]. The rows of a partition belong to the partitioned
+    /// The index of its table in [`SourceSchema::tables`]. The rows of a partition belong to the partitioned
     /// table.
     pub table: usize,
     /// The line of the dump on which it, or its statement, begins.
@@ -35,7 +35,7 @@ enum Block {
 /// Reads the rows of a plain dump.
 pub struct Reader<R> {
     splitter: Splitter<R>,
-    source: Source,
+    source: SourceSchema,
     zone: Zone,
     block: Block,
     /// The remaining rows of the last `INSERT`.
@@ -45,7 +45,7 @@ pub struct Reader<R> {
 
 impl<R: BufRead> Reader<R> {
     /// Begins a dump. `source` holds what earlier dumps of the same database have declared.
-    pub fn new(input: R, source: Source, zone: TimeZone) -> Reader<R> {
+    pub fn new(input: R, source: SourceSchema, zone: TimeZone) -> Reader<R> {
         Reader {
             splitter: Splitter::new(input),
             source,
@@ -81,7 +81,7 @@ impl<R: BufRead> Reader<R> {
     }
 
     /// What the dump has declared.
-    pub fn finish(mut self) -> Source {
+    pub fn finish(mut self) -> SourceSchema {
         for table in self.skipped {
             self.source.remark("table", table, "its rows are left out: the dump does not declare it");
         }

@@ -28,7 +28,7 @@ const LEFT_OUT: &str = "left out";
 
 /// What a dump declares.
 #[derive(Clone, Debug, Default)]
-pub struct Source {
+pub struct SourceSchema {
     /// Partitions included, in the order of the dump.
     pub tables: Vec<Table>,
     places: BTreeMap<Name, usize>,
@@ -113,8 +113,8 @@ impl Table {
     }
 }
 
-impl Source {
-    /// The index of a table in [`Source::tables`].
+impl SourceSchema {
+    /// The index of a table in [`SourceSchema::tables`].
     pub fn find(&self, name: &Name) -> Option<usize> {
         self.places.get(name).copied()
     }

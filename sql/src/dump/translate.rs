@@ -5,13 +5,13 @@
 use super::excerpt;
 use super::order::local_names;
 use super::remark::Remark;
-use super::source::{Column, ForeignKey, Source, Table};
+use super::source::{Column, ForeignKey, SourceSchema, Table};
 use super::tokens::Name;
 use crate::ddl::Draft;
 use crate::tables::names::literal;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
-use vivarium_sql_engine::{Error, NO_MODIFIER, Type, parse};
+use vivarium_sql_engine::{Error, NO_MODIFIER, SqlState, Type, parse};
 
 /// The most digits of a `Decimal`.
 const DIGITS_MAX: i32 = 28;
@@ -44,7 +44,7 @@ enum Detail {
 
 #[derive(Clone)]
 struct Translator<'s> {
-    source: &'s Source,
+    source: &'s SourceSchema,
     timestamps: Timestamps,
     /// The tables in write order, with their destination names.
     tables: Vec<(usize, String)>,
@@ -59,7 +59,7 @@ struct Translator<'s> {
 ///
 /// # Errors
 /// A message, if a table cannot be declared at all.
-pub fn translate(source: &Source, catalog: &Catalog, timestamps: Timestamps) -> Result<Translation, String> {
+pub fn translate(source: &SourceSchema, catalog: &Catalog, timestamps: Timestamps) -> Result<Translation, String> {
     let columns = || source.tables.iter().flat_map(|table| &table.columns);
     let is_used = |name: &Name| columns().any(|column| column.sequence.as_ref() == Some(name));
     let unused = source.sequences.keys().filter(|name| !is_used(name));
@@ -77,7 +77,7 @@ pub fn translate(source: &Source, catalog: &Catalog, timestamps: Timestamps) -> 
 }
 
 fn reason(error: Error) -> String {
-    error.detail.filter(|_| error.code == "42P16").unwrap_or(error.message)
+    error.detail.filter(|_| error.code == SqlState::INVALID_TABLE_DEFINITION).unwrap_or(error.message)
 }
 
 impl Translator<'_> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use vivarium_schema::auth::Identity;
 use vivarium_schema::database::Databases;
 use vivarium_schema::{ApiError, Database, Session};
+use vivarium_sql_engine::SqlState;
 
 /// A stream of plaintext in both directions.
 pub trait Stream: Read + Write {}
@@ -68,5 +69,5 @@ pub trait Guard: Send + Sync {
     fn executed(&self, elapsed: Duration);
 
     /// Counts an error by its SQLSTATE, and logs a denied access.
-    fn failed(&self, code: &'static str);
+    fn failed(&self, code: SqlState);
 }

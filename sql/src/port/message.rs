@@ -1,6 +1,6 @@
 //! Protocol messages: decoding the client's, and encoding the server's.
 
-use vivarium_sql_engine::{Column, Error, Object, Result, Session, Type, Value};
+use vivarium_sql_engine::{Column, Error, Object, Result, Session, SqlState, Type, Value};
 
 /// The capacity that the output keeps after it has been sent.
 const KEPT_BYTES_MAX: usize = 256 << 10;
@@ -79,7 +79,7 @@ impl<'a> Fields<'a> {
         let format = |_| match self.count()? {
             0 => Ok(Format::Text),
             1 => Ok(Format::Binary),
-            other => Err(Error::new("22023", format!("unsupported format code: {other}"))),
+            other => Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("unsupported format code: {other}"))),
         };
         (0..count).map(format).collect::<Result<_>>().map(Formats)
     }
@@ -98,7 +98,10 @@ impl Formats {
         if self.0.len() <= 1 || self.0.len() == count {
             return Ok(());
         }
-        Err(Error::new("08P01", format!("bind message has {} formats for {count} {what}", self.0.len())))
+        Err(Error::new(
+            SqlState::PROTOCOL_VIOLATION,
+            format!("bind message has {} formats for {count} {what}", self.0.len()),
+        ))
     }
 }
 
@@ -150,7 +153,7 @@ impl Output {
             Severity::Notice => (b'N', "NOTICE"),
         };
         let start = self.begin(tag);
-        let required = [(b'S', name), (b'V', name), (b'C', error.code), (b'M', &error.message)];
+        let required = [(b'S', name), (b'V', name), (b'C', error.code.as_str()), (b'M', &error.message)];
         let optional = [(b'D', &error.detail), (b'H', &error.hint)];
         let optional = optional.into_iter().filter_map(|(field, text)| Some((field, text.as_deref()?)));
         let names = error.names.iter().map(|(object, name)| match object {
@@ -199,7 +202,10 @@ impl Output {
                 Format::Binary => value.to_binary(column.ty, &mut self.0)?,
             }
             if self.0.len() - start > ROW_BYTES_MAX {
-                return Err(Error::new("54000", format!("a row is longer than {ROW_BYTES_MAX} bytes")));
+                return Err(Error::new(
+                    SqlState::PROGRAM_LIMIT_EXCEEDED,
+                    format!("a row is longer than {ROW_BYTES_MAX} bytes"),
+                ));
             }
             let length = length(self.0.len() - begins);
             self.0[begins - 4..begins].copy_from_slice(&length);
@@ -235,11 +241,11 @@ impl Output {
 /// Reads a client's text.
 pub(crate) fn utf8(bytes: &[u8]) -> Result<&str> {
     let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.ok_or_else(|| Error::new("22021", "invalid byte sequence for encoding \"UTF8\""))
+    text.ok_or_else(|| Error::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, "invalid byte sequence for encoding \"UTF8\""))
 }
 
 fn malformed() -> Error {
-    Error::new("08P01", "invalid message format")
+    Error::new(SqlState::PROTOCOL_VIOLATION, "invalid message format")
 }
 
 fn count(count: usize) -> [u8; 2] {

@@ -9,6 +9,7 @@ pub(crate) mod startup;
 pub(crate) mod wire;
 
 pub use guard::{Client, Guard, Permit, Stream};
+pub use vivarium_sql_engine::SqlState;
 pub use wire::Socket;
 
 use crate::scan::SchemaCache;
@@ -24,7 +25,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use vivarium_sql_engine::Error;
 use vivarium_storage::runtime::{self, Runtime};
-use wire::{Fault, Wire};
+use wire::{SessionError, Wire};
 
 /// How long the last message of a connection may take to send.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
@@ -86,12 +87,12 @@ impl Port {
         self.backends().remove(&backend.id);
         let error = match served {
             Ok(Ok(())) => return,
-            Ok(Err(Fault::Closed)) if self.is_stopping() && backend.is_idle.load(SeqCst) => shutting_down(),
-            Ok(Err(Fault::Closed)) => return,
-            Ok(Err(Fault::Failed(error) | Fault::Fatal(error))) => error,
+            Ok(Err(SessionError::Closed)) if self.is_stopping() && backend.is_idle.load(SeqCst) => shutting_down(),
+            Ok(Err(SessionError::Closed)) => return,
+            Ok(Err(SessionError::Failed(error) | SessionError::Fatal(error))) => error,
             Err(_) => {
                 wire.output.truncate(0);
-                Error::new("XX000", "the server failed").with_hint("Its log has the reason.")
+                Error::new(SqlState::INTERNAL_ERROR, "the server failed").with_hint("Its log has the reason.")
             }
         };
         guard.failed(error.code);
@@ -162,8 +163,11 @@ impl Port {
 
     fn too_many(&self) -> Error {
         let limit = self.options.sessions_max;
-        Error::new("53300", format!("too many connections: the limit is {limit} (sql.connections_max)"))
-            .with_hint("Close one, use a pool, or connect to another node.")
+        Error::new(
+            SqlState::TOO_MANY_CONNECTIONS,
+            format!("too many connections: the limit is {limit} (sql.connections_max)"),
+        )
+        .with_hint("Close one, use a pool, or connect to another node.")
     }
 
     fn backends(&self) -> MutexGuard<'_, BTreeMap<u32, Arc<Backend>>> {
@@ -172,7 +176,7 @@ impl Port {
 }
 
 pub(crate) fn shutting_down() -> Error {
-    Error::new("57P01", "terminating connection because the server is stopping")
+    Error::new(SqlState::ADMIN_SHUTDOWN, "terminating connection because the server is stopping")
 }
 
 /// Locks a mutex, ignoring poison. A panic ends only its own connection, and leaves shared maps consistent.

@@ -1,7 +1,7 @@
 //! The messages of SCRAM-SHA-256 (RFC 5802), without channel binding. The database checks the proof.
 
 use super::message::{Fields, utf8};
-use super::wire::{Fault, Wire, violation};
+use super::wire::{SessionError, Wire, violation};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use vivarium_schema::auth::Token;
 use vivarium_schema::auth::scram::{Challenge, ITERATIONS};
@@ -18,7 +18,7 @@ pub(super) fn exchange(
     challenge: &Challenge,
     runtime: &Runtime,
     deadline: Instant,
-) -> Result<Option<Token>, Fault> {
+) -> Result<Option<Token>, SessionError> {
     let malformed = || violation("malformed SCRAM message");
     wire.output.authentication(SASL, format!("{MECHANISM}\0\0").as_bytes());
     wire.flush(deadline)?;

@@ -3,7 +3,7 @@
 //! Invariant: only a caller with rights on the whole cluster learns whether a database or a key exists.
 
 use super::message::Fields;
-use super::wire::{Fault, Wire, violation};
+use super::wire::{SessionError, Wire, violation};
 use super::{Backend, Guard, Port, scram, shutting_down};
 use crate::session::sqlstate::{of_abort, of_failure};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use vivarium_consensus::Consistency;
 use vivarium_schema::auth::Secret;
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, Session};
-use vivarium_sql_engine::Error;
+use vivarium_sql_engine::{Error, SqlState};
 use vivarium_storage::runtime::{self, Instant};
 
 const CANCEL_REQUEST: i32 = 80_877_102;
@@ -46,7 +46,7 @@ pub(super) fn run(
     backend: &Backend,
     guard: &dyn Guard,
     wire: &mut Wire,
-) -> Result<Option<SignedIn>, Fault> {
+) -> Result<Option<SignedIn>, SessionError> {
     let deadline = runtime::now() + port.options.arrival_max.min(SIGN_IN_MAX);
     let (client, mut is_encrypted) = (guard.client(), false);
     for _ in 0..REQUESTS_MAX {
@@ -67,7 +67,10 @@ pub(super) fn run(
                 }
             }
             _ if !is_encrypted && !client.is_private => {
-                let error = Error::new("28000", "connections from other machines need TLS");
+                let error = Error::new(
+                    SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+                    "connections from other machines need TLS",
+                );
                 return Err(error.with_hint("Connect with sslmode=verify-full.").into());
             }
             _ if port.is_stopping() => return Err(shutting_down().into()),
@@ -84,11 +87,11 @@ pub(super) fn run(
 }
 
 impl Startup {
-    fn read(version: i32, mut fields: Fields<'_>, wire: &mut Wire) -> Result<Startup, Fault> {
+    fn read(version: i32, mut fields: Fields<'_>, wire: &mut Wire) -> Result<Startup, SessionError> {
         let (major, minor) = (version >> 16, version & 0xffff);
         if major != 3 {
             let message = format!("unsupported frontend protocol {major}.{minor}: the server speaks 3.0");
-            return Err(Error::new("0A000", message).into());
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
         }
         let mut startup = Startup { user: String::new(), database: MAIN_NAME.to_owned(), settings: Vec::new() };
         let mut extensions = Vec::new();
@@ -105,7 +108,9 @@ impl Startup {
         }
         fields.end()?;
         if startup.user.is_empty() {
-            return Err(Error::new("28000", "the startup message names no user").into());
+            return Err(
+                Error::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, "the startup message names no user").into()
+            );
         }
         if minor > 0 || !extensions.is_empty() {
             let count = u32::try_from(extensions.len()).expect("the message is short").to_be_bytes();
@@ -143,7 +148,7 @@ struct SignIn<'a> {
 }
 
 impl SignIn<'_> {
-    fn run(mut self, startup: Startup) -> Result<SignedIn, Fault> {
+    fn run(mut self, startup: Startup) -> Result<SignedIn, SessionError> {
         let handle = &self.port.handle;
         let databases = self.guard.databases().map_err(of_failure)?;
         let found = handle.block_on(databases.get(&startup.database)).map_err(of_abort)?;
@@ -163,7 +168,10 @@ impl SignIn<'_> {
                 Ok(SignedIn { database, session, is_admin: identity.is_admin(), startup })
             }
             None if identity.cluster_wide => {
-                let error = Error::new("3D000", format!("database \"{}\" does not exist", startup.database));
+                let error = Error::new(
+                    SqlState::INVALID_CATALOG_NAME,
+                    format!("database \"{}\" does not exist", startup.database),
+                );
                 Err(error.with_hint("The first database is main. `vivarium database list` shows all.").into())
             }
             None => Err(self.reject(&startup, "no such database")),
@@ -171,7 +179,7 @@ impl SignIn<'_> {
     }
 
     /// A client that needs no key is authenticated only if it names one, so that rules can be tried in development.
-    fn authenticate(&mut self, database: &Database, startup: &Startup) -> Result<Session, Fault> {
+    fn authenticate(&mut self, database: &Database, startup: &Startup) -> Result<Session, SessionError> {
         // A throttled address costs the leader nothing, and can still sign in with a key that this node knows.
         let consistency = if self.guard.is_throttled() { Consistency::Stale } else { Consistency::Strong };
         let challenge = self.port.handle.block_on(database.challenge(&startup.user, consistency)).map_err(of_abort)?;
@@ -192,12 +200,15 @@ impl SignIn<'_> {
         token.map(Session::token).ok_or_else(|| self.reject(startup, reason))
     }
 
-    fn reject(&self, startup: &Startup, reason: &str) -> Fault {
+    fn reject(&self, startup: &Startup, reason: &str) -> SessionError {
         let failure = self.guard.reject(&startup.database, reason);
         if failure.code != Code::Unauthenticated {
             return of_failure(failure).into();
         }
-        let error = Error::new("28P01", format!("password authentication failed for user \"{}\"", startup.user));
+        let error = Error::new(
+            SqlState::INVALID_PASSWORD,
+            format!("password authentication failed for user \"{}\"", startup.user),
+        );
         error.with_hint("The user is the name of an API key of this database, and the password is its token.").into()
     }
 }

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use vivarium_sql_engine::Error;
+use vivarium_sql_engine::{Error, SqlState};
 use vivarium_storage::runtime::{self, Instant};
 
 /// The size of one read.
@@ -18,7 +18,7 @@ const STARTUP_BYTES_MAX: usize = 10_000;
 
 /// Why processing a message failed.
 #[derive(Debug)]
-pub(crate) enum Fault {
+pub(crate) enum SessionError {
     /// The statement failed, and the session continues.
     Failed(Error),
     /// The session ends with this error.
@@ -27,9 +27,9 @@ pub(crate) enum Fault {
     Closed,
 }
 
-impl From<Error> for Fault {
-    fn from(error: Error) -> Fault {
-        Fault::Failed(error)
+impl From<Error> for SessionError {
+    fn from(error: Error) -> SessionError {
+        SessionError::Failed(error)
     }
 }
 
@@ -103,33 +103,36 @@ impl Wire {
     }
 
     /// Continues in TLS.
-    pub(super) fn encrypt(&mut self, start: impl FnOnce(Socket) -> io::Result<Box<dyn Stream>>) -> Result<(), Fault> {
+    pub(super) fn encrypt(
+        &mut self,
+        start: impl FnOnce(Socket) -> io::Result<Box<dyn Stream>>,
+    ) -> Result<(), SessionError> {
         // A man in the middle could have injected these bytes to pass them off as encrypted.
         if !self.unread.is_empty() {
             return Err(violation("received unencrypted data after the request for TLS"));
         }
-        self.stream = start(self.socket.clone()).map_err(|_| Fault::Closed)?;
+        self.stream = start(self.socket.clone()).map_err(|_| SessionError::Closed)?;
         Ok(())
     }
 
     /// Reads a message without a type byte: the first of a connection.
-    pub(super) fn read_startup(&mut self, deadline: Instant) -> Result<Vec<u8>, Fault> {
+    pub(super) fn read_startup(&mut self, deadline: Instant) -> Result<Vec<u8>, SessionError> {
         self.socket.set_deadline(deadline);
         self.read_body(STARTUP_BYTES_MAX, "PostgreSQL's protocol")
     }
 
     /// Reads a message of the sign-in.
-    pub(super) fn read_password(&mut self, deadline: Instant) -> Result<Vec<u8>, Fault> {
+    pub(super) fn read_password(&mut self, deadline: Instant) -> Result<Vec<u8>, SessionError> {
         self.socket.set_deadline(deadline);
         match self.take(1)?[0] {
             b'p' => self.read_body(STARTUP_BYTES_MAX, "PostgreSQL's protocol"),
-            b'X' => Err(Fault::Closed),
+            b'X' => Err(SessionError::Closed),
             _ => Err(violation("expected a password message")),
         }
     }
 
     /// Reads the next message; `None` if none has started by `deadline`.
-    pub(crate) fn read(&mut self, deadline: Instant) -> Result<Option<Message>, Fault> {
+    pub(crate) fn read(&mut self, deadline: Instant) -> Result<Option<Message>, SessionError> {
         if self.unread.is_empty() {
             self.socket.set_deadline(deadline);
             if !self.fill()? {
@@ -148,14 +151,14 @@ impl Wire {
     }
 
     /// Sends the output.
-    pub(crate) fn flush(&mut self, deadline: Instant) -> Result<(), Fault> {
+    pub(crate) fn flush(&mut self, deadline: Instant) -> Result<(), SessionError> {
         self.socket.set_deadline(deadline);
         let sent = self.stream.write_all(self.output.bytes()).and_then(|()| self.stream.flush());
         self.output.truncate(0);
-        sent.map_err(|_| Fault::Closed)
+        sent.map_err(|_| SessionError::Closed)
     }
 
-    fn read_body(&mut self, bytes_max: usize, limit: &str) -> Result<Vec<u8>, Fault> {
+    fn read_body(&mut self, bytes_max: usize, limit: &str) -> Result<Vec<u8>, SessionError> {
         let length = self.take(4)?.into_iter().fold(0, |length, byte| length << 8 | usize::from(byte));
         match length.checked_sub(4) {
             Some(bytes) if bytes <= bytes_max => self.take(bytes),
@@ -164,7 +167,7 @@ impl Wire {
         }
     }
 
-    fn take(&mut self, count: usize) -> Result<Vec<u8>, Fault> {
+    fn take(&mut self, count: usize) -> Result<Vec<u8>, SessionError> {
         let mut bytes = Vec::with_capacity(count.min(READ_BYTES));
         while bytes.len() < count {
             if self.unread.is_empty() && !self.fill()? {
@@ -178,12 +181,12 @@ impl Wire {
     }
 
     /// Reads some bytes. False at the deadline.
-    fn fill(&mut self) -> Result<bool, Fault> {
+    fn fill(&mut self) -> Result<bool, SessionError> {
         loop {
             match self.stream.read(&mut self.input).map_err(|error| error.kind()) {
                 Err(ErrorKind::Interrupted) => {}
                 Err(ErrorKind::WouldBlock | ErrorKind::TimedOut) => return Ok(false),
-                Ok(0) | Err(_) => return Err(Fault::Closed),
+                Ok(0) | Err(_) => return Err(SessionError::Closed),
                 Ok(count) => {
                     self.unread = 0..count;
                     return Ok(true);
@@ -194,6 +197,6 @@ impl Wire {
 }
 
 /// Ends a connection whose client does not follow the protocol.
-pub(crate) fn violation(message: impl Into<String>) -> Fault {
-    Fault::Fatal(Error::new("08P01", message))
+pub(crate) fn violation(message: impl Into<String>) -> SessionError {
+    SessionError::Fatal(Error::new(SqlState::PROTOCOL_VIOLATION, message))
 }

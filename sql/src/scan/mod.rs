@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use vivarium_schema::Catalog;
 use vivarium_schema::database::interactive::Interactive;
-use vivarium_sql_engine::{Error, Result};
+use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::CollectionId;
 use vivarium_storage::runtime::{self, Instant};
 
@@ -66,7 +66,9 @@ impl Schema {
             [name] | [SCHEMA, name] => self.tables.table(name),
             _ => None,
         };
-        found.ok_or_else(|| Error::new("42P01", format!("relation \"{}\" does not exist", parts.join("."))))
+        found.ok_or_else(|| {
+            Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", parts.join(".")))
+        })
     }
 
     fn size(&self, collection: CollectionId, estimate: impl FnOnce() -> u64) -> u64 {

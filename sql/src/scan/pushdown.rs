@@ -17,7 +17,7 @@ use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored};
 const KEYS_MAX: usize = 2_000;
 
 /// The queries of one scan, which have no record in common.
-pub(super) struct Pushdown {
+pub(super) struct ScanQueries {
     pub queries: Vec<Query>,
     /// Whether there is a single query, and it requests the scan's order.
     pub has_order: bool,
@@ -30,7 +30,7 @@ struct Translator<'a> {
     is_exact: bool,
 }
 
-pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> Pushdown {
+pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQueries {
     // A link table's query finds the records at one end, and each of them has any number of rows.
     let mut translator = Translator { catalog, table, is_exact: table.links.is_none() };
     let conjuncts = match &scan.filter {
@@ -50,11 +50,14 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> Pushdo
     let query = Query { collection: table.collection, criteria, order: Vec::new(), limit: None };
     if let Some((_, parts)) = many_keys {
         let with = |part| Query { criteria: [&[part], &query.criteria[..]].concat(), ..query.clone() };
-        return Pushdown { queries: parts.into_iter().map(with).collect(), has_order: scan.order.is_empty() };
+        return ScanQueries { queries: parts.into_iter().map(with).collect(), has_order: scan.order.is_empty() };
     }
     let order: Option<Vec<SortKey>> = scan.order.iter().map(|order| sort_key(table, order)).collect();
     let limit = scan.limit.filter(|_| translator.is_exact && order.is_some()).and_then(|limit| limit.try_into().ok());
-    Pushdown { has_order: order.is_some(), queries: vec![Query { order: order.unwrap_or_default(), limit, ..query }] }
+    ScanQueries {
+        has_order: order.is_some(),
+        queries: vec![Query { order: order.unwrap_or_default(), limit, ..query }],
+    }
 }
 
 fn is_key(table: &Table, column: usize) -> bool {

@@ -9,7 +9,8 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
-    Error, Explained, Result, Row, Scan, Scanned, Session, Signature, Source, Table, TimeZone, Type, Value,
+    DataSource, Error, Explained, Result, Row, Scan, Scanned, Session, Signature, SqlState, Table, TimeZone, Type,
+    Value,
 };
 
 /// A handle of an open transaction. Cheap to clone.
@@ -30,7 +31,11 @@ impl TableSource {
 
     /// Calls the transaction.
     pub fn with<T>(&self, call: impl FnOnce(&mut Interactive) -> Result<T>) -> Result<T> {
-        call(lock(&self.transaction).as_mut().ok_or_else(|| Error::new("25000", "the transaction has ended"))?)
+        call(
+            lock(&self.transaction)
+                .as_mut()
+                .ok_or_else(|| Error::new(SqlState::INVALID_TRANSACTION_STATE, "the transaction has ended"))?,
+        )
     }
 
     /// Calls the transaction, and waits for the answer as [`Context::wait`] does.
@@ -84,7 +89,7 @@ impl Session for TableSource {
     }
 }
 
-impl Source for TableSource {
+impl DataSource for TableSource {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
         if let Some(table) = self.system().table(schema, name) {
             return Ok(Some(table));

@@ -2,7 +2,7 @@
 
 use super::settings::Settings;
 use super::sqlstate::{of_abort, of_failure, timed_out};
-use crate::catalog::{Asker, SystemCatalog};
+use crate::catalog::{SessionUser, SystemCatalog};
 use crate::port::{Backend, Guard, Permit, Port, lock};
 use crate::scan::Schema;
 use std::future::poll_fn;
@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 use std::time::Duration;
 use vivarium_schema::{Database, TransactionError};
-use vivarium_sql_engine::{Error, Result, Session, TimeZone};
+use vivarium_sql_engine::{Error, Result, Session, SqlState, TimeZone};
 use vivarium_storage::runtime::{self, Instant};
 
 /// After this long a statement needs a long-query slot. These slots bound the total memory of all statements.
@@ -71,8 +71,8 @@ impl Context {
         cached.take_if(|(of, _)| !Arc::ptr_eq(of, schema));
         let new = || {
             let is_admin = !schema.catalog.is_restricted;
-            let asker = Asker { database: self.database_name.clone(), user: self.user.clone(), is_admin };
-            (schema.clone(), Arc::new(SystemCatalog::new(schema.tables.clone(), asker)))
+            let session_user = SessionUser { database: self.database_name.clone(), name: self.user.clone(), is_admin };
+            (schema.clone(), Arc::new(SystemCatalog::new(schema.tables.clone(), session_user)))
         };
         cached.get_or_insert_with(new).1.clone()
     }
@@ -83,7 +83,7 @@ impl Context {
         turn.cost += rows as u64;
         match turn.cost_max.filter(|limit| turn.cost > *limit) {
             Some(limit) => Err(Error::new(
-                "54000",
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
                 format!("the statement reads more than {limit} rows, the database's cost quota"),
             )),
             None => Ok(()),
@@ -101,7 +101,7 @@ impl Context {
             return Ok(());
         }
         if self.backend.cancelled.swap(false, Relaxed) {
-            return Err(Error::new("57014", "canceling statement due to user request"));
+            return Err(Error::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"));
         }
         let left = self.deadline().checked_duration_since(runtime::now()).ok_or_else(timed_out)?;
         if lock(&self.turn).long_at.take().is_some() {

@@ -3,18 +3,18 @@
 //! Invariant: no row is written before all data has arrived, so a slow client holds no slot, and a conflict can be retried.
 
 use super::copy_format::{CopyFormat, bad};
-use super::portal::Outcome;
+use super::portal::StatementResult;
 use super::statement::{Plan, Statement};
-use super::{Session, Step};
+use super::{Session, SessionStep};
 use crate::port::message::{Fields, Message, ROW_BYTES_MAX};
-use crate::port::wire::{Fault, violation};
+use crate::port::wire::{SessionError, violation};
 use crate::scan::{Schema, TableSource};
 use crate::tables::{SCHEMA, Table, quote};
 use crate::write::{Cells, Insert, Memory, positions};
 use sqlparser::ast::{self, CopySource, CopyTarget};
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
-use vivarium_sql_engine::{Binder, Error, Execution, Query, Result, Value, object_name, parse};
+use vivarium_sql_engine::{Binder, Error, Execution, Query, Result, SqlState, Value, object_name, parse};
 
 /// A bound `COPY`.
 pub(super) struct Copy {
@@ -106,7 +106,7 @@ impl Session<'_> {
         copy: &Copy,
         source: &TableSource,
         execution: &Execution,
-    ) -> Result<Outcome, Fault> {
+    ) -> Result<StatementResult, SessionError> {
         let Direction::Out(query) = &copy.direction else { unreachable!("COPY FROM is received first") };
         let (rows, mut count) = (execution.rows(query)?, 0_u64);
         self.wire.output.copy_response(b'H', query.columns.len());
@@ -122,7 +122,11 @@ impl Session<'_> {
                 let text = (!value.is_null()).then(|| value.to_text(column.ty, source)).transpose()?;
                 bytes += text.as_ref().map_or(0, String::len);
                 if bytes > ROW_BYTES_MAX {
-                    return Err(Error::new("54000", format!("a row is longer than {ROW_BYTES_MAX} bytes")).into());
+                    return Err(Error::new(
+                        SqlState::PROGRAM_LIMIT_EXCEEDED,
+                        format!("a row is longer than {ROW_BYTES_MAX} bytes"),
+                    )
+                    .into());
                 }
                 fields.push(text);
             }
@@ -131,11 +135,11 @@ impl Session<'_> {
             count += 1;
         }
         self.wire.output.message(b'c', &[]);
-        Ok(Outcome::done(format!("COPY {count}")))
+        Ok(StatementResult::done(format!("COPY {count}")))
     }
 
     /// Receives the data of a `COPY FROM`, and leaves its rows to the next step.
-    pub(super) fn copy_in(&mut self, statement: &Rc<Statement>) -> Result<(), Fault> {
+    pub(super) fn copy_in(&mut self, statement: &Rc<Statement>) -> Result<(), SessionError> {
         self.refuse_if_read_only()?;
         let plan = statement.plan(&self.snapshot(Mode::ReadWrite)?)?;
         let Plan::Copy(copy) = &*plan else { unreachable!("the plan matches its statement") };
@@ -146,19 +150,24 @@ impl Session<'_> {
             let Message { tag, body } = self.receive()?;
             match tag {
                 b'd' if data.len() + body.len() > bytes_max => {
-                    let error = Error::new("54000", format!("the data of COPY is longer than {bytes_max} bytes"));
+                    let error = Error::new(
+                        SqlState::PROGRAM_LIMIT_EXCEEDED,
+                        format!("the data of COPY is longer than {bytes_max} bytes"),
+                    );
                     return Err(error.with_hint("Split it, or load large files with `vivarium import`.").into());
                 }
                 b'd' => data.extend(body),
                 b'c' => break,
                 b'f' => {
-                    return Err(
-                        Error::new("57014", format!("COPY from stdin failed: {}", Fields(&body).text()?)).into()
-                    );
+                    return Err(Error::new(
+                        SqlState::QUERY_CANCELED,
+                        format!("COPY from stdin failed: {}", Fields(&body).text()?),
+                    )
+                    .into());
                 }
                 // Clients send these after an `Execute`, before they know that it is a `COPY`.
                 b'H' | b'S' => {}
-                b'X' => return Err(Fault::Closed),
+                b'X' => return Err(SessionError::Closed),
                 _ => return Err(violation(format!("unexpected message type {tag} during COPY from stdin"))),
             }
         }
@@ -166,11 +175,11 @@ impl Session<'_> {
         if self.transaction.is_blank() {
             self.commit()?;
         }
-        self.steps.push_front(Step::CopyRows(statement.clone(), Rc::new(data)));
+        self.steps.push_front(SessionStep::CopyRows(statement.clone(), Rc::new(data)));
         Ok(())
     }
 
-    pub(super) fn copy_rows(&mut self, statement: &Statement, data: &[u8]) -> Result<(), Fault> {
+    pub(super) fn copy_rows(&mut self, statement: &Statement, data: &[u8]) -> Result<(), SessionError> {
         self.enter();
         let source = self.snapshot_to_write()?;
         let plan = statement.plan(&source)?;
@@ -180,10 +189,10 @@ impl Session<'_> {
         let table = source.schema.table(&[table])?;
         let rows = copy.read(data, table, columns, &source)?;
         let count = insert.copy(&source, table, &self.execution(&source, Vec::new()), rows)?;
-        self.complete_simple(&Outcome::done(format!("COPY {count}")), 0)
+        self.complete_simple(&StatementResult::done(format!("COPY {count}")), 0)
     }
 
-    fn copy_line(&mut self, format: &CopyFormat, fields: &[Option<String>]) -> Result<(), Fault> {
+    fn copy_line(&mut self, format: &CopyFormat, fields: &[Option<String>]) -> Result<(), SessionError> {
         let mut line = Vec::new();
         format.write(fields, &mut line);
         self.wire.output.message(b'd', &[&line]);

@@ -5,7 +5,7 @@
 use crate::port::message::utf8;
 use sqlparser::ast::{CopyLegacyCsvOption, CopyLegacyOption, CopyOption, Ident};
 use vivarium_catalog::copy_escape;
-use vivarium_sql_engine::{Error, Result, identifier};
+use vivarium_sql_engine::{Error, Result, SqlState, identifier};
 
 /// The options of one `COPY`.
 #[derive(Clone, Debug)]
@@ -62,7 +62,10 @@ impl CopyFormat {
             delimiter => matches!(delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9'),
         };
         if is_reserved || format.null.bytes().any(|byte| [format.delimiter, b'\n', b'\r'].contains(&byte)) {
-            return Err(Error::new("22023", "COPY cannot distinguish this delimiter from quotes, escapes or nulls"));
+            return Err(Error::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                "COPY cannot distinguish this delimiter from quotes, escapes or nulls",
+            ));
         }
         Ok(format)
     }
@@ -189,14 +192,19 @@ fn modernized(legacy: &[CopyLegacyOption]) -> Result<Vec<CopyOption>> {
 fn byte(character: char) -> Result<u8> {
     let byte = u8::try_from(character).ok().filter(|byte| byte.is_ascii() && !b"\0\n\r".contains(byte));
     byte.ok_or_else(|| {
-        Error::new("22023", "a delimiter, quote or escape of COPY is one ASCII character, and no line end")
+        Error::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            "a delimiter, quote or escape of COPY is one ASCII character, and no line end",
+        )
     })
 }
 
 fn positions(names: &[Ident], columns: &[&str]) -> Result<Vec<usize>> {
     let position = |name: String| {
         let at = columns.iter().position(|column| *column == name);
-        at.ok_or_else(|| Error::new("42P10", format!("column \"{name}\" is not referenced by COPY")))
+        at.ok_or_else(|| {
+            Error::new(SqlState::INVALID_COLUMN_REFERENCE, format!("column \"{name}\" is not referenced by COPY"))
+        })
     };
     names.iter().map(identifier).map(position).collect()
 }
@@ -206,7 +214,7 @@ fn unsupported(option: impl std::fmt::Display) -> Error {
 }
 
 pub(super) fn bad(message: impl Into<String>) -> Error {
-    Error::new("22P04", message)
+    Error::new(SqlState::BAD_COPY_FILE_FORMAT, message)
 }
 
 #[cfg(test)]
@@ -234,7 +242,7 @@ mod tests {
         assert_eq!(text.read(&mut data, 3), Ok(None));
         assert_eq!(csv.read(&mut &b"a\"b,\n\"\"\"c,,\"\""[..], 3), Ok(Some(vec![some("ab,\n\"c"), None, some("")])));
         for data in [&b"\"open"[..], b"a,b", b"\\.\nmore\n"] {
-            assert_eq!(csv.read(&mut &*data, 1).unwrap_err().code, "22P04");
+            assert_eq!(csv.read(&mut &*data, 1).unwrap_err().code.as_str(), "22P04");
         }
     }
 

@@ -1,26 +1,32 @@
 //! Runs one statement in the session's transaction, and sends its rows.
 
-use super::portal::{Lifetime, Outcome, State, Tag};
+use super::portal::{Lifetime, PortalState, StatementResult, Tag};
 use super::statement::{Plan, Statement};
 use super::transaction::Block;
-use super::{Session, Step};
+use super::{Session, SessionStep};
 use crate::port::message::Formats;
-use crate::port::wire::Fault;
+use crate::port::wire::SessionError;
 use crate::scan::TableSource;
 use crate::{ddl, write};
 use sqlparser::ast;
 use std::rc::Rc;
 use std::sync::Arc;
 use vivarium_schema::database::interactive::Mode;
-use vivarium_sql_engine::{self as engine, Error, Execution, MEMORY_BYTES_MAX, Result, Row, Value, identifier};
+use vivarium_sql_engine::{
+    self as engine, Error, Execution, MEMORY_BYTES_MAX, Result, Row, SqlState, Value, identifier,
+};
 use vivarium_storage::runtime;
 
 impl Session<'_> {
     /// Runs a statement up to its first row. Returns `None` if a later step produces its result.
-    pub(super) fn execute(&mut self, statement: &Rc<Statement>, parameters: Row) -> Result<Option<Outcome>, Fault> {
+    pub(super) fn execute(
+        &mut self,
+        statement: &Rc<Statement>,
+        parameters: Row,
+    ) -> Result<Option<StatementResult>, SessionError> {
         self.refuse_if_failed(statement)?;
         self.enter();
-        let Some(syntax) = statement.syntax() else { return Ok(Some(Outcome::default())) };
+        let Some(syntax) = statement.syntax() else { return Ok(Some(StatementResult::default())) };
         Ok(Some(match syntax {
             ast::Statement::Execute { .. } => {
                 let (prepared, arguments) = self.arguments(syntax)?;
@@ -29,12 +35,12 @@ impl Session<'_> {
             ast::Statement::Copy { to: false, .. } => return self.copy_in(statement).map(|()| None),
             ast::Statement::Truncate(truncate) => {
                 write::truncate(truncate, &self.snapshot_to_write()?)?;
-                Outcome::done("TRUNCATE TABLE")
+                StatementResult::done("TRUNCATE TABLE")
             }
             _ if statement.is_planned() => self.run_plan(statement, syntax, parameters)?,
             _ if ddl::is_ddl(syntax) => {
                 self.refuse_if_read_only()?;
-                Outcome::done(self.define(syntax)?)
+                StatementResult::done(self.define(syntax)?)
             }
             _ => self.utility(statement, syntax)?,
         }))
@@ -43,10 +49,10 @@ impl Session<'_> {
     /// Sends at most `rows_max` rows, and returns how many.
     pub(super) fn send_rows(
         &mut self,
-        outcome: &mut Outcome,
+        outcome: &mut StatementResult,
         formats: &Formats,
         rows_max: usize,
-    ) -> Result<usize, Fault> {
+    ) -> Result<usize, SessionError> {
         let (source, context, mut sent) = (outcome.source.clone(), self.context.clone(), 0);
         let session = source.as_ref().map_or(&*context as &dyn engine::Session, |source| source);
         let columns = outcome.columns().cloned().unwrap_or_default();
@@ -63,7 +69,7 @@ impl Session<'_> {
     }
 
     /// Sends the tag of a statement that has ended.
-    pub(super) fn complete(&mut self, outcome: &Outcome, sent: usize) {
+    pub(super) fn complete(&mut self, outcome: &StatementResult, sent: usize) {
         match &outcome.tag {
             Tag::Empty => self.wire.output.message(b'I', &[]),
             Tag::Fixed(tag) => self.wire.output.texts(b'C', &[tag]),
@@ -107,12 +113,17 @@ impl Session<'_> {
 
     pub(super) fn refuse_if_read_only(&self) -> Result<()> {
         if self.context.settings().is_read_only() {
-            return Err(Error::new("25006", "cannot write in a read-only transaction"));
+            return Err(Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, "cannot write in a read-only transaction"));
         }
         Ok(())
     }
 
-    fn run_plan(&mut self, statement: &Statement, syntax: &ast::Statement, parameters: Row) -> Result<Outcome, Fault> {
+    fn run_plan(
+        &mut self,
+        statement: &Statement,
+        syntax: &ast::Statement,
+        parameters: Row,
+    ) -> Result<StatementResult, SessionError> {
         let source = match syntax {
             ast::Statement::Insert(_) | ast::Statement::Update(_) | ast::Statement::Delete(_) => {
                 self.snapshot_to_write()?
@@ -123,30 +134,37 @@ impl Session<'_> {
         };
         let (plan, execution) = (statement.plan(&source)?, self.execution(&source, parameters));
         Ok(match (&*plan, syntax) {
-            (Plan::Query(query), _) => Outcome::selecting(&query.columns, execution.rows(query)?, source),
+            (Plan::Query(query), _) => StatementResult::selecting(&query.columns, execution.rows(query)?, source),
             (Plan::Write(write), _) => {
                 let written = write.run(&source, &execution)?;
-                let mut outcome = Outcome::done(written.tag);
+                let mut outcome = StatementResult::done(written.tag);
                 outcome.source = Some(source);
                 if let Some(columns) = write.columns() { outcome.with_rows(columns, written.rows) } else { outcome }
             }
             (Plan::Explain { plan: explained, analyze }, _) => {
                 if !source.with(|open| Ok(open.has_diagnostics()))? {
-                    return Err(Error::new("42501", "permission denied: only admins may see plans").into());
+                    return Err(Error::new(
+                        SqlState::INSUFFICIENT_PRIVILEGE,
+                        "permission denied: only admins may see plans",
+                    )
+                    .into());
                 }
                 let lines = explain(explained, &execution, *analyze)?.into_iter().map(|line| vec![Value::text(line)]);
-                Outcome::done("EXPLAIN").with_rows(plan.columns().unwrap_or_default(), lines.collect())
+                StatementResult::done("EXPLAIN").with_rows(plan.columns().unwrap_or_default(), lines.collect())
             }
             (Plan::Declare(query), ast::Statement::Declare { stmts }) => {
                 let lifetime = if stmts[0].hold == Some(true) { Lifetime::Holdable } else { Lifetime::Transaction };
                 if lifetime == Lifetime::Transaction {
                     self.transaction.require_block("DECLARE CURSOR")?;
                 }
-                let state =
-                    State::Executed(Box::new(Outcome::selecting(&query.columns, execution.rows(query)?, source)));
+                let state = PortalState::Executed(Box::new(StatementResult::selecting(
+                    &query.columns,
+                    execution.rows(query)?,
+                    source,
+                )));
                 self.portals.open(&identifier(&stmts[0].names[0]), state, Formats::default(), lifetime)?;
                 self.portals.check_bounds(self.context.held_bytes_max())?;
-                Outcome::done("DECLARE CURSOR")
+                StatementResult::done("DECLARE CURSOR")
             }
             (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
             (Plan::Declare(_), _) => unreachable!("the plan matches its statement"),
@@ -154,7 +172,7 @@ impl Session<'_> {
     }
 
     fn is_last_statement(&self) -> bool {
-        let ends = self.steps.front().map_or(self.wire.peek() == Some(b'S'), |next| matches!(next, Step::End));
+        let ends = self.steps.front().map_or(self.wire.peek() == Some(b'S'), |next| matches!(next, SessionStep::End));
         ends && self.transaction.block == Block::None
     }
 }
@@ -175,5 +193,8 @@ fn explain(plan: &Plan, execution: &Execution, analyze: bool) -> Result<Vec<Stri
 }
 
 fn failed_block() -> Error {
-    Error::new("25P02", "current transaction is aborted, commands ignored until end of transaction block")
+    Error::new(
+        SqlState::IN_FAILED_SQL_TRANSACTION,
+        "current transaction is aborted, commands ignored until end of transaction block",
+    )
 }

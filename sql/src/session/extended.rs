@@ -1,13 +1,13 @@
 //! The messages of the extended query protocol.
 
 use super::Session;
-use super::portal::{Lifetime, Outcome, State};
+use super::portal::{Lifetime, PortalState, StatementResult};
 use super::statement::Statement;
 use crate::port::message::{Fields, Format, Formats, utf8};
-use crate::port::wire::Fault;
+use crate::port::wire::SessionError;
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
-use vivarium_sql_engine::{Error, Result, Row, Type, Value, parse};
+use vivarium_sql_engine::{Error, Result, Row, SqlState, Type, Value, parse};
 
 impl Session<'_> {
     pub(super) fn parse(&mut self, mut fields: Fields<'_>) -> Result<()> {
@@ -44,7 +44,7 @@ impl Session<'_> {
         if count != wanted {
             let message =
                 format!("bind message supplies {count} parameters, but the prepared statement requires {wanted}");
-            return Err(Error::new("08P01", message));
+            return Err(Error::new(SqlState::PROTOCOL_VIOLATION, message));
         }
         formats.check(count, "parameters")?;
         let value = |(at, ty): (usize, &Type)| self.parameter(fields.value()?, *ty, formats.of(at));
@@ -54,7 +54,7 @@ impl Session<'_> {
         if let Some(columns) = statement.columns() {
             formats.check(columns.len(), "columns")?;
         }
-        self.portals.open(portal, State::Bound(statement, parameters), formats, Lifetime::Transaction)?;
+        self.portals.open(portal, PortalState::Bound(statement, parameters), formats, Lifetime::Transaction)?;
         self.portals.check_bounds(self.context.held_bytes_max())?;
         self.wire.output.message(b'2', &[]);
         Ok(())
@@ -86,14 +86,14 @@ impl Session<'_> {
                 let portal = self.portals.get(name)?;
                 let formats = portal.formats.clone();
                 match &portal.state {
-                    State::Executed(outcome) => (outcome.columns().map(|columns| columns.to_vec()), formats),
-                    State::Bound(statement, _) => {
+                    PortalState::Executed(outcome) => (outcome.columns().map(|columns| columns.to_vec()), formats),
+                    PortalState::Bound(statement, _) => {
                         let statement = Rc::clone(statement);
                         (self.columns_of(&statement), formats)
                     }
                 }
             }
-            _ => return Err(Error::new("08P01", "invalid kind of DESCRIBE message")),
+            _ => return Err(Error::new(SqlState::PROTOCOL_VIOLATION, "invalid kind of DESCRIBE message")),
         };
         match columns {
             Some(columns) => self.wire.output.row_description(&columns, &formats),
@@ -102,7 +102,7 @@ impl Session<'_> {
         Ok(())
     }
 
-    pub(super) fn execute_portal(&mut self, mut fields: Fields<'_>) -> Result<(), Fault> {
+    pub(super) fn execute_portal(&mut self, mut fields: Fields<'_>) -> Result<(), SessionError> {
         let (name, rows_max) = (fields.text()?, fields.int()?);
         let rows_max = usize::try_from(rows_max).ok().filter(|rows| *rows > 0).unwrap_or(usize::MAX);
         fields.end()?;
@@ -110,12 +110,12 @@ impl Session<'_> {
             self.replay = None;
         }
         let mut portal = self.portals.take(name)?;
-        let mut outcome: Outcome = match portal.state {
-            State::Bound(statement, parameters) => match self.execute(&statement, parameters)? {
+        let mut outcome: StatementResult = match portal.state {
+            PortalState::Bound(statement, parameters) => match self.execute(&statement, parameters)? {
                 Some(outcome) => outcome,
                 None => return Ok(()),
             },
-            State::Executed(outcome) => {
+            PortalState::Executed(outcome) => {
                 self.continue_portal(outcome.is_running())?;
                 *outcome
             }
@@ -126,7 +126,7 @@ impl Session<'_> {
         }
         // A statement that has ended its transaction has closed its own portal too.
         if self.transaction.began.is_some() {
-            portal.state = State::Executed(Box::new(outcome));
+            portal.state = PortalState::Executed(Box::new(outcome));
             self.portals.put_back(name, portal);
             self.portals.check_bounds(self.context.held_bytes_max())?;
         }
@@ -138,7 +138,7 @@ impl Session<'_> {
             (b'S', name) => self.statements.close(name),
             // Closing something that does not exist is not an error.
             (b'P', name) => drop(self.portals.take(name)),
-            _ => return Err(Error::new("08P01", "invalid kind of CLOSE message")),
+            _ => return Err(Error::new(SqlState::PROTOCOL_VIOLATION, "invalid kind of CLOSE message")),
         }
         fields.end()?;
         self.wire.output.message(b'3', &[]);

@@ -3,7 +3,7 @@
 use super::Context;
 use super::settings::{SERVER_VERSION, Scope};
 use std::time::Duration;
-use vivarium_sql_engine::{Error, Result, Returns, Session, Signature, Type, Value};
+use vivarium_sql_engine::{Error, Result, Returns, Session, Signature, SqlState, Type, Value};
 use vivarium_storage::runtime;
 
 /// How soon `pg_sleep` notices that it is cancelled.
@@ -54,7 +54,9 @@ impl Context {
                 settings.set(name, value, if is_true(Some(is_local)) { Scope::Local } else { Scope::Session })?;
                 Value::text(settings.get(name)?.1)
             }
-            ("set_config", _) => return Err(Error::new("22004", "SET requires parameter name")),
+            ("set_config", _) => {
+                return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "SET requires parameter name"));
+            }
             ("pg_backend_pid", _) => Value::Int(self.backend.id.into()),
             ("clock_timestamp", _) => Value::Timestamp(self.port.runtime.now_micros().cast_signed()),
             ("statement_timestamp", _) => Value::Timestamp(self.now()),

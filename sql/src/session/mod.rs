@@ -21,10 +21,10 @@ pub(crate) use context::Context;
 
 use crate::port::message::{Fields, Formats, Message, Severity};
 use crate::port::startup::SignedIn;
-use crate::port::wire::{Fault, Wire, violation};
+use crate::port::wire::{SessionError, Wire, violation};
 use crate::port::{Backend, Guard, Port, lock, shutting_down};
 use context::Turn;
-use portal::{Outcome, Portals};
+use portal::{Portals, StatementResult};
 use replay::Replay;
 use settings::{REPORTED, Settings};
 use statement::{Statement, Statements};
@@ -34,7 +34,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use transaction::{Block, Transaction};
-use vivarium_sql_engine::{Error, parse};
+use vivarium_sql_engine::{Error, SqlState, parse};
 use vivarium_storage::runtime::{self, Instant};
 
 /// Output of this size is sent without waiting for the end of the statement.
@@ -50,7 +50,7 @@ pub(crate) struct Session<'w> {
     portals: Portals,
     transaction: Transaction,
     /// The steps to perform before reading the next message.
-    steps: VecDeque<Step>,
+    steps: VecDeque<SessionStep>,
     replay: Option<Replay>,
     /// After an error, everything is skipped up to the next `Sync` or the end of the simple query.
     is_skipping: bool,
@@ -60,7 +60,7 @@ pub(crate) struct Session<'w> {
 
 /// A unit of work.
 #[derive(Clone)]
-enum Step {
+enum SessionStep {
     Message(Rc<Message>),
     /// A statement of a simple query.
     Statement(Rc<Statement>),
@@ -104,7 +104,7 @@ impl<'w> Session<'w> {
     }
 
     /// Serves the client until it disconnects. An open transaction is then rolled back.
-    pub fn run(mut self) -> Result<(), Fault> {
+    pub fn run(mut self) -> Result<(), SessionError> {
         let Backend { id, secret, .. } = *self.context.backend;
         self.report_settings();
         self.wire.output.message(b'K', &[&id.to_be_bytes(), &secret.to_be_bytes()]);
@@ -114,22 +114,22 @@ impl<'w> Session<'w> {
                 Some(step) => step,
                 None => match self.receive()? {
                     Message { tag: b'X', .. } => return Ok(()),
-                    Message { tag: b'S', .. } => Step::End,
-                    message => Step::Message(Rc::new(message)),
+                    Message { tag: b'S', .. } => SessionStep::End,
+                    message => SessionStep::Message(Rc::new(message)),
                 },
             };
-            if self.is_skipping && !matches!(step, Step::End) {
+            if self.is_skipping && !matches!(step, SessionStep::End) {
                 continue;
             }
             self.record(&step);
             let result = self.perform(&step);
             self.context.leave();
             match result {
-                Err(Fault::Failed(error)) if self.replay_after(&error) => continue,
-                Err(Fault::Failed(error)) => self.fail(error)?,
+                Err(SessionError::Failed(error)) if self.replay_after(&error) => continue,
+                Err(SessionError::Failed(error)) => self.fail(error)?,
                 result => result?,
             }
-            if matches!(step, Step::End) {
+            if matches!(step, SessionStep::End) {
                 self.ready()?;
             } else {
                 self.send_if_large()?;
@@ -137,13 +137,13 @@ impl<'w> Session<'w> {
         }
     }
 
-    fn perform(&mut self, step: &Step) -> Result<(), Fault> {
+    fn perform(&mut self, step: &SessionStep) -> Result<(), SessionError> {
         self.begin_turn();
         let message = match step {
-            Step::Message(message) => message,
-            Step::Statement(statement) => return self.simple(statement),
-            Step::CopyRows(statement, data) => return self.copy_rows(statement, data),
-            Step::End => return Ok(self.end_implicit()?),
+            SessionStep::Message(message) => message,
+            SessionStep::Statement(statement) => return self.simple(statement),
+            SessionStep::CopyRows(statement, data) => return self.copy_rows(statement, data),
+            SessionStep::End => return Ok(self.end_implicit()?),
         };
         let fields = Fields(&message.body);
         match message.tag {
@@ -157,7 +157,7 @@ impl<'w> Session<'w> {
             // The rest of a `COPY` that has failed.
             b'd' | b'c' | b'f' => {}
             b'F' => {
-                self.steps.push_front(Step::End);
+                self.steps.push_front(SessionStep::End);
                 return Err(Error::unsupported("the function call message").into());
             }
             tag => return Err(violation(format!("invalid frontend message type {tag}"))),
@@ -166,7 +166,7 @@ impl<'w> Session<'w> {
     }
 
     fn query(&mut self, mut fields: Fields<'_>) -> Result<(), Error> {
-        self.steps.push_front(Step::End);
+        self.steps.push_front(SessionStep::End);
         self.statements.close("");
         let text = fields.text()?;
         fields.end()?;
@@ -175,12 +175,12 @@ impl<'w> Session<'w> {
             self.wire.output.message(b'I', &[]);
         }
         for syntax in statements.into_iter().rev() {
-            self.steps.push_front(Step::Statement(Rc::new(Statement::simple(syntax))));
+            self.steps.push_front(SessionStep::Statement(Rc::new(Statement::simple(syntax))));
         }
         Ok(())
     }
 
-    fn simple(&mut self, statement: &Rc<Statement>) -> Result<(), Fault> {
+    fn simple(&mut self, statement: &Rc<Statement>) -> Result<(), SessionError> {
         let Some(mut outcome) = self.execute(statement, Vec::new())? else { return Ok(()) };
         if let Some(columns) = outcome.columns() {
             self.wire.output.row_description(columns, &Formats::default());
@@ -190,8 +190,8 @@ impl<'w> Session<'w> {
     }
 
     /// As in PostgreSQL, the last statement of a simple query gets its tag only if its transaction commits.
-    fn complete_simple(&mut self, outcome: &Outcome, rows: usize) -> Result<(), Fault> {
-        if matches!(self.steps.front(), Some(Step::End)) {
+    fn complete_simple(&mut self, outcome: &StatementResult, rows: usize) -> Result<(), SessionError> {
+        if matches!(self.steps.front(), Some(SessionStep::End)) {
             self.end_implicit()?;
         }
         self.complete(outcome, rows);
@@ -199,20 +199,20 @@ impl<'w> Session<'w> {
     }
 
     /// Waits for the next message, for as long as the state of the transaction allows.
-    fn receive(&mut self) -> Result<Message, Fault> {
+    fn receive(&mut self) -> Result<Message, SessionError> {
         let context = self.context.clone();
         if self.wire.peek().is_some() {
-            return self.wire.read(runtime::now())?.ok_or(Fault::Closed);
+            return self.wire.read(runtime::now())?.ok_or(SessionError::Closed);
         }
         self.transaction.release_unused();
         let is_idle = self.transaction.began.is_none();
         context.backend.is_idle.store(is_idle, SeqCst);
         if is_idle && context.port.is_stopping() {
-            return Err(Fault::Fatal(shutting_down()));
+            return Err(SessionError::Fatal(shutting_down()));
         }
         let (deadline, code, setting) = self.idle_limit();
         let message = self.wire.read(deadline)?.ok_or_else(|| {
-            Fault::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
+            SessionError::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
         })?;
         context.backend.is_idle.store(false, SeqCst);
         // A cancel request that arrived while the session was idle does not apply to later statements.
@@ -221,15 +221,23 @@ impl<'w> Session<'w> {
     }
 
     /// The idle deadline, with the SQLSTATE and the setting to report when it passes.
-    fn idle_limit(&self) -> (Instant, &'static str, &'static str) {
+    fn idle_limit(&self) -> (Instant, SqlState, &'static str) {
         let (options, now) = (&self.context.port.options, runtime::now());
-        let Some(began) = self.transaction.began else { return (now + options.idle_max, "57P05", "sql.idle_ms_max") };
+        let Some(began) = self.transaction.began else {
+            return (now + options.idle_max, SqlState::IDLE_SESSION_TIMEOUT, "sql.idle_ms_max");
+        };
         let own = self.context.settings().timeout("idle_in_transaction_session_timeout");
         let limits = [
-            (began + options.transaction_max, "25P04", "sql.transaction_ms_max"),
-            (now + options.idle_in_transaction_max, "25P03", "sql.idle_in_transaction_ms_max"),
+            (began + options.transaction_max, SqlState::TRANSACTION_TIMEOUT, "sql.transaction_ms_max"),
+            (
+                now + options.idle_in_transaction_max,
+                SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
+                "sql.idle_in_transaction_ms_max",
+            ),
         ];
-        let own = own.map(|own| (now + own, "25P03", "idle_in_transaction_session_timeout"));
+        let own = own.map(|own| {
+            (now + own, SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT, "idle_in_transaction_session_timeout")
+        });
         limits.into_iter().chain(own).min().expect("there are two limits at least")
     }
 
@@ -246,9 +254,9 @@ impl<'w> Session<'w> {
     }
 
     /// Reports an error. A transaction block enters the failed state; an implicit transaction is rolled back.
-    fn fail(&mut self, error: Error) -> Result<(), Fault> {
-        if error.code == sqlstate::REVOKED {
-            return Err(Fault::Fatal(error));
+    fn fail(&mut self, error: Error) -> Result<(), SessionError> {
+        if error.code == SqlState::INVALID_AUTHORIZATION_SPECIFICATION {
+            return Err(SessionError::Fatal(error));
         }
         self.context.guard.failed(error.code);
         self.abort();
@@ -269,7 +277,7 @@ impl<'w> Session<'w> {
         }
     }
 
-    fn ready(&mut self) -> Result<(), Fault> {
+    fn ready(&mut self) -> Result<(), SessionError> {
         self.is_skipping = false;
         self.report_settings();
         let status = match self.transaction.block {
@@ -293,13 +301,13 @@ impl<'w> Session<'w> {
     }
 
     /// Sends the output. After that, the transaction can no longer be replayed.
-    fn send(&mut self) -> Result<(), Fault> {
+    fn send(&mut self) -> Result<(), SessionError> {
         self.replay = None;
         let wait_max = self.context.port.options.arrival_max;
         self.wire.flush(self.context.deadline().max(runtime::now() + wait_max))
     }
 
-    fn send_if_large(&mut self) -> Result<(), Fault> {
+    fn send_if_large(&mut self) -> Result<(), SessionError> {
         let may_conflict = self.replay.is_some() && self.transaction.has_written;
         let bytes_max = if may_conflict { self.context.held_bytes_max() } else { SENT_BYTES_MIN };
         if self.wire.output.len() >= bytes_max { self.send() } else { Ok(()) }

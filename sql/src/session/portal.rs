@@ -8,7 +8,7 @@ use crate::port::message::Formats;
 use crate::scan::TableSource;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
-use vivarium_sql_engine::{Column, Error, Result, Row, Rows, Value};
+use vivarium_sql_engine::{Column, Error, Result, Row, Rows, SqlState, Value};
 
 /// Open portals of one session.
 const PORTALS_MAX: usize = 100;
@@ -17,7 +17,7 @@ const RUNNING_MAX: usize = 4;
 
 /// The result of a statement.
 #[derive(Default)]
-pub(super) struct Outcome {
+pub(super) struct StatementResult {
     pub tag: Tag,
     columns: Option<Rc<[Column]>>,
     /// Needed to format object names.
@@ -41,16 +41,16 @@ pub(super) enum Tag {
 }
 
 pub(super) struct Portal {
-    pub state: State,
+    pub state: PortalState,
     pub formats: Formats,
     lifetime: Lifetime,
     number: u64,
 }
 
-pub(super) enum State {
+pub(super) enum PortalState {
     /// With the values of its parameters.
     Bound(Rc<Statement>, Row),
-    Executed(Box<Outcome>),
+    Executed(Box<StatementResult>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -67,20 +67,25 @@ pub(super) struct Portals {
     next_number: u64,
 }
 
-impl Outcome {
-    pub fn done(tag: impl Into<String>) -> Outcome {
-        Outcome { tag: Tag::Fixed(tag.into()), ..Outcome::default() }
+impl StatementResult {
+    pub fn done(tag: impl Into<String>) -> StatementResult {
+        StatementResult { tag: Tag::Fixed(tag.into()), ..StatementResult::default() }
     }
 
     /// Rows that have been computed.
-    pub fn with_rows(self, columns: impl Into<Rc<[Column]>>, rows: Vec<Row>) -> Outcome {
-        Outcome { columns: Some(columns.into()), held_bytes: rows.iter().map(size).sum(), held: rows.into(), ..self }
+    pub fn with_rows(self, columns: impl Into<Rc<[Column]>>, rows: Vec<Row>) -> StatementResult {
+        StatementResult {
+            columns: Some(columns.into()),
+            held_bytes: rows.iter().map(size).sum(),
+            held: rows.into(),
+            ..self
+        }
     }
 
     /// The rows of a query.
-    pub fn selecting(columns: &[Column], rows: Rows, source: TableSource) -> Outcome {
+    pub fn selecting(columns: &[Column], rows: Rows, source: TableSource) -> StatementResult {
         let (tag, columns) = (Tag::Counted("SELECT"), Some(columns.into()));
-        Outcome { tag, columns, source: Some(source), rest: Some(rows), ..Outcome::default() }
+        StatementResult { tag, columns, source: Some(source), rest: Some(rows), ..StatementResult::default() }
     }
 
     pub fn columns(&self) -> Option<&Rc<[Column]>> {
@@ -99,9 +104,9 @@ impl Outcome {
     }
 
     /// Takes the next `count` rows, for a `FETCH`.
-    pub fn split(&mut self, count: usize, bytes_max: usize) -> Result<Outcome> {
+    pub fn split(&mut self, count: usize, bytes_max: usize) -> Result<StatementResult> {
         let (tag, columns, source) = (Tag::Counted("FETCH"), self.columns.clone(), self.source.clone());
-        let mut taken = Outcome { tag, columns, source, ..Outcome::default() };
+        let mut taken = StatementResult { tag, columns, source, ..StatementResult::default() };
         if count == usize::MAX {
             (taken.held, taken.held_bytes) = (std::mem::take(&mut self.held), std::mem::take(&mut self.held_bytes));
             (taken.rest, taken.failure) = (self.rest.take(), self.failure.clone());
@@ -149,14 +154,14 @@ impl Outcome {
 }
 
 impl Portal {
-    fn outcome(&mut self) -> Option<&mut Outcome> {
-        if let State::Executed(outcome) = &mut self.state { Some(outcome) } else { None }
+    fn outcome(&mut self) -> Option<&mut StatementResult> {
+        if let PortalState::Executed(outcome) = &mut self.state { Some(outcome) } else { None }
     }
 
     fn bytes(&self) -> usize {
         match &self.state {
-            State::Bound(_, parameters) => size(parameters),
-            State::Executed(outcome) => outcome.held_bytes,
+            PortalState::Bound(_, parameters) => size(parameters),
+            PortalState::Executed(outcome) => outcome.held_bytes,
         }
     }
 }
@@ -180,14 +185,17 @@ impl Portals {
         self.open.get(name).is_some_and(|portal| portal.lifetime == Lifetime::Session)
     }
 
-    pub fn open(&mut self, name: &str, state: State, formats: Formats, lifetime: Lifetime) -> Result<()> {
+    pub fn open(&mut self, name: &str, state: PortalState, formats: Formats, lifetime: Lifetime) -> Result<()> {
         check_name(name)?;
         if !name.is_empty() && self.open.contains_key(name) {
-            return Err(Error::new("42P03", format!("cursor \"{name}\" already exists")));
+            return Err(Error::new(SqlState::DUPLICATE_CURSOR, format!("cursor \"{name}\" already exists")));
         }
         // The unnamed portal is always available, so that a statement can close another one.
         if !name.is_empty() && self.open.len() >= PORTALS_MAX {
-            return Err(Error::new("54000", format!("a session has at most {PORTALS_MAX} open cursors")));
+            return Err(Error::new(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                format!("a session has at most {PORTALS_MAX} open cursors"),
+            ));
         }
         self.open.insert(name.to_owned(), Portal { state, formats, lifetime, number: self.next_number });
         self.next_number += 1;
@@ -257,10 +265,13 @@ fn size(row: &Row) -> usize {
 }
 
 fn missing(name: &str) -> Error {
-    Error::new("34000", format!("cursor \"{name}\" does not exist"))
+    Error::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
 }
 
 fn too_large() -> Error {
-    Error::new("53200", "out of memory: the rows buffered for the client exceed limits.answer_bytes_max")
-        .with_hint("Fetch fewer rows at a time, and close cursors before you write or commit.")
+    Error::new(
+        SqlState::OUT_OF_MEMORY,
+        "out of memory: the rows buffered for the client exceed limits.answer_bytes_max",
+    )
+    .with_hint("Fetch fewer rows at a time, and close cursors before you write or commit.")
 }

@@ -3,17 +3,16 @@
 //! Invariant: a replay exists only while all effects of its steps can be undone. Sending output ends it.
 
 use super::settings::Settings;
-use super::sqlstate::CONFLICT;
 use super::statement::Statements;
-use super::{Session, Step};
+use super::{Session, SessionStep};
 use vivarium_schema::database::interactive::Attempts;
-use vivarium_sql_engine::Error;
+use vivarium_sql_engine::{Error, SqlState};
 use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// The steps of a transaction, and the state before them.
 pub(super) struct Replay {
     pub attempts: Attempts,
-    steps: Vec<Step>,
+    steps: Vec<SessionStep>,
     bytes: usize,
     output_bytes: usize,
     statements: Statements,
@@ -24,13 +23,13 @@ pub(super) struct Replay {
 
 impl Session<'_> {
     /// Records a step that is about to be performed, and starts a replay if it is the first of a transaction.
-    pub(super) fn record(&mut self, step: &Step) {
+    pub(super) fn record(&mut self, step: &SessionStep) {
         let bytes = match step {
             // The statements that it is parsed into are recorded instead.
-            Step::Message(message) if message.tag == b'Q' => return,
-            Step::Message(message) => message.body.len(),
-            Step::CopyRows(_, data) => data.len(),
-            Step::Statement(_) | Step::End => 0,
+            SessionStep::Message(message) if message.tag == b'Q' => return,
+            SessionStep::Message(message) => message.body.len(),
+            SessionStep::CopyRows(_, data) => data.len(),
+            SessionStep::Statement(_) | SessionStep::End => 0,
         };
         if self.replay.is_none() && self.transaction.began.is_none() && self.portals.is_empty() {
             let settings = self.context.settings().clone();
@@ -46,7 +45,7 @@ impl Session<'_> {
         }
         let Some(replay) = &mut self.replay else { return };
         replay.steps.push(step.clone());
-        replay.bytes += bytes + size_of::<Step>();
+        replay.bytes += bytes + size_of::<SessionStep>();
         if replay.bytes > self.context.held_bytes_max() {
             self.replay = None;
         }
@@ -54,7 +53,8 @@ impl Session<'_> {
 
     /// Prepares a retry, if this error is a conflict and a retry is possible.
     pub(super) fn replay_after(&mut self, error: &Error) -> bool {
-        let is_possible = |replay: &Replay| error.code == CONFLICT && runtime::now() < replay.deadline;
+        let is_possible =
+            |replay: &Replay| error.code == SqlState::SERIALIZATION_FAILURE && runtime::now() < replay.deadline;
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
         self.roll_back();
         if !mutant("sql-06") {

@@ -4,13 +4,13 @@
 
 use super::Session;
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
-use crate::ddl::{Draft, Step};
+use crate::ddl::{Draft, SchemaChangeStep};
 use crate::port::message::Severity;
 use sqlparser::ast;
 use std::rc::Rc;
 use vivarium_schema::database::interactive::{Interactive, Mode, Query};
 use vivarium_schema::database::{ApplyOptions, Safety};
-use vivarium_sql_engine::{Error, Result};
+use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
 
 /// Edits that have not been applied.
@@ -41,14 +41,16 @@ impl Session<'_> {
         let outcome = draft.apply(statement)?;
         if (change.draft.earlier_steps(), change.draft.sdl()) != before {
             if self.transaction.has_writes() {
-                let error =
-                    Error::new("25001", format!("{} cannot follow a write of rows in one transaction", outcome.tag));
+                let error = Error::new(
+                    SqlState::ACTIVE_SQL_TRANSACTION,
+                    format!("{} cannot follow a write of rows in one transaction", outcome.tag),
+                );
                 return Err(error.with_hint("Commit first, or change the schema before you write."));
             }
             self.transaction.schema_change = Some(change);
         }
         for notice in outcome.notices {
-            self.notify(Severity::Notice, &Error::new("00000", notice));
+            self.notify(Severity::Notice, &Error::new(SqlState::SUCCESSFUL_COMPLETION, notice));
         }
         Ok(outcome.tag)
     }
@@ -83,7 +85,7 @@ impl Session<'_> {
     }
 
     /// Confirms the admin and the step's conditions at the newest snapshot. Returns the admin's name.
-    fn check_step(&self, step: &Step, version: u32) -> Result<String> {
+    fn check_step(&self, step: &SchemaChangeStep, version: u32) -> Result<String> {
         let context = &self.context;
         let mut open = context.wait(context.database.begin(&self.credential, Mode::ReadOnly, context.deadline()))?;
         let actor = admin(&open)?;
@@ -104,7 +106,8 @@ impl Session<'_> {
 
 fn admin(transaction: &Interactive) -> Result<String> {
     let denied = || {
-        Error::new("42501", "permission denied to change the schema").with_hint("It needs a key with the role admin.")
+        Error::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to change the schema")
+            .with_hint("It needs a key with the role admin.")
     };
     transaction.admin().map(str::to_owned).ok_or_else(denied)
 }

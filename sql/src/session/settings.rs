@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_sql_engine::{Error, Result, TimeZone, time_zone};
+use vivarium_sql_engine::{Error, Result, SqlState, TimeZone, time_zone};
 
 /// The release of PostgreSQL whose protocol and catalogs clients may assume.
 pub(crate) const SERVER_VERSION: &str = concat!("15.0 (Vivarium ", env!("CARGO_PKG_VERSION"), ")");
@@ -147,7 +147,7 @@ impl Settings {
     pub(super) fn set(&mut self, name: &str, value: Option<&str>, scope: Scope) -> Result<()> {
         if name.len() + value.map_or(0, str::len) > BYTES_MAX || self.session.len() + self.local.len() >= VALUES_MAX {
             return Err(Error::new(
-                "54000",
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
                 format!("a session has at most {VALUES_MAX} settings of {BYTES_MAX} bytes"),
             ));
         }
@@ -211,12 +211,22 @@ impl Settings {
 
 impl Kind {
     fn normalize(self, name: &str, value: &str, default: &str) -> Result<String> {
-        let invalid = || Error::new("22023", format!("invalid value for parameter \"{name}\": \"{value}\""));
+        let invalid = || {
+            Error::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                format!("invalid value for parameter \"{name}\": \"{value}\""),
+            )
+        };
         let only =
             || Error::unsupported(format_args!("{name} \"{value}\"")).with_hint(format!("It is always {default}."));
         let lower = value.trim().to_ascii_lowercase();
         Ok(match (self, lower.as_str()) {
-            (Kind::Fixed, _) => return Err(Error::new("55P02", format!("parameter \"{name}\" cannot be changed"))),
+            (Kind::Fixed, _) => {
+                return Err(Error::new(
+                    SqlState::CANT_CHANGE_RUNTIME_PARAM,
+                    format!("parameter \"{name}\" cannot be changed"),
+                ));
+            }
             (Kind::Free, _) => value.to_owned(),
             (Kind::Only(spellings), value) if spellings.contains(&value) => default.to_owned(),
             (Kind::Only(_), _) => return Err(only()),
@@ -279,5 +289,5 @@ fn on_off(is_on: bool) -> &'static str {
 }
 
 fn unrecognized(name: &str) -> Error {
-    Error::new("42704", format!("unrecognized configuration parameter \"{name}\""))
+    Error::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
 }

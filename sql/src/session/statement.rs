@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
-use vivarium_sql_engine::{Binder, Column, Error, Query, Result, TEXT_BYTES_MAX, Type};
+use vivarium_sql_engine::{Binder, Column, Error, Query, Result, SqlState, TEXT_BYTES_MAX, Type};
 
 /// The maximum number of named statements in a session. Drivers cache up to a few hundred.
 const PREPARED_MAX: usize = 1_000;
@@ -112,11 +112,14 @@ impl Statement {
         }
         let (plan, parameters) = self.bind(source)?;
         if parameters.len() > self.parameters.len() {
-            return Err(Error::new("42P02", format!("there is no parameter ${}", parameters.len())));
+            return Err(Error::new(
+                SqlState::UNDEFINED_PARAMETER,
+                format!("there is no parameter ${}", parameters.len()),
+            ));
         }
         let shape = |columns: &[Column]| Vec::from_iter(columns.iter().map(|each| (each.name.clone(), each.ty)));
         if self.columns().is_some_and(|described| plan.columns().as_deref().map(shape) != Some(shape(described))) {
-            return Err(Error::new("0A000", "cached plan must not change result type")
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type")
                 .with_hint("Prepare the statement again."));
         }
         Ok(cached.insert((Arc::downgrade(&source.schema), Rc::new(plan))).1.clone())
@@ -133,7 +136,7 @@ impl Statement {
         };
         if widest > COLUMNS_MAX || parameters.len() > PARAMETERS_MAX {
             let message = format!("a statement has at most {COLUMNS_MAX} columns and {PARAMETERS_MAX} parameters");
-            return Err(Error::new("54011", message));
+            return Err(Error::new(SqlState::TOO_MANY_COLUMNS, message));
         }
         Ok((plan, parameters))
     }
@@ -190,7 +193,9 @@ impl Plan {
 impl Statements {
     pub fn get(&self, name: &str) -> Result<Rc<Statement>> {
         let found = if name.is_empty() { self.unnamed.as_ref() } else { self.named.get(name) };
-        found.cloned().ok_or_else(|| Error::new("26000", format!("prepared statement \"{name}\" does not exist")))
+        found.cloned().ok_or_else(|| {
+            Error::new(SqlState::INVALID_SQL_STATEMENT_NAME, format!("prepared statement \"{name}\" does not exist"))
+        })
     }
 
     pub fn insert(&mut self, name: &str, statement: Statement) -> Result<()> {
@@ -200,14 +205,18 @@ impl Statements {
             return Ok(());
         }
         if self.named.contains_key(name) {
-            return Err(Error::new("42P05", format!("prepared statement \"{name}\" already exists")));
+            return Err(Error::new(
+                SqlState::DUPLICATE_PREPARED_STATEMENT,
+                format!("prepared statement \"{name}\" already exists"),
+            ));
         }
         let bytes = statement.bytes + self.named.values().map(|each| each.bytes).sum::<usize>();
         if self.named.len() == PREPARED_MAX || bytes > PREPARED_BYTES_MAX {
             let message = format!(
                 "a session has at most {PREPARED_MAX} prepared statements of {PREPARED_BYTES_MAX} bytes together"
             );
-            return Err(Error::new("54000", message).with_hint("Deallocate some, or make the driver's cache smaller."));
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+                .with_hint("Deallocate some, or make the driver's cache smaller."));
         }
         Rc::make_mut(&mut self.named).insert(name.into(), Rc::new(statement));
         Ok(())

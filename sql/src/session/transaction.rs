@@ -10,7 +10,7 @@ use crate::port::message::Severity;
 use crate::scan::TableSource;
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
 use vivarium_schema::database::interactive::{Interactive, Mode};
-use vivarium_sql_engine::{Error, Result};
+use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime::{self, Instant};
 
 /// Savepoints of one block. Clients that set one for each statement release it again.
@@ -85,12 +85,17 @@ impl Transaction {
     fn depth(&self, name: &str) -> Result<usize> {
         self.require_block("a savepoint")?;
         let depth = self.savepoints.iter().rposition(|savepoint| savepoint.name == name);
-        depth.ok_or_else(|| Error::new("3B001", format!("savepoint \"{name}\" does not exist")))
+        depth.ok_or_else(|| {
+            Error::new(SqlState::INVALID_SAVEPOINT_SPECIFICATION, format!("savepoint \"{name}\" does not exist"))
+        })
     }
 
     pub fn require_block(&self, what: &str) -> Result<()> {
         if self.block == Block::None {
-            return Err(Error::new("25P01", format!("{what} can only be used in transaction blocks")));
+            return Err(Error::new(
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                format!("{what} can only be used in transaction blocks"),
+            ));
         }
         Ok(())
     }
@@ -143,7 +148,10 @@ impl Session<'_> {
 
     pub(super) fn begin(&mut self, modes: &[TransactionMode]) {
         if self.transaction.block != Block::None {
-            self.notify(Severity::Warning, &Error::new("25001", "there is already a transaction in progress"));
+            self.notify(
+                Severity::Warning,
+                &Error::new(SqlState::ACTIVE_SQL_TRANSACTION, "there is already a transaction in progress"),
+            );
         }
         (self.transaction.block, self.replay) = (Block::Open, None);
         if let Some(is_read_only) = access_mode(modes) {
@@ -202,7 +210,10 @@ impl Session<'_> {
         transaction.require_block("SAVEPOINT")?;
         check_name(&name)?;
         if transaction.savepoints.len() == SAVEPOINTS_MAX {
-            let error = Error::new("54000", format!("a transaction has at most {SAVEPOINTS_MAX} savepoints"));
+            let error = Error::new(
+                SqlState::PROGRAM_LIMIT_EXCEEDED,
+                format!("a transaction has at most {SAVEPOINTS_MAX} savepoints"),
+            );
             return Err(error.with_hint("Release those that are no longer needed."));
         }
         transaction.with_snapshot(|open| open.savepoint().map(drop).map_err(of_abort))?;
@@ -243,7 +254,7 @@ impl Session<'_> {
 
     fn warn_of_applied(&mut self, since: usize) {
         if self.transaction.schema_changes > since {
-            let warning = Error::new("01000", "the schema changes are not rolled back")
+            let warning = Error::new(SqlState::WARNING, "the schema changes are not rolled back")
                 .with_detail("They were applied before the first non-DDL statement that followed them.");
             self.notify(Severity::Warning, &warning);
         }
@@ -260,7 +271,7 @@ pub(super) fn access_mode(modes: &[TransactionMode]) -> Option<bool> {
 
 pub(super) fn check_name(name: &str) -> Result<()> {
     if name.len() > NAME_BYTES_MAX {
-        return Err(Error::new("42622", format!("a name is longer than {NAME_BYTES_MAX} bytes")));
+        return Err(Error::new(SqlState::NAME_TOO_LONG, format!("a name is longer than {NAME_BYTES_MAX} bytes")));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! The statements that concern the session and no table: transactions, settings, cursors and prepared statements.
 
 use super::Session;
-use super::portal::{Outcome, State};
+use super::portal::{PortalState, StatementResult};
 use super::settings::Scope;
 use super::statement::Statement;
 use super::transaction::{Block, access_mode};
@@ -9,11 +9,13 @@ use crate::port::message::Severity;
 use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax};
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
-use vivarium_sql_engine::{Binder, Column, Error, Result, Row, Type, Utc, Value, identifier, is_default, object_name};
+use vivarium_sql_engine::{
+    Binder, Column, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, object_name,
+};
 
 impl Session<'_> {
-    pub(super) fn utility(&mut self, statement: &Statement, syntax: &Syntax) -> Result<Outcome> {
-        Ok(Outcome::done(match syntax {
+    pub(super) fn utility(&mut self, statement: &Statement, syntax: &Syntax) -> Result<StatementResult> {
+        Ok(StatementResult::done(match syntax {
             Syntax::StartTransaction { modes, begin, statements, .. } if statements.is_empty() => {
                 self.begin(modes);
                 if *begin { "BEGIN" } else { "START TRANSACTION" }
@@ -28,7 +30,7 @@ impl Session<'_> {
             Syntax::Reset(reset) => self.reset(&reset.reset).map(|()| "RESET")?,
             Syntax::ShowVariable { variable } => {
                 let (columns, rows) = self.show(variable)?;
-                return Ok(Outcome::done("SHOW").with_rows(columns, rows));
+                return Ok(StatementResult::done("SHOW").with_rows(columns, rows));
             }
             Syntax::Fetch { name, direction, into: None, .. } => return self.fetch(&identifier(name), direction),
             Syntax::Close { cursor } => {
@@ -70,8 +72,8 @@ impl Session<'_> {
         match statement.syntax()? {
             Syntax::ShowVariable { variable } => Some(self.show(variable).ok()?.0),
             Syntax::Fetch { name, .. } => match &self.portals.get(&identifier(name)).ok()?.state {
-                State::Executed(outcome) => Some(outcome.columns()?.to_vec()),
-                State::Bound(..) => None,
+                PortalState::Executed(outcome) => Some(outcome.columns()?.to_vec()),
+                PortalState::Bound(..) => None,
             },
             Syntax::Execute { name: Some(name), .. } => {
                 Some(self.statements.get(&object_name(name).ok()?.join(".")).ok()?.columns()?.to_vec())
@@ -107,7 +109,10 @@ impl Session<'_> {
         if chain {
             self.transaction.require_block("AND CHAIN")?;
         } else if self.transaction.block == Block::None {
-            self.notify(Severity::Warning, &Error::new("25P01", "there is no transaction in progress"));
+            self.notify(
+                Severity::Warning,
+                &Error::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, "there is no transaction in progress"),
+            );
         }
         let commits = matches!(syntax, Syntax::Commit { .. }) && self.transaction.block != Block::Failed;
         let is_read_only = self.context.settings().is_read_only();
@@ -143,7 +148,10 @@ impl Session<'_> {
                 if (offset.months, offset.days) != (0, 0)
                     || interval.leading_field.is_some() && interval.last_field.is_none()
                 {
-                    return Err(Error::new("22023", "the offset of a time zone is an interval such as '-05:00'"));
+                    return Err(Error::new(
+                        SqlState::INVALID_PARAMETER_VALUE,
+                        "the offset of a time zone is an interval such as '-05:00'",
+                    ));
                 }
                 settings.set("TimeZone", Some(&(offset.micros as f64 / 3.6e9).to_string()), scope(*local))
             }
@@ -205,7 +213,7 @@ impl Session<'_> {
         Ok((vec![Column::new(name, Type::Text)], vec![vec![Value::text(value)]]))
     }
 
-    fn fetch(&mut self, name: &str, direction: &FetchDirection) -> Result<Outcome> {
+    fn fetch(&mut self, name: &str, direction: &FetchDirection) -> Result<StatementResult> {
         let count = match direction {
             FetchDirection::Next | FetchDirection::Forward { limit: None } => Some(1),
             FetchDirection::All | FetchDirection::ForwardAll => Some(usize::MAX),
@@ -214,20 +222,26 @@ impl Session<'_> {
             }
             _ => None,
         };
-        let count =
-            count.filter(|count| *count > 0).ok_or_else(|| Error::new("55000", "cursor can only scan forward"))?;
-        let not_begun = || Error::new("55000", format!("portal \"{name}\" has not been executed"));
-        let State::Executed(outcome) = &self.portals.get(name)?.state else { return Err(not_begun()) };
+        let count = count
+            .filter(|count| *count > 0)
+            .ok_or_else(|| Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward"))?;
+        let not_begun = || {
+            Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, format!("portal \"{name}\" has not been executed"))
+        };
+        let PortalState::Executed(outcome) = &self.portals.get(name)?.state else { return Err(not_begun()) };
         let is_running = outcome.is_running();
         self.continue_portal(is_running)?;
         self.replay = None;
-        let State::Executed(outcome) = &mut self.portals.get(name)?.state else { return Err(not_begun()) };
+        let PortalState::Executed(outcome) = &mut self.portals.get(name)?.state else { return Err(not_begun()) };
         outcome.split(count, self.context.held_bytes_max())
     }
 
     fn discard_all(&mut self) -> Result<()> {
         if self.transaction.block != Block::None {
-            return Err(Error::new("25001", "DISCARD ALL cannot run inside a transaction block"));
+            return Err(Error::new(
+                SqlState::ACTIVE_SQL_TRANSACTION,
+                "DISCARD ALL cannot run inside a transaction block",
+            ));
         }
         self.replay = None;
         self.portals.close_all();

@@ -1,8 +1,9 @@
 //! Derives the tables: first all tables and names of the complete catalog, then the part that a role can see.
 
-use super::names::{self, Scope, Wanted};
+use super::names::{self, Scope, WantedName};
 use super::{
-    Column, Content, Enum, Filled, ForeignKey, Index, IndexKind, Links, Start, Step, Table, Tables, condition, value,
+    Column, Content, Enum, Filled, ForeignKey, Index, IndexKind, Links, LookupStep, Start, Table, Tables, condition,
+    value,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
@@ -15,7 +16,7 @@ const HIDDEN_ID: &str = "_id";
 
 /// One value of the key that a reference shows.
 struct KeyPart {
-    steps: Vec<Step>,
+    steps: Vec<LookupStep>,
     content: Content,
     filter_path: Vec<String>,
     /// The derived name of the target's column.
@@ -24,9 +25,9 @@ struct KeyPart {
 
 /// A table whose names are not final yet.
 struct Sketch {
-    name: Wanted,
+    name: WantedName,
     table: Table,
-    columns: Vec<Wanted>,
+    columns: Vec<WantedName>,
 }
 
 pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
@@ -54,7 +55,7 @@ pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
     Tables { enums: enums(whole, visible, &tables), tables }
 }
 
-fn sketch(name: Wanted, collection: &Collection, description: Option<&String>) -> Sketch {
+fn sketch(name: WantedName, collection: &Collection, description: Option<&String>) -> Sketch {
     let table = Table {
         name: String::new(),
         collection: collection.id,
@@ -70,8 +71,8 @@ fn sketch(name: Wanted, collection: &Collection, description: Option<&String>) -
     Sketch { name, table, columns: Vec::new() }
 }
 
-fn table_name(collection: &Collection) -> Wanted {
-    Wanted::new(collection.table.as_ref().and_then(|table| table.name.as_ref()), || snake_case(&collection.plural))
+fn table_name(collection: &Collection) -> WantedName {
+    WantedName::new(collection.table.as_ref().and_then(|table| table.name.as_ref()), || snake_case(&collection.plural))
 }
 
 fn records(catalog: &Catalog, collection: &Collection) -> Sketch {
@@ -80,7 +81,7 @@ fn records(catalog: &Catalog, collection: &Collection) -> Sketch {
         let mut column = column(Start::Id, id_part(collection.id));
         (column.sql.hidden, column.filled) = (name == HIDDEN_ID, Filled::Id);
         sketch.table.id_column = Some(sketch.columns.len());
-        sketch.add(Wanted::new(None, || name.to_owned()), column);
+        sketch.add(WantedName::new(None, || name.to_owned()), column);
     };
     if collection.table_key().is_none() {
         add_id(&mut sketch, "id");
@@ -94,7 +95,7 @@ fn records(catalog: &Catalog, collection: &Collection) -> Sketch {
 }
 
 impl Sketch {
-    fn add(&mut self, name: Wanted, column: Column) {
+    fn add(&mut self, name: WantedName, column: Column) {
         self.columns.push(name);
         self.table.columns.push(column);
     }
@@ -140,7 +141,7 @@ impl Sketch {
             value::add_length(&mut column, &collection.checks, field);
         }
         column.filled = value::filled(catalog, &column, field);
-        self.add(Wanted { name, is_given: given.is_some() && outer.is_empty() }, column);
+        self.add(WantedName { name, is_given: given.is_some() && outer.is_empty() }, column);
     }
 
     fn add_foreign_key(&mut self, first: usize, target: CollectionId, on_delete: OnDelete) {
@@ -200,7 +201,7 @@ fn key_parts(catalog: &Catalog, target: CollectionId, references: &[FieldId]) ->
                 let derived = || format!("{}_{}", snake_case(&field.name), part.name);
                 part.name = field.column_names().get(at).cloned().unwrap_or_else(derived);
             }
-            part.steps.insert(0, Step { collection: target, field: field.id });
+            part.steps.insert(0, LookupStep { collection: target, field: field.id });
             part.filter_path.insert(0, field.name.clone());
             parts.push(part);
         }
@@ -218,7 +219,7 @@ fn links(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<Sk
         return None;
     }
     let derived = || format!("{}_{}", table_name(collection).name, snake_case(&field.name));
-    let name = Wanted::new(field.column.as_ref().and_then(|column| column.link_table.as_ref()), derived);
+    let name = WantedName::new(field.column.as_ref().and_then(|column| column.link_table.as_ref()), derived);
     let mut sketch = sketch(name, collection, field.description.as_ref());
     sketch.table.links = Some(Links { field: field.id, target, id: links.min(inverse_links) });
     let restricts = match other.map(|other| other.kind) {
@@ -232,7 +233,7 @@ fn links(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<Sk
         let is_single = parts.len() == 1;
         for part in parts {
             let derived = || format!("{}_{}", snake_case(stem), if is_single { "id" } else { &part.name });
-            let name = Wanted::new(field.column_names().get(sketch.columns.len()), derived);
+            let name = WantedName::new(field.column_names().get(sketch.columns.len()), derived);
             sketch.add(name, column(start.clone(), part));
         }
         sketch.add_foreign_key(first, end, if on_delete == OnDelete::Restrict { on_delete } else { OnDelete::Cascade });
@@ -312,7 +313,7 @@ fn name_indexes(catalog: &Catalog, tables: &mut [Table], relations: &mut Scope) 
             let declared = index.id.and_then(|id| collection.index(id));
             let given = declared.filter(|each| !has_derived_name(catalog, collection, each)).map(|each| &each.name);
             let columns = index.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
-            wanted.push(Wanted::new(given, || names::index(&table.name, columns, index.kind)));
+            wanted.push(WantedName::new(given, || names::index(&table.name, columns, index.kind)));
         }
     }
     for (index, name) in tables.iter_mut().flat_map(|table| &mut table.indexes).zip(relations.assign(&wanted)) {
@@ -391,7 +392,7 @@ fn fields_along<'c>(visible: &'c Catalog, collection: &'c Collection, column: &C
 
 /// All enums; for a role, those of its columns.
 fn enums(whole: &Catalog, visible: &Catalog, tables: &[Table]) -> Vec<Enum> {
-    let wanted = whole.enums.iter().map(|each| Wanted::new(each.sql_name.as_ref(), || snake_case(&each.name)));
+    let wanted = whole.enums.iter().map(|each| WantedName::new(each.sql_name.as_ref(), || snake_case(&each.name)));
     let names = Scope::default().assign(&Vec::from_iter(wanted));
     let used: BTreeSet<_> = tables.iter().flat_map(|table| &table.columns).filter_map(Column::enum_type).collect();
     let named = whole.enums.iter().zip(names).filter(|(each, _)| !visible.is_restricted || used.contains(&each.id));

@@ -76,7 +76,7 @@ pub struct Column {
     /// Where a row holds its value, or the first id on the path to it.
     pub start: Start,
     /// The lookups of a foreign key that shows a key and not an id. Empty for all other columns.
-    pub steps: Vec<Step>,
+    pub steps: Vec<LookupStep>,
     /// The kind of stored value at the end of the path.
     pub content: Content,
     /// The GraphQL names from the record down to the value, as a `Where` nests them: `["address", "city"]`,
@@ -105,7 +105,7 @@ pub enum Start {
 
 /// Fetches the record with the current id, and reads one of its fields. Null stays null.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct LookupStep {
     /// The record's collection.
     pub collection: CollectionId,
     /// The field.

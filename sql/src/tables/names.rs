@@ -49,15 +49,15 @@ pub(crate) struct Scope(BTreeSet<String>);
 
 /// A name before it is made unique.
 #[derive(Clone, Debug)]
-pub(super) struct Wanted {
+pub(super) struct WantedName {
     pub(super) name: String,
     /// The SDL specifies it explicitly.
     pub(super) is_given: bool,
 }
 
-impl Wanted {
-    pub(super) fn new(given: Option<&String>, derived: impl FnOnce() -> String) -> Wanted {
-        Wanted { is_given: given.is_some(), name: given.cloned().unwrap_or_else(derived) }
+impl WantedName {
+    pub(super) fn new(given: Option<&String>, derived: impl FnOnce() -> String) -> WantedName {
+        WantedName { is_given: given.is_some(), name: given.cloned().unwrap_or_else(derived) }
     }
 }
 
@@ -74,7 +74,7 @@ impl Scope {
 
     /// Makes names unique. Explicit names take precedence, then derived ones in order; only those that clash are
     /// numbered.
-    pub(super) fn assign(&mut self, wanted: &[Wanted]) -> Vec<String> {
+    pub(super) fn assign(&mut self, wanted: &[WantedName]) -> Vec<String> {
         let mut names = vec![None; wanted.len()];
         for is_given in [true, false] {
             for (name, each) in names.iter_mut().zip(wanted).filter(|(_, each)| each.is_given == is_given) {

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use vivarium_schema::catalog::{Check, ColumnType, Default, EnumValue, Field, FieldKind, Scalar, TypeId};
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::{Catalog, GlobalId, Input};
-use vivarium_sql_engine::{Error, Interval, NO_MODIFIER, Result, Type, Utc, Value};
+use vivarium_sql_engine::{Error, Interval, NO_MODIFIER, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{DocumentId, ValueRef};
 
 const DAY_MICROS: i64 = 86_400_000_000;
@@ -59,8 +59,11 @@ impl Column {
         let found = values.iter().find(|each| label(each) == &**text).ok_or_else(|| {
             let labels = Vec::from_iter(values.iter().take(20).map(|each| literal(label(each)))).join(", ");
             let shown: String = text.chars().take(100).collect();
-            Error::new("22P02", format!("invalid input value for column \"{}\": \"{shown}\"", self.sql.name))
-                .with_hint(format!("Its enum has {labels}."))
+            Error::new(
+                SqlState::INVALID_TEXT_REPRESENTATION,
+                format!("invalid input value for column \"{}\": \"{shown}\"", self.sql.name),
+            )
+            .with_hint(format!("Its enum has {labels}."))
         })?;
         Ok(Input::Enum(found.name.clone()))
     }
@@ -141,7 +144,7 @@ impl Column {
     }
 
     fn mistyped(&self) -> Error {
-        Error::new("XX001", format!("a stored value does not fit column \"{}\"", self.sql.name))
+        Error::new(SqlState::DATA_CORRUPTED, format!("a stored value does not fit column \"{}\"", self.sql.name))
             .with_hint("Run `vivarium check`.")
     }
 }
@@ -153,17 +156,21 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         _ => Input::Null,
     };
     let beyond = |code, what: &str| Error::new(code, format!("{what} cannot be stored"));
-    let beyond_years = || beyond("22008", "a time outside the years 1 to 9999");
+    let beyond_years = || beyond(SqlState::DATETIME_FIELD_OVERFLOW, "a time outside the years 1 to 9999");
     Ok(match value {
         Value::Null => Input::Null,
         Value::Bool(value) => Input::Bool(*value),
         Value::Int(value) => Input::Int(*value),
-        Value::Float(value) if !value.is_finite() => return Err(beyond("22003", "NaN or an infinite number")),
+        Value::Float(value) if !value.is_finite() => {
+            return Err(beyond(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "NaN or an infinite number"));
+        }
         // The shortest text of a `real` is what its writer meant: 0.1, and not 0.10000000149.
         Value::Float(_) | Value::Numeric(_) => Input::Number(value.to_text(ty, &Utc)?),
         Value::Text(json) if ty == Type::Json => {
             let json = serde_json::from_str(json);
-            json_input(&json.map_err(|error| Error::new("22P02", format!("invalid input for type json: {error}")))?)
+            json_input(&json.map_err(|error| {
+                Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("invalid input for type json: {error}"))
+            })?)
         }
         Value::Text(text) => Input::String(text.to_string()),
         Value::Bytes(bytes) => text(Scalar::Bytes, ValueRef::Bytes(bytes)),
@@ -174,14 +181,18 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         Value::Timestamp(micros) => text(Scalar::DateTime, ValueRef::DateTime(*micros)),
         Value::Time(_) => Input::String(value.to_text(Type::Time, &Utc)?),
         Value::Interval(interval) if interval.months != 0 => {
-            return Err(beyond("22015", "an interval with months or years").with_hint("Specify it in days."));
+            return Err(beyond(SqlState::INTERVAL_FIELD_OVERFLOW, "an interval with months or years")
+                .with_hint("Specify it in days."));
         }
         Value::Interval(interval) => {
-            let micros = i64::try_from(interval.span()).map_err(|_| beyond("22015", "an interval that long"))?;
+            let micros = i64::try_from(interval.span())
+                .map_err(|_| beyond(SqlState::INTERVAL_FIELD_OVERFLOW, "an interval that long"))?;
             text(Scalar::Duration, ValueRef::Duration(micros))
         }
         Value::Jsonb(json) => json_input(json),
-        Value::Array(_) | Value::Record(_) => return Err(beyond("42804", "a record or an array of arrays")),
+        Value::Array(_) | Value::Record(_) => {
+            return Err(beyond(SqlState::DATATYPE_MISMATCH, "a record or an array of arrays"));
+        }
     })
 }
 

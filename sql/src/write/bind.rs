@@ -6,7 +6,7 @@ use crate::scan::Schema;
 use crate::tables::{Filled, IndexKind, Table};
 use sqlparser::ast::{self, Expr, Ident, SetExpr, Statement};
 use vivarium_sql_engine::{
-    Binder, Column, Error, Expression, Relation, Result, Type, identifier, is_default, object_name, parse,
+    Binder, Column, Error, Expression, Relation, Result, SqlState, Type, identifier, is_default, object_name, parse,
 };
 
 impl Write {
@@ -70,9 +70,9 @@ pub(crate) fn positions<'i>(table: &Table, names: impl IntoIterator<Item = &'i I
     let mut positions = Vec::new();
     for name in names.into_iter().map(identifier) {
         let missing = || format!("column \"{name}\" of relation \"{}\" does not exist", table.name);
-        let at = table.position(&name).ok_or_else(|| Error::new("42703", missing()))?;
+        let at = table.position(&name).ok_or_else(|| Error::new(SqlState::UNDEFINED_COLUMN, missing()))?;
         if positions.contains(&at) {
-            return Err(Error::new("42701", format!("column \"{name}\" specified more than once")));
+            return Err(Error::new(SqlState::DUPLICATE_COLUMN, format!("column \"{name}\" specified more than once")));
         }
         positions.push(at);
     }
@@ -151,7 +151,7 @@ fn on_conflict(
         }
     };
     let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
-    let key = key.ok_or_else(|| Error::new("42P10", message))?.id;
+    let key = key.ok_or_else(|| Error::new(SqlState::INVALID_COLUMN_REFERENCE, message))?.id;
     let ast::OnConflictAction::DoUpdate(update) = &conflict.action else { return Ok(OnConflict::Skip(key)) };
     let scope = [scope.clone(), relation("excluded".to_owned(), table)];
     let assignments = assignments(&update.assignments, table, &scope, binder)?;
@@ -232,7 +232,9 @@ fn relation(name: String, table: &Table) -> Relation {
 
 fn column_name(name: &ast::ObjectName) -> Result<&Ident> {
     let single = if let [part] = &name.0[..] { part.as_ident() } else { None };
-    single.ok_or_else(|| Error::new("42703", format!("{name} is not a column name: omit the table name")))
+    single.ok_or_else(|| {
+        Error::new(SqlState::UNDEFINED_COLUMN, format!("{name} is not a column name: omit the table name"))
+    })
 }
 
 fn other_dialect() -> Error {

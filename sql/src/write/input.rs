@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::catalog::{Field, FieldKind, Scalar};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
-use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, Utc, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each foreign key of a table, the records that the values of its columns lead to.
@@ -47,8 +47,10 @@ impl Target<'_> {
         let mut members = self.members(self.fields(), &[], &self.leaves(cells, referenced)?, None)?;
         if let Some(id @ Value::Text(text)) = self.table.id_column.and_then(|at| cells[at].as_ref()) {
             if document_id(self.table.collection, id).is_none() {
-                let error =
-                    Error::new("22P02", format!("\"{text}\" is not a valid id of table \"{}\"", self.table.name));
+                let error = Error::new(
+                    SqlState::INVALID_TEXT_REPRESENTATION,
+                    format!("\"{text}\" is not a valid id of table \"{}\"", self.table.name),
+                );
                 return Err(error.with_hint("Omit the column to let the server generate an id."));
             }
             members.push(("id".to_owned(), Input::String(text.to_string())));
@@ -85,7 +87,7 @@ impl Target<'_> {
         let (columns, target) = (self.table.column_list(&foreign_key.columns), &foreign_key.target_table);
         let message =
             format!("insert or update on table \"{table}\" violates foreign key constraint \"{}\"", foreign_key.name);
-        Error::new("23503", message)
+        Error::new(SqlState::FOREIGN_KEY_VIOLATION, message)
             .with_detail(format!("Key ({columns})=({values}) is not present in table \"{target}\"."))
             .with_name(Object::Table, table)
             .with_name(Object::Constraint, &foreign_key.name)
@@ -103,7 +105,12 @@ impl Target<'_> {
             let with_id = |key: Row| Some((key.clone(), document_id(foreign_key.target, &key[0])?));
             return Ok(keys.into_iter().filter_map(with_id).collect());
         }
-        let denied = || Error::new("42501", format!("permission denied for table {}", foreign_key.target_table));
+        let denied = || {
+            Error::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!("permission denied for table {}", foreign_key.target_table),
+            )
+        };
         let target = self.source.schema.tables.table(&foreign_key.target_table).ok_or_else(denied)?;
         let columns = foreign_key.target_columns.iter().map(|name| target.position(name)).chain([target.id_column]);
         let columns: Vec<usize> = columns.collect::<Option<_>>().ok_or_else(denied)?;
@@ -134,7 +141,10 @@ impl Target<'_> {
         for (at, (column, cell)) in self.table.columns.iter().zip(cells).enumerate() {
             let (Start::Field(path), Some(value)) = (&column.start, cell) else { continue };
             if self.outer_field(column).is_some_and(|field| !field.is_written()) {
-                let error = Error::new("428C9", format!("column \"{}\" is set by the server", column.sql.name));
+                let error = Error::new(
+                    SqlState::GENERATED_ALWAYS,
+                    format!("column \"{}\" is set by the server", column.sql.name),
+                );
                 return Err(error.with_hint("Leave it out."));
             }
             let input = match self.table.foreign_keys.iter().enumerate().find(|(_, key)| key.columns.contains(&at)) {

@@ -4,12 +4,12 @@ use super::input::key_of;
 use super::target::Target;
 use super::{Assignments, Cells, Memory};
 use crate::scan::TableSource;
-use crate::session::sqlstate::{UNIQUE_VIOLATION, of_abort};
+use crate::session::sqlstate::of_abort;
 use crate::tables::{Filled, ForeignKey, Table};
 use std::collections::BTreeSet;
 use std::slice;
 use vivarium_schema::database::interactive::Inserted;
-use vivarium_sql_engine::{Error, Execution, Expression, Query, Result, Row, Value};
+use vivarium_sql_engine::{Error, Execution, Expression, Query, Result, Row, SqlState, Value};
 use vivarium_storage::{DocumentId, IndexId};
 
 /// The number of rows whose inputs are built in one batch.
@@ -103,7 +103,7 @@ impl Insert {
                         (Inserted::New(id), _) => Some(id),
                         (Inserted::Existing(id), OnConflict::Update(..)) if written.contains(&id) => {
                             return Err(Error::new(
-                                "21000",
+                                SqlState::CARDINALITY_VIOLATION,
                                 "ON CONFLICT DO UPDATE command cannot affect row a second time",
                             ));
                         }
@@ -164,7 +164,10 @@ impl NewRows {
 
 impl Target<'_> {
     pub fn denied(&self) -> Error {
-        Error::new("42501", format!("permission denied to change this row of table {}", self.table.name))
+        Error::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            format!("permission denied to change this row of table {}", self.table.name),
+        )
     }
 
     /// Creates a record for each row. A row may refer to an earlier one or, if the reference is nullable, to any row.
@@ -217,7 +220,7 @@ impl Target<'_> {
             Ok(())
         })?;
         match created {
-            Err(error) if error.code == UNIQUE_VIOLATION => Ok(None),
+            Err(error) if error.code == SqlState::UNIQUE_VIOLATION => Ok(None),
             created => Ok(created?.pop()),
         }
     }

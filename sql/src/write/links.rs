@@ -4,12 +4,11 @@ use super::Cells;
 use super::input::{key_input, key_of, object};
 use super::insert::OnConflict;
 use super::target::Target;
-use crate::session::sqlstate::UNIQUE_VIOLATION;
 use crate::tables::{Links, Start};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Input;
 use vivarium_schema::write::Edit;
-use vivarium_sql_engine::{Error, Result, Row};
+use vivarium_sql_engine::{Error, Result, Row, SqlState};
 use vivarium_storage::DocumentId;
 
 /// Links that one update of a record changes.
@@ -26,7 +25,7 @@ impl Target<'_> {
         let records = self.source.wait(async |transaction| transaction.get(self.table.collection, &owners).await)?;
         let records: Vec<_> = records.into_iter().collect::<Option<_>>().ok_or_else(|| {
             Error::new(
-                "23503",
+                SqlState::FOREIGN_KEY_VIOLATION,
                 format!("insert or update on table \"{}\" violates a foreign key constraint", self.table.name),
             )
         })?;
@@ -41,7 +40,7 @@ impl Target<'_> {
             } else if conflict.is_none() {
                 let name = self.table.primary_key().map_or("", |key| &key.name);
                 return Err(Error::new(
-                    UNIQUE_VIOLATION,
+                    SqlState::UNIQUE_VIOLATION,
                     format!("duplicate key value violates unique constraint \"{name}\""),
                 ));
             }

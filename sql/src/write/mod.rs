@@ -17,7 +17,9 @@ use crate::scan::TableSource;
 use crate::tables::Table;
 use std::collections::BTreeSet;
 use target::Target;
-use vivarium_sql_engine::{Column, Error, Execution, Expression, MEMORY_BYTES_MAX, Query, Result, Row, Value};
+use vivarium_sql_engine::{
+    Column, Error, Execution, Expression, MEMORY_BYTES_MAX, Query, Result, Row, SqlState, Value,
+};
 
 /// The value that a statement sets in each column of a row; `None` where it sets none.
 pub(crate) type Cells = Vec<Option<Value>>;
@@ -154,7 +156,7 @@ impl Memory {
             return Ok(());
         }
         let message = format!("out of memory: the rows to write take more than {} MiB", MEMORY_BYTES_MAX >> 20);
-        Err(Error::new("53200", message).with_hint("Write them in several transactions."))
+        Err(Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("Write them in several transactions."))
     }
 }
 

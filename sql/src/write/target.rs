@@ -6,7 +6,7 @@ use crate::session::sqlstate::{of_abort, of_failure};
 use crate::tables::{Filled, Start, Table};
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_schema::{ApiError, Code, TransactionError};
-use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Value};
 use vivarium_storage::DocumentId;
 
 /// The number of records that are read back in one batch.
@@ -32,7 +32,7 @@ impl Target<'_> {
             let records = self.source.wait(async |transaction| transaction.get(self.table.collection, ids).await)?;
             let records: Vec<_> = records.into_iter().collect::<Option<_>>().ok_or_else(|| {
                 let message = format!("permission denied to read a row of table {} as it was written", self.table.name);
-                Error::new("42501", message).with_hint("Leave RETURNING out.")
+                Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint("Leave RETURNING out.")
             })?;
             rows.extend(self.source.rows(self.table, &columns, &records)?);
         }
@@ -87,7 +87,7 @@ impl Target<'_> {
                 let (column, table) = (&column.sql.name, &self.table.name);
                 let message =
                     format!("null value in column \"{column}\" of relation \"{table}\" violates not-null constraint");
-                return Err(Error::new("23502", message)
+                return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message)
                     .with_name(Object::Table, table)
                     .with_name(Object::Column, column));
             }
@@ -117,7 +117,7 @@ impl Target<'_> {
                         let message = format!(
                             "update on table \"{table}\" violates foreign key constraint \"{name}\" on table \"{from}\""
                         );
-                        let error = Error::new("23503", message).with_name(Object::Table, from);
+                        let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_name(Object::Table, from);
                         return Err(error.with_name(Object::Constraint, name));
                     }
                 }

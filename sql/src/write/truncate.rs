@@ -5,7 +5,7 @@ use super::target::Target;
 use crate::scan::{TableScan, TableSource};
 use crate::tables::Table;
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
-use vivarium_sql_engine::{Error, Result, Scan, object_name};
+use vivarium_sql_engine::{Error, Result, Scan, SqlState, object_name};
 
 pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()> {
     if statement.identity == Some(TruncateIdentityOption::Restart) || statement.partitions.is_some() {
@@ -20,7 +20,10 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
     };
     while let Some(other) = source.schema.tables.tables.iter().find(|table| is_outside(table, &tables)) {
         if statement.cascade != Some(CascadeOption::Cascade) {
-            let error = Error::new("0A000", "cannot truncate a table referenced in a foreign key constraint");
+            let error = Error::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot truncate a table referenced in a foreign key constraint",
+            );
             return Err(error.with_hint(format!(
                 "Truncate table \"{}\" at the same time, or use TRUNCATE ... CASCADE.",
                 other.name

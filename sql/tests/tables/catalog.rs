@@ -4,10 +4,10 @@ use super::{declare, read};
 use sqlparser::ast::Statement;
 use std::sync::Arc;
 use vivarium_schema::Catalog;
-use vivarium_sql::catalog::{Asker, SystemCatalog};
+use vivarium_sql::catalog::{SessionUser, SystemCatalog};
 use vivarium_sql::tables::Tables;
 use vivarium_sql_engine::{
-    Explained, Result, Scan, Scanned, Session, Signature, Source, Table, TimeZone, Type, Value, parse, prepare,
+    DataSource, Explained, Result, Scan, Scanned, Session, Signature, Table, TimeZone, Type, Value, parse, prepare,
 };
 
 struct Catalogs(SystemCatalog);
@@ -27,7 +27,7 @@ impl Session for Catalogs {
     }
 }
 
-impl Source for Catalogs {
+impl DataSource for Catalogs {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
         Ok(self.0.table(schema, name))
     }
@@ -52,8 +52,8 @@ impl Source for Catalogs {
 }
 
 fn catalogs(whole: &Catalog, visible: &Catalog) -> Arc<Catalogs> {
-    let asker = Asker { database: "main".into(), user: "ann".into(), is_admin: !visible.is_restricted };
-    Arc::new(Catalogs(SystemCatalog::new(Arc::new(Tables::new(whole, visible)), asker)))
+    let session_user = SessionUser { database: "main".into(), name: "ann".into(), is_admin: !visible.is_restricted };
+    Arc::new(Catalogs(SystemCatalog::new(Arc::new(Tables::new(whole, visible)), session_user)))
 }
 
 /// Each row as its values between bars; or the SQLSTATE.
@@ -68,7 +68,7 @@ fn query(source: &Arc<Catalogs>, text: &str) -> Result<Vec<String>, &'static str
         };
         prepared.execute(source.clone(), Vec::new())?.map(line).collect::<Result<_>>()
     };
-    run().map_err(|error| error.code)
+    run().map_err(|error| error.code.as_str())
 }
 
 /// The rows of every table of the catalogs.

@@ -103,7 +103,7 @@ fn texts_stay_texts() {
 
 #[test]
 fn oversized_statements_are_refused() {
-    let code = |text: String| Draft::for_dump().apply(&parse(&text).unwrap()[0]).unwrap_err().code;
+    let code = |text: String| Draft::for_dump().apply(&parse(&text).unwrap()[0]).unwrap_err().code.as_str();
     let columns = |count| Vec::from_iter((0..count).map(|number| format!("c{number} int"))).join(", ");
     assert_eq!(code(format!("CREATE TABLE t ({})", columns(10_000))), "54011");
     assert_eq!(code(format!("CREATE TABLE t ({}, UNIQUE ({}))", columns(9), columns(9).replace(" int", ""))), "54011");

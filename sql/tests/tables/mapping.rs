@@ -82,7 +82,7 @@ fn stored_and_read(field: &str, text: &str) -> Result<String, String> {
     let column = &tables.tables[0].columns[1];
     let Content::Value(field) = &column.content else { panic!("it is no id") };
     let value = Value::from_text(text, column.sql.ty, &Utc).expect("the text is one of the type");
-    let input = column.to_input(&catalog, &value).map_err(|error| error.code)?;
+    let input = column.to_input(&catalog, &value).map_err(|error| error.code.as_str())?;
     let coerce = |input: &vivarium_schema::Input| match (field.kind, input) {
         (_, vivarium_schema::Input::Null) => Ok(vivarium_storage::Value::Null),
         (FieldKind::Scalar(scalar), _) => scalar::coerce(scalar, field.precision, input),

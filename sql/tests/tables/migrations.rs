@@ -86,7 +86,7 @@ fn what_the_sdl_cannot_say_is_refused_by_its_statement() {
         "ALTER TABLE c ADD FOREIGN KEY (id) REFERENCES a",
         "ALTER TABLE c ALTER code TYPE real",
     ] {
-        assert_eq!(draft.apply(&parse(text).unwrap()[0]).unwrap_err().code, "0A000", "{text}");
+        assert_eq!(draft.apply(&parse(text).unwrap()[0]).unwrap_err().code.as_str(), "0A000", "{text}");
     }
     draft.finish().unwrap();
 }

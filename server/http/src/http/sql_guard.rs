@@ -17,7 +17,7 @@ use tokio_rustls::rustls::{ServerConnection, StreamOwned};
 use vivarium_schema::auth::{Identity, Origin};
 use vivarium_schema::database::{Databases, MAIN_NAME};
 use vivarium_schema::{ApiError, Code, Database, Session};
-use vivarium_sql::port::{Client, Guard, Permit, Socket, Stream};
+use vivarium_sql::port::{Client, Guard, Permit, Socket, SqlState, Stream};
 
 /// The guard of one connection.
 pub struct SqlGuard {
@@ -134,9 +134,11 @@ impl Guard for SqlGuard {
         }
     }
 
-    fn failed(&self, code: &'static str) {
-        self.service.metrics().sql.errors.get_or_create(&[("sqlstate", code)]).inc();
-        if let (Some((caller, _)), "42501" | "28000") = (self.signed_in.get(), code) {
+    fn failed(&self, code: SqlState) {
+        self.service.metrics().sql.errors.get_or_create(&[("sqlstate", code.as_str())]).inc();
+        if let (Some((caller, _)), SqlState::INSUFFICIENT_PRIVILEGE | SqlState::INVALID_AUTHORIZATION_SPECIFICATION) =
+            (self.signed_in.get(), code)
+        {
             guard::audit_refusal(&self.context(Arc::clone(&caller.database_name)), caller);
         }
     }

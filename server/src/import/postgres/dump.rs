@@ -10,12 +10,12 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use vivarium_import::decompress;
 use vivarium_import::read::{self, ReadOptions};
-use vivarium_sql::dump::{Error, Reader, Source};
+use vivarium_sql::dump::{Error, Reader, SourceSchema};
 
 /// The declarations and rows from the dumps of one database.
 pub struct Dump {
     /// The tables.
-    pub source: Source,
+    pub source: SourceSchema,
     /// The rows.
     pub spool: Spool,
     zone: TimeZone,
@@ -27,7 +27,7 @@ impl Dump {
     /// # Errors
     /// When there is no folder for temporary files.
     pub fn new(zone: TimeZone) -> Result<Dump, CliError> {
-        Ok(Dump { source: Source::default(), spool: Spool::new()?, zone })
+        Ok(Dump { source: SourceSchema::default(), spool: Spool::new()?, zone })
     }
 
     /// Adds a dump of a database, made with these arguments of pg_dump.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use vivarium_schema::{Catalog, sdl};
-use vivarium_sql::dump::{Mapping, Remark, Source, Timestamps, Translation, translate};
+use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, translate};
 
 /// The most remarks that are printed. The SDL has all of them.
 const REMARKS_SHOWN: usize = 50;
@@ -28,7 +28,7 @@ struct Declared {
 ///
 /// # Errors
 /// When the file has other content, which may be the user's edits; those of [`prepare`].
-pub fn propose(source: &Source, name: &str, settings: &PostgresOptions) -> Result<(), CliError> {
+pub fn propose(source: &SourceSchema, name: &str, settings: &PostgresOptions) -> Result<(), CliError> {
     let translation = translated(source, &Catalog::default(), settings)?;
     let file = format!("{}.graphql", name.replace(|letter: char| !letter.is_alphanumeric() && letter != '-', "_"));
     let path = Path::new(&file);
@@ -46,7 +46,7 @@ pub fn propose(source: &Source, name: &str, settings: &PostgresOptions) -> Resul
 ///
 /// # Errors
 /// With `--strict`, when something is not carried over. When the server's tables do not match the source's.
-pub fn prepare(client: &Client, source: &Source, settings: &PostgresOptions) -> Result<Mapping, CliError> {
+pub fn prepare(client: &Client, source: &SourceSchema, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     let (catalog, version) = fetch(client)?;
     if Mapping::overlaps(source, &catalog) {
         translated(source, &Catalog::default(), settings)?;
@@ -67,12 +67,16 @@ pub fn prepare(client: &Client, source: &Source, settings: &PostgresOptions) -> 
 ///
 /// # Errors
 /// When it has some that do not match.
-pub fn existing(client: &Client, source: &Source, settings: &PostgresOptions) -> Result<Option<Mapping>, CliError> {
+pub fn existing(
+    client: &Client,
+    source: &SourceSchema,
+    settings: &PostgresOptions,
+) -> Result<Option<Mapping>, CliError> {
     let (catalog, _) = fetch(client)?;
     Mapping::overlaps(source, &catalog).then(|| map(source, &catalog, settings)).transpose()
 }
 
-fn map(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result<Mapping, CliError> {
+fn map(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
         let advice = "Import into an empty database, or apply a matching schema: --dry-run writes one.";
         CliError::new(
@@ -91,7 +95,7 @@ fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
 }
 
 /// Translates the schema and reports what is not carried over.
-fn translated(source: &Source, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
+fn translated(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
     let timestamps = if settings.read.time_zone.is_some() { Timestamps::Zoned } else { Timestamps::Unzoned };
     let translation = translate(source, catalog, timestamps).map_err(|reason| CliError::new(Exit::Refused, reason))?;
     if translation.remarks.is_empty() {

@@ -4,7 +4,7 @@ use sqlparser::ast::{self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionAr
 
 use super::{Binder, Typed, refuse, scope::Clause};
 use crate::{
-    Error, NO_MODIFIER, Order, Result, Type,
+    Error, NO_MODIFIER, Order, Result, SqlState, Type,
     function::{Body, resolve},
     identifier, object_name,
     plan::{Aggregate, Expr, Invocation, Op, SubqueryKind},
@@ -42,7 +42,7 @@ impl Binder<'_> {
         }
         if ORDERED_SET.contains(&name.as_str()) == function.within_group.is_empty() {
             return Err(Error::new(
-                "42809",
+                SqlState::WRONG_OBJECT_TYPE,
                 format!("WITHIN GROUP is required for {}, and allowed only for them", ORDERED_SET.join(", ")),
             ));
         }
@@ -67,13 +67,19 @@ impl Binder<'_> {
                 self.window(function, over)?
             }
             (Body::Window(_), None) => {
-                return Err(Error::new("42809", format!("window function {name} requires an OVER clause")));
+                return Err(Error::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("window function {name} requires an OVER clause"),
+                ));
             }
             (Body::Aggregate(_), None) => {
                 self.aggregate(call, function).and_then(|aggregate| self.add_aggregate(aggregate))?
             }
             _ if !is_plain => {
-                return Err(Error::new("42809", format!("{name} is not an aggregate or a window function")));
+                return Err(Error::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("{name} is not an aggregate or a window function"),
+                ));
             }
             _ if call.callee.returns_rows() => self.add_expansion(call)?,
             _ => return Ok(Typed::new(Expr::new(Op::Call(call.callee), call.args), ty)),
@@ -126,7 +132,7 @@ impl Binder<'_> {
             FunctionArguments::Subquery(query) => Ok(vec![self.subquery(query, SubqueryKind::Scalar)?]),
             FunctionArguments::List(list) => match (name, &list.args[..]) {
                 ("count", [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]) => Ok(Vec::new()),
-                ("count", []) => Err(Error::new("42809", "count needs an argument or *")),
+                ("count", []) => Err(Error::new(SqlState::WRONG_OBJECT_TYPE, "count needs an argument or *")),
                 ("make_interval", args) => self.interval_parts(args),
                 (_, args) => args.iter().map(|arg| self.argument(arg)).collect(),
             },
@@ -149,7 +155,9 @@ impl Binder<'_> {
                 | FunctionArg::ExprNamed { name: Ast::Identifier(name), arg: FunctionArgExpr::Expr(expr), .. } => {
                     let position = INTERVAL_PARTS.iter().position(|part| *part == identifier(name));
                     (
-                        position.ok_or_else(|| Error::new("42883", format!("make_interval has no argument {name}")))?,
+                        position.ok_or_else(|| {
+                            Error::new(SqlState::UNDEFINED_FUNCTION, format!("make_interval has no argument {name}"))
+                        })?,
                         expr,
                     )
                 }
@@ -174,7 +182,7 @@ impl Binder<'_> {
         }
         if distinct && call.args.len() > call.callee.types.len() {
             return Err(Error::new(
-                "42P10",
+                SqlState::INVALID_COLUMN_REFERENCE,
                 "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
             ));
         }
@@ -188,13 +196,16 @@ impl Binder<'_> {
     fn add_aggregate(&mut self, mut aggregate: Aggregate) -> Result<usize> {
         let scope = self.scope();
         if !scope.clause.aggregates {
-            return Err(Error::new("42803", format!("aggregate functions are not allowed in {}", scope.clause.name)));
+            return Err(Error::new(
+                SqlState::GROUPING_ERROR,
+                format!("aggregate functions are not allowed in {}", scope.clause.name),
+            ));
         }
         let args = Expr::new(Op::Array, aggregate.call.args.clone());
         let slots = args.slots();
         if slots.iter().any(|slot| scope.is_aggregate(*slot) || scope.is_window(*slot)) {
             return Err(Error::new(
-                "42803",
+                SqlState::GROUPING_ERROR,
                 "the argument of an aggregate cannot hold an aggregate or a window function",
             ));
         }
@@ -239,7 +250,7 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<String> {
     match &mut object_name(name)?[..] {
         [name] => Ok(std::mem::take(name)),
         [schema, name] if schema == "pg_catalog" || schema == "information_schema" => Ok(std::mem::take(name)),
-        path => Err(Error::new("42883", format!("function {} does not exist", path.join(".")))),
+        path => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("function {} does not exist", path.join(".")))),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Binder, Bound, Typed};
 use crate::{
-    Column, Error, NO_MODIFIER, Result, Type,
+    Column, Error, NO_MODIFIER, Result, SqlState, Type,
     plan::{Expr, Node, Op},
     value::cast::{Coercion, check_assignable, coercion, convert, is_free, no_cast},
 };
@@ -27,8 +27,11 @@ pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
         Some(ty) if ty != Type::Json => Ok(ty),
         _ => {
             let other = types.iter().find(|ty| common_type(&[types[0], **ty]).is_none()).unwrap_or(&types[0]);
-            Err(Error::new("42883", format!("operator {} {operator} {other} does not exist", types[0]))
-                .with_hint("Cast one of the operands."))
+            Err(Error::new(
+                SqlState::UNDEFINED_FUNCTION,
+                format!("operator {} {operator} {other} does not exist", types[0]),
+            )
+            .with_hint("Cast one of the operands."))
         }
     }
 }
@@ -38,7 +41,7 @@ pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
         let mut names: Vec<String> = types.iter().filter(|ty| **ty != Type::Unknown).map(Type::to_string).collect();
         names.dedup();
         names.truncate(4);
-        Error::new("42804", format!("{construct} types {} cannot be matched", names.join(" and ")))
+        Error::new(SqlState::DATATYPE_MISMATCH, format!("{construct} types {} cannot be matched", names.join(" and ")))
     })
 }
 
@@ -72,7 +75,7 @@ impl Binder<'_> {
     pub(super) fn expect(&mut self, typed: Typed, to: Type, construct: &str) -> Result<Expr> {
         if coercion(typed.ty, to).is_none_or(|coercion| coercion == Coercion::Explicit) {
             return Err(Error::new(
-                "42804",
+                SqlState::DATATYPE_MISMATCH,
                 format!("argument of {construct} must be type {to}, not type {}", typed.ty),
             ));
         }

@@ -9,7 +9,7 @@ use super::{
     scope::{Clause, record},
 };
 use crate::{
-    Error, NO_MODIFIER, Numeric, Result, Type, Value,
+    Error, NO_MODIFIER, Numeric, Result, SqlState, Type, Value,
     error::excerpt,
     identifier, object_name,
     plan::{Expr, Op, SubqueryKind},
@@ -134,7 +134,10 @@ impl Binder<'_> {
             | V::NationalStringLiteral(string)
             | V::DollarQuotedString(ast::DollarQuotedString { value: string, .. }) => {
                 if string.contains('\0') {
-                    return Err(Error::new("22021", "a text cannot hold the character 0x00"));
+                    return Err(Error::new(
+                        SqlState::CHARACTER_NOT_IN_REPERTOIRE,
+                        "a text cannot hold the character 0x00",
+                    ));
                 }
                 text(string)
             }
@@ -143,8 +146,9 @@ impl Binder<'_> {
                     .strip_prefix('$')
                     .and_then(|digits| digits.parse().ok())
                     .filter(|number| (1..=PARAMETERS_MAX).contains(number));
-                let number =
-                    number.ok_or_else(|| Error::new("42P02", format!("there is no parameter {}", excerpt(name))))?;
+                let number = number.ok_or_else(|| {
+                    Error::new(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter {}", excerpt(name)))
+                })?;
                 self.parameters.resize(self.parameters.len().max(number), Type::Unknown);
                 Typed::new(Expr::new(Op::Parameter(number - 1), []), self.parameters[number - 1])
             }
@@ -206,7 +210,7 @@ impl Binder<'_> {
                 (items.into_iter().map(|item| self.coerce(item, element)).collect::<Result<_>>()?, element)
             }
             None if items.is_empty() => {
-                return Err(Error::new("42P18", "cannot determine type of empty array")
+                return Err(Error::new(SqlState::INDETERMINATE_DATATYPE, "cannot determine type of empty array")
                     .with_hint("Cast it: ARRAY[]::integer[]."));
             }
             None => self.unify(items, "ARRAY")?,
@@ -266,7 +270,11 @@ impl Binder<'_> {
             typed = match (access, name(access)) {
                 (_, Some(name)) => {
                     let field = fields(typed)?.into_iter().find(|field| field.0 == name);
-                    field.ok_or_else(|| Error::new("42703", format!("the record has no field \"{name}\"")))?.1
+                    field
+                        .ok_or_else(|| {
+                            Error::new(SqlState::UNDEFINED_COLUMN, format!("the record has no field \"{name}\""))
+                        })?
+                        .1
                 }
                 (AccessExpr::Subscript(subscript), _) => self.subscript(typed, subscript)?,
                 _ => return Err(Error::syntax("the name of a field must follow a period")),
@@ -283,7 +291,7 @@ impl Binder<'_> {
         let (name, args) = match subscript {
             ast::Subscript::Index { index } if typed.ty == Type::Jsonb => ("->", vec![typed, self.expr(index)?]),
             _ if typed.ty.element().is_none() => {
-                return Err(Error::new("42804", format!("cannot subscript type {}", typed.ty)));
+                return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot subscript type {}", typed.ty)));
             }
             ast::Subscript::Index { index } => ("[]", vec![typed, bound(Some(index), 0)?]),
             ast::Subscript::Slice { lower_bound, upper_bound, stride: None } => {
@@ -317,7 +325,7 @@ pub(super) fn fields(typed: Typed) -> Result<Vec<(String, Typed)>> {
         (_, Type::Record) => {
             Err(Error::unsupported("a field of a computed record").with_hint("Call the function in FROM."))
         }
-        (_, ty) => Err(Error::new("42809", format!("type {ty} has no fields"))),
+        (_, ty) => Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("type {ty} has no fields"))),
     }
 }
 

@@ -11,7 +11,7 @@ use super::{
     scope::{Clause, Field, Namespace},
 };
 use crate::{
-    Column, Comparison, Error, Result, Type,
+    Column, Comparison, Error, Result, SqlState, Type,
     error::excerpt,
     function::Body,
     identifier, object_name,
@@ -110,7 +110,8 @@ impl Binder<'_> {
         from: std::ops::Range<usize>,
     ) -> Result<(Expr, usize, [usize; 2])> {
         let level = self.scopes.len() - 1;
-        let missing = || Error::new("42703", format!("column \"{name}\" of USING is not in both tables"));
+        let missing =
+            || Error::new(SqlState::UNDEFINED_COLUMN, format!("column \"{name}\" of USING is not in both tables"));
         let find = |side: &Namespace| self.scopes[level].find(&side.fields, name)?.ok_or_else(missing);
         let fields = [find(&sides[0])?, find(&sides[1])?];
         let (left, right) = (self.field(level, fields[0])?, self.field(level, fields[1])?);
@@ -212,8 +213,9 @@ impl Binder<'_> {
             return self.leaf(leaf, name, columns, alias);
         }
         let table = self.source.table(schema, name)?;
-        let table =
-            table.ok_or_else(|| Error::new("42P01", format!("relation \"{}\" does not exist", path.join("."))))?;
+        let table = table.ok_or_else(|| {
+            Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", path.join(".")))
+        })?;
         let (schema, columns) = (table.schema.clone(), table.columns.clone());
         let (from, mut names) = self.leaf(Leaf::Table(Arc::new(table)), name, columns, alias)?;
         names.relations[0].schema = alias.is_none().then_some(schema);
@@ -235,7 +237,7 @@ impl Binder<'_> {
         };
         let calls = lists.into_iter().map(|args| self.invocation(name, args)).collect::<Result<Vec<_>>>()?;
         if matches!(calls[0].callee.body, Body::Aggregate(_) | Body::Window(_)) {
-            return Err(Error::new("42803", "aggregate and window functions are not allowed in FROM"));
+            return Err(Error::new(SqlState::GROUPING_ERROR, "aggregate and window functions are not allowed in FROM"));
         }
         let mut columns: Vec<Column> = calls.iter().flat_map(|call| call.callee.columns.to_vec()).collect();
         let scalar = columns.len() == 1;
@@ -281,7 +283,12 @@ pub(super) fn rename(columns: &mut [Column], alias: &ast::TableAlias) -> Result<
     )])?;
     let mut visible = columns.iter_mut().filter(|column| !column.hidden);
     for name in &alias.columns {
-        let too_many = || Error::new("42P10", format!("{} has fewer columns than are named", excerpt(&alias.name)));
+        let too_many = || {
+            Error::new(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                format!("{} has fewer columns than are named", excerpt(&alias.name)),
+            )
+        };
         visible.next().ok_or_else(too_many)?.name = identifier(&name.name);
     }
     Ok(())
@@ -290,7 +297,10 @@ pub(super) fn rename(columns: &mut [Column], alias: &ast::TableAlias) -> Result<
 fn check_names(earlier: &[Namespace], new: &Namespace) -> Result<()> {
     let mut known = earlier.iter().flat_map(|namespace| &namespace.relations).filter(|known| !known.name.is_empty());
     match known.find(|known| new.relations.iter().any(|new| new.name == known.name)) {
-        Some(known) => Err(Error::new("42712", format!("table name \"{}\" specified more than once", known.name))),
+        Some(known) => Err(Error::new(
+            SqlState::DUPLICATE_ALIAS,
+            format!("table name \"{}\" specified more than once", known.name),
+        )),
         None => Ok(()),
     }
 }

@@ -7,7 +7,7 @@ use super::{
     scope::{Clause, Scope, position_or_push},
 };
 use crate::{
-    Error, Result, deeper, identifier,
+    Error, Result, SqlState, deeper, identifier,
     plan::{Aggregation, Expr, FrameBound, Node, Op, Plan},
 };
 
@@ -73,10 +73,10 @@ impl Binder<'_> {
         };
         match key.slots() {
             slots if slots.iter().any(|slot| self.scope().is_aggregate(*slot)) => {
-                Err(Error::new("42803", "aggregate functions are not allowed in GROUP BY"))
+                Err(Error::new(SqlState::GROUPING_ERROR, "aggregate functions are not allowed in GROUP BY"))
             }
             slots if slots.iter().any(|slot| self.scope().is_window(*slot)) => {
-                Err(Error::new("42P20", "window functions are not allowed in GROUP BY"))
+                Err(Error::new(SqlState::WINDOWING_ERROR, "window functions are not allowed in GROUP BY"))
             }
             _ => Ok(key),
         }
@@ -127,9 +127,9 @@ impl Scope {
             *expr = Expr::slot(plan.slot + 1 + at);
         } else if expr.op == Op::Grouping {
             let keys: Option<Vec<usize>> = expr.args.iter().map(key).collect();
-            let keys = keys
-                .filter(|keys| keys.len() < 32)
-                .ok_or_else(|| Error::new("42803", "arguments to GROUPING must be grouping expressions"))?;
+            let keys = keys.filter(|keys| keys.len() < 32).ok_or_else(|| {
+                Error::new(SqlState::GROUPING_ERROR, "arguments to GROUPING must be grouping expressions")
+            })?;
             let mask = |set: &Vec<usize>| keys.iter().fold(0, |mask, key| mask * 2 + i64::from(!set.contains(key)));
             let branches = plan
                 .sets
@@ -149,7 +149,7 @@ impl Scope {
             if field.key.is_empty() || !field.key.iter().all(is_grouped) {
                 let name = &field.column.name;
                 return Err(Error::new(
-                    "42803",
+                    SqlState::GROUPING_ERROR,
                     format!("column \"{name}\" must appear in the GROUP BY clause or be used in an aggregate function"),
                 ));
             }

@@ -16,7 +16,7 @@ pub(crate) use coerce::common_type;
 pub use write::is_default;
 
 use crate::{
-    Column, Error, MEMORY_BYTES_MAX, NO_MODIFIER, Result, Source, Type, deeper,
+    Column, DataSource, Error, MEMORY_BYTES_MAX, NO_MODIFIER, Result, Type, deeper,
     plan::{Expr, Plan},
 };
 use query::CommonTable;
@@ -31,7 +31,7 @@ const COLUMNS_MAX: usize = 1664;
 
 /// Binds the parts of one statement, which share its parameters. It cannot be reused after an error.
 pub struct Binder<'a> {
-    source: &'a dyn Source,
+    source: &'a dyn DataSource,
     parameters: Vec<Type>,
     /// The enclosing `SELECT`s, innermost last.
     scopes: Vec<Scope>,
@@ -65,7 +65,7 @@ struct Bound {
 
 impl<'a> Binder<'a> {
     /// Begins a statement; `declared` is as for [`prepare`](crate::prepare).
-    pub fn new(source: &'a dyn Source, declared: &[Type]) -> Self {
+    pub fn new(source: &'a dyn DataSource, declared: &[Type]) -> Self {
         let (scopes, frames, commons) = (Vec::new(), vec![Vec::new()], Vec::new());
         Self {
             source,

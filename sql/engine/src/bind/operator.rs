@@ -6,7 +6,7 @@ use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
 use super::{Binder, Bound, Typed, coerce::comparison_type};
 use crate::{
-    Comparison, Error, Result, Type, Value,
+    Comparison, Error, Result, SqlState, Type, Value,
     error::excerpt,
     function::resolve,
     plan::{Expr, Op, Quantified, Subquery, SubqueryKind, Test},
@@ -193,8 +193,9 @@ impl Binder<'_> {
     fn against_array(&mut self, left: &Ast, symbol: &str, array: &Ast, all: bool) -> Result<Typed> {
         let (left, array) = (self.expr(left)?, self.expr(array)?);
         let element = array.ty.element().or((array.ty == Type::Unknown).then_some(Type::Unknown));
-        let element =
-            element.ok_or_else(|| Error::new("42809", "ANY and ALL need an array or a subquery on the right side"))?;
+        let element = element.ok_or_else(|| {
+            Error::new(SqlState::WRONG_OBJECT_TYPE, "ANY and ALL need an array or a subquery on the right side")
+        })?;
         let (test, left_type, element) = self.test(left.ty, symbol, element)?;
         let operands = [self.coerce(left, left_type)?, self.coerce(array, element.array_or_error()?)?];
         Ok(boolean(Op::Quantified(Quantified { test, all }), operands))
@@ -236,7 +237,10 @@ fn symbol(op: &BinaryOperator) -> Result<String> {
         BinaryOperator::PGCustomBinaryOperator(path) => match &path[..] {
             [symbol] => Ok(symbol.clone()),
             [schema, symbol] if schema.eq_ignore_ascii_case("pg_catalog") => Ok(symbol.clone()),
-            _ => Err(Error::new("42883", format!("operator {} does not exist", excerpt(path.join("."))))),
+            _ => Err(Error::new(
+                SqlState::UNDEFINED_FUNCTION,
+                format!("operator {} does not exist", excerpt(path.join("."))),
+            )),
         },
         BinaryOperator::Overlaps => Err(Error::unsupported("OVERLAPS")),
         _ => Ok(op.to_string()),

@@ -17,7 +17,7 @@ use super::{
     select::{check_columns, output_position},
 };
 use crate::{
-    Column, Error, Order, Result, Type, deeper, identifier,
+    Column, Error, Order, Result, SqlState, Type, deeper, identifier,
     plan::{Common, Expr, Leaf, Limit, Node, Plan, Recursive},
 };
 
@@ -82,7 +82,10 @@ impl Binder<'_> {
         for cte in &with.cte_tables {
             let name = identifier(&cte.alias.name);
             if self.commons[first..].iter().any(|table| table.name == name) {
-                return Err(Error::new("42712", format!("WITH query name \"{name}\" specified more than once")));
+                return Err(Error::new(
+                    SqlState::DUPLICATE_ALIAS,
+                    format!("WITH query name \"{name}\" specified more than once"),
+                ));
             }
             let (mut bound, captures) = self.framed(|binder| match with.recursive {
                 true => binder.recursive(cte),
@@ -137,7 +140,9 @@ impl Binder<'_> {
                 "column \"{}\" has type {} in the non-recursive term but type {ty} overall",
                 column.name, column.ty
             );
-            return Err(Error::new("42804", message).with_hint("Cast it in the non-recursive term."));
+            return Err(
+                Error::new(SqlState::DATATYPE_MISMATCH, message).with_hint("Cast it in the non-recursive term.")
+            );
         }
         let step = self.coerce_columns(step, &types)?.plan;
         let recursive = Recursive {
@@ -285,7 +290,7 @@ fn order_result(bound: Bound, tail: Tail) -> Result<Bound> {
     let order = tail.order.iter().map(|key| match (output_position(&key.expr, &outputs, "ORDER BY")?, &key.expr) {
         (Some(column), _) => sort_key(column, key),
         (None, ast::Expr::Identifier(name)) => {
-            Err(Error::new("42703", format!("column \"{}\" does not exist", identifier(name))))
+            Err(Error::new(SqlState::UNDEFINED_COLUMN, format!("column \"{}\" does not exist", identifier(name))))
         }
         (None, _) => Err(Error::unsupported("an expression in the ORDER BY of UNION, INTERSECT, EXCEPT or VALUES")),
     });

@@ -2,7 +2,7 @@
 
 use super::{Binder, Typed};
 use crate::{
-    Column, Error, Result, Type,
+    Column, Error, Result, SqlState, Type,
     plan::{Aggregate, Expr, Invocation, Op, Window},
 };
 
@@ -100,7 +100,7 @@ impl Scope {
         let mut found = fields.into_iter().copied().filter(|field| self.fields[*field].column.name == name);
         match (found.next(), found.next()) {
             (field, None) => Ok(field),
-            _ => Err(Error::new("42702", format!("column reference \"{name}\" is ambiguous"))),
+            _ => Err(Error::new(SqlState::AMBIGUOUS_COLUMN, format!("column reference \"{name}\" is ambiguous"))),
         }
     }
 
@@ -192,7 +192,8 @@ impl Binder<'_> {
     /// Resolves `column`, `relation.column` or `schema.relation.column`; or `relation`, for its whole row.
     pub(super) fn column(&mut self, path: &[String]) -> Result<Typed> {
         let (name, qualifier) = path.split_last().ok_or_else(|| Error::syntax("a name is empty"))?;
-        let missing = || Error::new("42703", format!("column \"{}\" does not exist", path.join(".")));
+        let missing =
+            || Error::new(SqlState::UNDEFINED_COLUMN, format!("column \"{}\" does not exist", path.join(".")));
         if !qualifier.is_empty() {
             let (level, relation) = self.relation(qualifier)?;
             return self.scopes[level]
@@ -248,7 +249,9 @@ impl Binder<'_> {
         let found = levels.find_map(|(level, scope)| {
             Some((level, scope.visible.iter().flat_map(|namespace| &namespace.relations).find(is_meant)?.clone()))
         });
-        found.ok_or_else(|| Error::new("42P01", format!("missing FROM-clause entry for table \"{}\"", path.join("."))))
+        found.ok_or_else(|| {
+            Error::new(SqlState::UNDEFINED_TABLE, format!("missing FROM-clause entry for table \"{}\"", path.join(".")))
+        })
     }
 }
 

@@ -11,7 +11,7 @@ use super::{
     scope::{Clause, Scope},
 };
 use crate::{
-    Error, Order, Result, Type, identifier,
+    Error, Order, Result, SqlState, Type, identifier,
     plan::{Expr, From, Node, Op, plan_joins},
 };
 
@@ -101,7 +101,7 @@ impl Binder<'_> {
             None | Some(ast::Distinct::All) => None,
             Some(ast::Distinct::Distinct) if outputs.len() > visible => {
                 return Err(Error::new(
-                    "42P10",
+                    SqlState::INVALID_COLUMN_REFERENCE,
                     "for SELECT DISTINCT, ORDER BY expressions must appear in select list",
                 ));
             }
@@ -113,7 +113,7 @@ impl Binder<'_> {
                     order.iter().map(|key| key.column).take_while(|column| columns.contains(column)).collect();
                 if leading.len() < order.len() && !columns.iter().all(|column| leading.contains(column)) {
                     return Err(Error::new(
-                        "42P10",
+                        SqlState::INVALID_COLUMN_REFERENCE,
                         "SELECT DISTINCT ON expressions must match initial ORDER BY expressions",
                     ));
                 }
@@ -174,7 +174,7 @@ pub(super) fn output_position(expr: &Ast, outputs: &[(String, Typed)], clause: &
             let mut found = (0..outputs.len()).filter(|at| outputs[*at].0 == name);
             match found.next() {
                 Some(first) if found.any(|at| outputs[at].1.expr != outputs[first].1.expr) => {
-                    Err(Error::new("42702", format!("{clause} \"{name}\" is ambiguous")))
+                    Err(Error::new(SqlState::AMBIGUOUS_COLUMN, format!("{clause} \"{name}\" is ambiguous")))
                 }
                 first => Ok(first),
             }
@@ -182,7 +182,10 @@ pub(super) fn output_position(expr: &Ast, outputs: &[(String, Typed)], clause: &
         Ast::Value(value) => match (&value.value, value.to_string().parse::<usize>()) {
             (ast::Value::Placeholder(_), _) => Ok(None),
             (_, Ok(number)) if (1..=outputs.len()).contains(&number) => Ok(Some(number - 1)),
-            (_, Ok(number)) => Err(Error::new("42P10", format!("{clause} position {number} is not in select list"))),
+            (_, Ok(number)) => Err(Error::new(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                format!("{clause} position {number} is not in select list"),
+            )),
             _ => Err(Error::syntax(format!("non-integer constant in {clause}"))),
         },
         _ => Ok(None),
@@ -191,7 +194,7 @@ pub(super) fn output_position(expr: &Ast, outputs: &[(String, Typed)], clause: &
 
 pub(super) fn check_columns(count: usize) -> Result<()> {
     if count > COLUMNS_MAX {
-        Err(Error::new("54011", format!("a result can have at most {COLUMNS_MAX} columns")))
+        Err(Error::new(SqlState::TOO_MANY_COLUMNS, format!("a result can have at most {COLUMNS_MAX} columns")))
     } else {
         Ok(())
     }

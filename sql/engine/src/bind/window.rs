@@ -4,7 +4,7 @@ use sqlparser::ast::{self, WindowFrameBound, WindowFrameUnits};
 
 use super::{Binder, Typed, call::sort_key, refuse, scope::Clause};
 use crate::{
-    Error, Order, Result, Type, Value, identifier,
+    Error, Order, Result, SqlState, Type, Value, identifier,
     plan::{Aggregate, Expr, FrameBound, FrameUnit, Window},
 };
 
@@ -41,7 +41,7 @@ impl Binder<'_> {
         let slots: Vec<usize> = function.call.args.iter().flat_map(Expr::slots).collect();
         if !scope.clause.windows || slots.iter().any(|slot| scope.is_window(*slot)) {
             let place = if scope.clause.windows { "window functions" } else { scope.clause.name };
-            return Err(Error::new("42P20", format!("window functions are not allowed in {place}")));
+            return Err(Error::new(SqlState::WINDOWING_ERROR, format!("window functions are not allowed in {place}")));
         }
         refuse([(
             slots.iter().any(|slot| scope.is_expansion(*slot)),
@@ -64,7 +64,8 @@ impl Binder<'_> {
     fn named_window(&mut self, name: &ast::Ident) -> Result<Specification> {
         let name = identifier(name);
         let found = self.scope().named_windows.iter().find(|named| named.0 == name).map(|named| named.1.clone());
-        let found = found.ok_or_else(|| Error::new("42704", format!("window \"{name}\" does not exist")))?;
+        let found =
+            found.ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, format!("window \"{name}\" does not exist")))?;
         self.count(found.keys.iter().map(|key| key.expr.ops().count()).sum()).map(|_| found)
     }
 
@@ -72,7 +73,10 @@ impl Binder<'_> {
         let mut window = spec.window_name.as_ref().map(|name| self.named_window(name)).transpose()?.unwrap_or_default();
         let ordered = window.keys.len() > window.partition_keys && !spec.order_by.is_empty();
         if spec.window_name.is_some() && (!spec.partition_by.is_empty() || ordered || window.frame.is_some()) {
-            return Err(Error::new("42P20", "a window cannot override the clauses of the one that it names"));
+            return Err(Error::new(
+                SqlState::WINDOWING_ERROR,
+                "a window cannot override the clauses of the one that it names",
+            ));
         }
         for expr in &spec.partition_by {
             window.order.push(Order { column: window.keys.len(), descending: false, nulls_first: false });
@@ -86,7 +90,7 @@ impl Binder<'_> {
         if let Some(frame) = &spec.window_frame {
             let (start, end) = (&frame.start_bound, frame.end_bound.as_ref().unwrap_or(&WindowFrameBound::CurrentRow));
             if rank(start) > rank(end) || rank(start) == 4 || rank(end) == 0 {
-                return Err(Error::new("42P20", "a frame cannot end before it starts"));
+                return Err(Error::new(SqlState::WINDOWING_ERROR, "a frame cannot end before it starts"));
             }
             let unit = match frame.units {
                 WindowFrameUnits::Rows => FrameUnit::Rows,
@@ -106,7 +110,10 @@ impl Binder<'_> {
             WindowFrameBound::Following(Some(offset)) => (self.expr(offset)?, false),
         };
         if !offset.expr.slots().is_empty() {
-            return Err(Error::new("42P10", "the offset of a frame must not contain variables"));
+            return Err(Error::new(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                "the offset of a frame must not contain variables",
+            ));
         }
         let expr = match (unit, &window.keys[window.partition_keys..]) {
             (FrameUnit::Range, [key]) => {
@@ -114,7 +121,10 @@ impl Binder<'_> {
                 self.range_bound(key, if backwards { "-" } else { "+" }, offset)?
             }
             (FrameUnit::Range, _) => {
-                return Err(Error::new("42P20", "RANGE with an offset requires exactly one ORDER BY column"));
+                return Err(Error::new(
+                    SqlState::WINDOWING_ERROR,
+                    "RANGE with an offset requires exactly one ORDER BY column",
+                ));
             }
             _ => self.expect(offset, Type::Int8, "ROWS")?,
         };
@@ -133,7 +143,10 @@ impl Binder<'_> {
         let is_valid =
             |value: &Value| !value.is_null() && !value.to_text(ty, self.source).is_ok_and(|text| text.starts_with('-'));
         if !offset.expr.as_constant().is_none_or(is_valid) {
-            return Err(Error::new("22013", "a frame offset must not be negative or null"));
+            return Err(Error::new(
+                SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE,
+                "a frame offset must not be negative or null",
+            ));
         }
         let operands = vec![self.duplicate(key)?, offset];
         let moved = self.call(operator, operands)?;

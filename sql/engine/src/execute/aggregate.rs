@@ -11,11 +11,11 @@ use crate::{
 
 struct Group {
     row: Row,
-    states: Vec<State>,
+    states: Vec<AggregateState>,
 }
 
 #[derive(Default)]
-struct State {
+struct AggregateState {
     accumulator: Accumulator,
     /// The operands of an aggregate with `ORDER BY` or `DISTINCT`, which must be sorted first.
     pending: Vec<Row>,
@@ -36,7 +36,7 @@ impl Env {
                 let key: Row = set.iter().map(|at| keys[*at].clone()).collect();
                 let at = positions.get(&key).copied().unwrap_or(groups.len());
                 if at == groups.len() {
-                    memory.grow(size_of::<Group>() + plan.aggregates.len() * size_of::<State>())?;
+                    memory.grow(size_of::<Group>() + plan.aggregates.len() * size_of::<AggregateState>())?;
                     memory.hold(&key).and_then(|()| memory.hold(&row))?;
                     groups.push(Group::new(plan, number, &key, row.clone()));
                     positions.insert(key, at);
@@ -80,11 +80,11 @@ impl Group {
     fn new(plan: &Aggregation, set: usize, key: &[Value], mut row: Row) -> Self {
         row[plan.slot] = Value::Int(set as i64);
         plan.sets[set].iter().zip(key).for_each(|(at, value)| row[plan.slot + 1 + at] = value.clone());
-        Self { row, states: plan.aggregates.iter().map(|_| State::default()).collect() }
+        Self { row, states: plan.aggregates.iter().map(|_| AggregateState::default()).collect() }
     }
 }
 
-impl State {
+impl AggregateState {
     /// Buffers operands. For `DISTINCT`, those already in the sorted part use no extra memory.
     fn defer(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut super::Reservation) -> Result<()> {
         if self.pending[..self.distinct].binary_search(operands).is_ok() {

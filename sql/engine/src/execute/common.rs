@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, atomic::Ordering::Relaxed},
 };
 
-use super::{Demand, Env, Reservation, Stream, lock};
+use super::{Env, Pushdown, Reservation, Stream, lock};
 use crate::{
     Result, Row, Value,
     plan::{Common, Expr, Recursive},
@@ -19,15 +19,15 @@ pub(super) struct Spool {
 }
 
 impl Env {
-    pub(super) fn common(&self, common: &Common, demand: Demand) -> Result<Stream> {
+    pub(super) fn common(&self, common: &Common, pushdown: Pushdown) -> Result<Stream> {
         if common.reads.load(Relaxed) < 2 {
-            return self.open(&common.plan, &[], demand);
+            return self.open(&common.plan, &[], pushdown);
         }
         let kept = lock(&self.context.spools).get(&common.id).cloned();
         let spool = match kept.filter(|spool| are_identical(&spool.captured, &self.outer)) {
             Some(spool) => spool,
             None => {
-                let state = (Vec::new(), self.open(&common.plan, &[], Demand::default())?, self.context.reserve());
+                let state = (Vec::new(), self.open(&common.plan, &[], Pushdown::default())?, self.context.reserve());
                 let spool = Arc::new(Spool { captured: self.outer.clone(), state: Mutex::new(state) });
                 lock(&self.context.spools).insert(common.id, spool.clone());
                 spool
@@ -43,7 +43,7 @@ impl Env {
     }
 
     pub(super) fn recursive(&self, plan: &Arc<Recursive>) -> Result<Stream> {
-        let (mut current, env, plan) = (self.open(&plan.anchor, &[], Demand::default())?, self.clone(), plan.clone());
+        let (mut current, env, plan) = (self.open(&plan.anchor, &[], Pushdown::default())?, self.clone(), plan.clone());
         let (mut seen, mut seen_memory) = (HashSet::new(), self.context.reserve());
         let (mut found, mut found_memory, mut working_memory) =
             (Vec::new(), self.context.reserve(), self.context.reserve());
@@ -63,7 +63,7 @@ impl Env {
                     None => {
                         std::mem::swap(&mut found_memory, &mut working_memory);
                         found_memory.release();
-                        current = env.open(&plan.step, &[Value::array(found.drain(..))], Demand::default())?;
+                        current = env.open(&plan.step, &[Value::array(found.drain(..))], Pushdown::default())?;
                     }
                 }
             }

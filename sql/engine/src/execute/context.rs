@@ -10,18 +10,18 @@ use std::{
 
 use regex::Regex;
 
-use super::{common::Spool, scan::Searches, subquery::Answer};
-use crate::{Error, Result, Row, Source, Value, value::row_size};
+use super::{common::Spool, scan::Searches, subquery::SubqueryResult};
+use crate::{DataSource, Error, Result, Row, SqlState, Value, value::row_size};
 
 /// The number of steps between cancellation checks.
 const STEPS_PER_CHECK: usize = 1024;
 
 pub(crate) struct Context {
-    pub source: Arc<dyn Source>,
+    pub source: Arc<dyn DataSource>,
     pub parameters: Row,
     /// `EXPLAIN` computes the values of filters, but runs no subquery for them.
     pub explaining: bool,
-    pub(super) answers: Mutex<BTreeMap<usize, Arc<Answer>>>,
+    pub(super) answers: Mutex<BTreeMap<usize, Arc<SubqueryResult>>>,
     pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
     pub(super) searches: Mutex<BTreeMap<(usize, usize), Searches>>,
     pub patterns: Mutex<BTreeMap<String, Arc<Regex>>>,
@@ -48,7 +48,7 @@ pub(crate) struct Reservation {
 }
 
 impl Context {
-    pub fn new(source: Arc<dyn Source>, parameters: Row, bytes_max: usize) -> Self {
+    pub fn new(source: Arc<dyn DataSource>, parameters: Row, bytes_max: usize) -> Self {
         Self {
             source,
             parameters,
@@ -101,9 +101,8 @@ impl Reservation {
         self.bytes += bytes;
         if self.memory.bytes.fetch_add(bytes, Relaxed) + bytes > self.memory.bytes_max {
             let message = format!("the statement needs more than {} MiB of memory", self.memory.bytes_max >> 20);
-            return Err(
-                Error::new("53200", message).with_hint("Sort, group or join fewer rows or columns, or add a LIMIT.")
-            );
+            return Err(Error::new(SqlState::OUT_OF_MEMORY, message)
+                .with_hint("Sort, group or join fewer rows or columns, or add a LIMIT."));
         }
         Ok(())
     }

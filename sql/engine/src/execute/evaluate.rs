@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::Env;
 use crate::{
-    Comparison, Error, Result, Row, Value, deeper,
+    Comparison, Error, Result, Row, SqlState, Value, deeper,
     plan::{Constant, Expr, Op, Quantified, Test},
     value::{cast, check_size},
 };
@@ -62,7 +62,9 @@ impl Env {
             Op::Parameter(at) => self.context.parameters.get(*at),
             _ => return deeper(|| self.compute(expr, row)).map(Cow::Owned),
         };
-        found.map(Cow::Borrowed).ok_or_else(|| Error::new("08P01", "a parameter or a column has no value"))
+        found
+            .map(Cow::Borrowed)
+            .ok_or_else(|| Error::new(SqlState::PROTOCOL_VIOLATION, "a parameter or a column has no value"))
     }
 
     fn compute(&self, expr: &Expr, row: &[Value]) -> Result<Value> {
@@ -102,7 +104,7 @@ impl Env {
             Op::Field(at) => fields(&*arg(0)?).get(*at).cloned().into(),
             Op::Call(callee) => callee.call(&self.evaluate_all(args, row)?, &self.context)?,
             Op::Subquery(subquery) => self.subquery(subquery, &self.evaluate_all(args, row)?)?,
-            Op::Grouping => return Err(Error::new("42803", "GROUPING is not allowed here")),
+            Op::Grouping => return Err(Error::new(SqlState::GROUPING_ERROR, "GROUPING is not allowed here")),
             Op::Constant(_) | Op::Slot(_) | Op::Outer(_) | Op::Parameter(_) => self.evaluate(expr, row)?,
         })
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::atomic::Ordering::Relaxed};
 
-use super::{Demand, Env};
+use super::{Env, Pushdown};
 use crate::{
     Filter, Result, Table, Value, deeper,
     error::excerpt,
@@ -15,7 +15,7 @@ const INDENT_MAX: usize = 40;
 impl Env {
     pub fn explain(&self, plan: &Plan) -> Result<Vec<String>> {
         let mut explainer = Explainer { env: self, lines: Vec::new(), shown: BTreeSet::new(), lookup: false };
-        explainer.node(plan, Demand::default(), 0)?;
+        explainer.node(plan, Pushdown::default(), 0)?;
         Ok(explainer.lines)
     }
 }
@@ -31,30 +31,30 @@ struct Explainer<'a> {
 
 impl Explainer<'_> {
     /// Describes an operator, and returns whether its rows are in the requested order.
-    fn node(&mut self, plan: &Plan, demand: Demand, depth: usize) -> Result<bool> {
+    fn node(&mut self, plan: &Plan, pushdown: Pushdown, depth: usize) -> Result<bool> {
         self.env.context.step()?;
-        let wants_order = !demand.order.is_empty();
+        let wants_order = !pushdown.order.is_empty();
         let ordered = deeper(|| match &**plan {
-            Node::Scan(table, columns) => self.scan(table, columns, &demand, depth),
-            Node::Nested(input, _) => self.node(input, demand, depth),
-            Node::Place(input, places, _) => self.node(input, demand.through_place(places), depth),
+            Node::Scan(table, columns) => self.scan(table, columns, &pushdown, depth),
+            Node::Nested(input, _) => self.node(input, pushdown, depth),
+            Node::Place(input, places, _) => self.node(input, pushdown.through_place(places), depth),
             Node::Project(input, _, outputs) => {
-                let ordered = self.node(input, demand.through_project(outputs), depth)?;
+                let ordered = self.node(input, pushdown.through_project(outputs), depth)?;
                 self.subqueries(outputs, depth + 1).map(|()| ordered)
             }
             Node::Filter(input, conditions) => {
                 self.line(depth, "Filter");
                 let fixed = conditions.iter().all(Expr::is_fixed);
-                let demand =
-                    if fixed { demand } else { demand.through_filter(conditions, self.env).unwrap_or_default() };
-                let ordered = self.node(input, demand, depth + 1)?;
+                let pushdown =
+                    if fixed { pushdown } else { pushdown.through_filter(conditions, self.env).unwrap_or_default() };
+                let ordered = self.node(input, pushdown, depth + 1)?;
                 self.subqueries(conditions, depth + 1).map(|()| ordered)
             }
-            Node::Join(join) => self.join(join, &demand, depth),
+            Node::Join(join) => self.join(join, &pushdown, depth),
             Node::Sort(input, order) => {
                 let at = self.lines.len();
                 self.line(depth, "Sort");
-                if self.node(input, demand.through_sort(order), depth + 1)? {
+                if self.node(input, pushdown.through_sort(order), depth + 1)? {
                     self.lines[at] += " (skipped: the rows come in order)";
                 }
                 Ok(false)
@@ -62,27 +62,27 @@ impl Explainer<'_> {
             Node::Limit(input, limit) => {
                 self.parent("Limit", &[input], self.env.bounds(limit).map(|bounds| bounds.2).unwrap_or_default(), depth)
             }
-            Node::Common(common) if common.reads.load(Relaxed) < 2 => self.node(&common.plan, demand, depth),
+            Node::Common(common) if common.reads.load(Relaxed) < 2 => self.node(&common.plan, pushdown, depth),
             Node::Common(common) => {
                 let inputs = if self.shown.insert(common.id) { &[&common.plan][..] } else { &[] };
-                self.parent(&format!("CTE Scan on {}", common.name), inputs, Demand::default(), depth)
+                self.parent(&format!("CTE Scan on {}", common.name), inputs, Pushdown::default(), depth)
             }
-            Node::Append(first, second) => self.parent("Append", &[first, second], demand.unordered(), depth),
+            Node::Append(first, second) => self.parent("Append", &[first, second], pushdown.unordered(), depth),
             other => {
                 let (name, inputs) = describe(other);
-                self.parent(name, &inputs, Demand::default(), depth)
+                self.parent(name, &inputs, Pushdown::default(), depth)
             }
         })?;
         Ok(ordered && wants_order)
     }
 
-    fn parent(&mut self, name: &str, inputs: &[&Plan], demand: Demand, depth: usize) -> Result<bool> {
+    fn parent(&mut self, name: &str, inputs: &[&Plan], pushdown: Pushdown, depth: usize) -> Result<bool> {
         self.line(depth, name);
-        inputs.iter().try_for_each(|input| self.node(input, demand.clone(), depth + 1).map(drop)).map(|()| false)
+        inputs.iter().try_for_each(|input| self.node(input, pushdown.clone(), depth + 1).map(drop)).map(|()| false)
     }
 
-    fn join(&mut self, join: &Join, demand: &Demand, depth: usize) -> Result<bool> {
-        let (left, mut right) = demand.through_join(join);
+    fn join(&mut self, join: &Join, pushdown: &Pushdown, depth: usize) -> Result<bool> {
+        let (left, mut right) = pushdown.through_join(join);
         let method = match join.method {
             JoinMethod::Lateral => "Lateral",
             JoinMethod::Hash if join.left_keys.is_empty() => "Nested Loop",
@@ -100,12 +100,12 @@ impl Explainer<'_> {
         self.subqueries(&join.conditions, depth + 1).map(|()| ordered)
     }
 
-    fn scan(&mut self, table: &Table, columns: &[usize], demand: &Demand, depth: usize) -> Result<bool> {
-        if let (true, Some(Filter::IsNotNull(at))) = (std::mem::take(&mut self.lookup), demand.filters.first()) {
+    fn scan(&mut self, table: &Table, columns: &[usize], pushdown: &Pushdown, depth: usize) -> Result<bool> {
+        if let (true, Some(Filter::IsNotNull(at))) = (std::mem::take(&mut self.lookup), pushdown.filters.first()) {
             self.line(depth, &format!("Lookup on {} by {}", table.name, table.columns[columns[*at]].name));
             return Ok(false);
         }
-        let scan = demand.scan(table, columns);
+        let scan = pushdown.scan(table, columns);
         let explained = self.env.context.source.explain(table, &scan)?;
         self.line(depth, &format!("Scan on {}: {}", table.name, explained.description));
         let keys = scan
@@ -160,7 +160,7 @@ impl Explainer<'_> {
             if let Op::Subquery(subquery) = op
                 && self.shown.insert(subquery.id)
             {
-                self.parent("Subquery", &[&subquery.plan], Demand::default(), depth)?;
+                self.parent("Subquery", &[&subquery.plan], Pushdown::default(), depth)?;
             }
         }
         Ok(())

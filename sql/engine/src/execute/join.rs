@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use super::{Demand, Env, Reservation, Stream, demand::one_of};
+use super::{Env, Pushdown, Reservation, Stream, pushdown::one_of};
 use crate::{
     Filter, Result, Row, Value,
     plan::{Join, JoinKind, JoinMethod},
@@ -18,18 +18,18 @@ const BATCH_ROWS_MAX: usize = 1000;
 const BATCH_BYTES_MAX: usize = 4 << 20;
 
 impl Env {
-    pub(super) fn join(&self, join: &Arc<Join>, seed: &[Value], demand: &Demand) -> Result<Stream> {
-        let (left, demand) = demand.through_join(join);
+    pub(super) fn join(&self, join: &Arc<Join>, seed: &[Value], pushdown: &Pushdown) -> Result<Stream> {
+        let (left, pushdown) = pushdown.through_join(join);
         let (left, env, join) = (self.open(&join.left, seed, left)?, self.clone(), join.clone());
         if join.method == JoinMethod::Lateral {
-            return Ok(left.expand(move |row| env.lateral(&join, row, demand.clone())));
+            return Ok(left.expand(move |row| env.lateral(&join, row, pushdown.clone())));
         }
         let (ordered, memory) = (left.ordered, self.context.reserve());
         let mut state = HashJoin {
             env,
             join,
             seed: seed.to_vec(),
-            demand,
+            pushdown,
             left,
             waiting: VecDeque::new(),
             batch_rows: BATCH_ROWS_MIN,
@@ -45,8 +45,8 @@ impl Env {
         Ok(stream)
     }
 
-    fn lateral(&self, join: &Arc<Join>, left: Row, demand: Demand) -> Result<Stream> {
-        let (mut right, env, join) = (self.open(&join.right, &left, demand)?, self.clone(), join.clone());
+    fn lateral(&self, join: &Arc<Join>, left: Row, pushdown: Pushdown) -> Result<Stream> {
+        let (mut right, env, join) = (self.open(&join.right, &left, pushdown)?, self.clone(), join.clone());
         let mut unmatched = (join.kind == JoinKind::Left).then_some(left);
         Ok(Stream::from_fn(move || {
             while let Some(row) = right.next().transpose()? {
@@ -65,7 +65,7 @@ struct HashJoin {
     join: Arc<Join>,
     seed: Row,
     /// The pushdown for the right side.
-    demand: Demand,
+    pushdown: Pushdown,
     left: Stream,
     /// Left rows whose matches are in `right`, with their keys.
     waiting: VecDeque<(Row, Row)>,
@@ -152,9 +152,9 @@ impl HashJoin {
         self.chains.clear();
         self.memory.release();
         self.complete = wanted.is_none();
-        let mut demand = self.demand.clone();
-        demand.filters.extend(wanted.clone().map(|(slot, keys)| Filter::In(slot, keys)));
-        for row in self.env.open(&self.join.right, &self.seed, demand)? {
+        let mut pushdown = self.pushdown.clone();
+        pushdown.filters.extend(wanted.clone().map(|(slot, keys)| Filter::In(slot, keys)));
+        for row in self.env.open(&self.join.right, &self.seed, pushdown)? {
             let mut row = row?;
             if wanted.as_ref().is_some_and(|(slot, keys)| keys.binary_search(&row[*slot]).is_err()) {
                 continue;

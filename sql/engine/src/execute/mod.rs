@@ -3,10 +3,10 @@
 mod aggregate;
 mod common;
 mod context;
-mod demand;
 mod evaluate;
 mod explain;
 mod join;
+mod pushdown;
 mod scan;
 mod sort;
 mod subquery;
@@ -19,7 +19,7 @@ use std::{
 };
 
 pub(crate) use context::{Context, Env, Reservation, lock};
-pub(crate) use demand::Demand;
+pub(crate) use pushdown::Pushdown;
 
 use crate::{
     Result, Row, Rows, Value, deeper,
@@ -35,13 +35,13 @@ pub(crate) struct Stream {
 
 impl Env {
     /// Opens an operator. It fills slots of `seed`, which holds nulls, or the left row of a lateral join.
-    pub fn open(&self, plan: &Plan, seed: &[Value], demand: Demand) -> Result<Stream> {
+    pub fn open(&self, plan: &Plan, seed: &[Value], pushdown: Pushdown) -> Result<Stream> {
         self.context.step()?;
-        let (env, wants_order) = (self.clone(), !demand.order.is_empty());
-        let plain = |input: &Plan| self.open(input, seed, Demand::default());
+        let (env, wants_order) = (self.clone(), !pushdown.order.is_empty());
+        let plain = |input: &Plan| self.open(input, seed, Pushdown::default());
         let mut stream = deeper(|| match &**plan {
             Node::Unit => Ok(Stream::new(iter::once(Ok(seed.to_vec())))),
-            Node::Scan(table, columns) => self.scan(table, columns, &demand),
+            Node::Scan(table, columns) => self.scan(table, columns, &pushdown),
             Node::Values(rows) => {
                 let rows = rows.clone();
                 Ok(Stream::new((0..rows.len()).map(move |at| env.evaluate_all(&rows[at], &[]))))
@@ -49,16 +49,16 @@ impl Env {
             Node::Functions(calls) => self.functions(calls, seed),
             Node::Working(table) => self.working(table, seed),
             Node::Nested(input, captured) => {
-                self.with_outer(&self.evaluate_all(captured, seed)?).open(input, &[], demand)
+                self.with_outer(&self.evaluate_all(captured, seed)?).open(input, &[], pushdown)
             }
-            Node::Common(common) => self.common(common, demand),
+            Node::Common(common) => self.common(common, pushdown),
             Node::Place(input, places, present) => {
                 let mut filled = seed.to_vec();
                 present.iter().for_each(|slot| filled[*slot] = Value::Bool(true));
-                Ok(self.place(self.open(input, seed, demand.through_place(places))?, places.clone(), filled))
+                Ok(self.place(self.open(input, seed, pushdown.through_place(places))?, places.clone(), filled))
             }
-            Node::Join(join) => self.join(join, seed, &demand),
-            Node::Filter(input, conditions) => self.filter(input, conditions, seed, demand),
+            Node::Join(join) => self.join(join, seed, &pushdown),
+            Node::Filter(input, conditions) => self.filter(input, conditions, seed, pushdown),
             Node::Aggregate(input, aggregation) => self.aggregate(plain(input)?, aggregation, seed),
             Node::Window(input, windows) => self.windows(plain(input)?, windows),
             Node::Expand(input, calls) => {
@@ -67,17 +67,17 @@ impl Env {
             }
             Node::Project(input, width, outputs) => {
                 let (rows, outputs) =
-                    (self.open(input, &vec![Value::Null; *width], demand.through_project(outputs))?, outputs.clone());
+                    (self.open(input, &vec![Value::Null; *width], pushdown.through_project(outputs))?, outputs.clone());
                 Ok(rows.select(move |row| env.evaluate_all(&outputs, &row).map(Some)))
             }
-            Node::Sort(input, order) => self.sort(input, order, &demand),
+            Node::Sort(input, order) => self.sort(input, order, &pushdown),
             Node::Distinct(input, columns) => Ok(self.distinct(plain(input)?, columns.clone())),
             Node::Limit(input, limit) => self.limit(input, limit),
             Node::Append(first, second) => {
-                let (second, demand) = (second.clone(), demand.unordered());
-                let first = self.open(first, &[], demand.clone())?;
+                let (second, pushdown) = (second.clone(), pushdown.unordered());
+                let first = self.open(first, &[], pushdown.clone())?;
                 Ok(Stream::new(first.chain(
-                    Stream::new(iter::once(Ok(Row::new()))).expand(move |_| env.open(&second, &[], demand.clone())),
+                    Stream::new(iter::once(Ok(Row::new()))).expand(move |_| env.open(&second, &[], pushdown.clone())),
                 )))
             }
             Node::Intersect(first, second) => self.pair_off(plain(first)?, plain(second)?, |paired| paired),
@@ -97,14 +97,14 @@ impl Env {
         })
     }
 
-    fn filter(&self, input: &Plan, conditions: &Arc<[Expr]>, seed: &[Value], demand: Demand) -> Result<Stream> {
+    fn filter(&self, input: &Plan, conditions: &Arc<[Expr]>, seed: &[Value], pushdown: Pushdown) -> Result<Stream> {
         let none = || Ok(Stream::new(iter::empty()));
         if conditions.iter().all(Expr::is_fixed) {
-            return if self.holds(conditions.iter(), seed)? { self.open(input, seed, demand) } else { none() };
+            return if self.holds(conditions.iter(), seed)? { self.open(input, seed, pushdown) } else { none() };
         }
-        let Some(demand) = demand.through_filter(conditions, self) else { return none() };
+        let Some(pushdown) = pushdown.through_filter(conditions, self) else { return none() };
         let (env, conditions) = (self.clone(), conditions.clone());
-        Ok(self.open(input, seed, demand)?.select(move |row| Ok(env.holds(conditions.iter(), &row)?.then_some(row))))
+        Ok(self.open(input, seed, pushdown)?.select(move |row| Ok(env.holds(conditions.iter(), &row)?.then_some(row))))
     }
 
     /// Zips the rows of set-returning functions. An exhausted function contributes nulls.

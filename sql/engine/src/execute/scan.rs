@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::{Demand, Env, Reservation, Stream, lock};
-use crate::{Comparison, Error, Filter, Result, Row, Scan, Table, value::row_size};
+use super::{Env, Pushdown, Reservation, Stream, lock};
+use crate::{Comparison, Error, Filter, Result, Row, Scan, SqlState, Table, value::row_size};
 
 /// The number of searches that scan the table before a sorted copy is made.
 const SEARCHES_MAX: usize = 3;
@@ -23,7 +23,7 @@ pub(super) struct Searches {
 }
 
 impl Env {
-    pub(super) fn scan(&self, table: &Arc<Table>, columns: &[usize], demand: &Demand) -> Result<Stream> {
+    pub(super) fn scan(&self, table: &Arc<Table>, columns: &[usize], pushdown: &Pushdown) -> Result<Stream> {
         let is_indexed = |filter: &Filter| match filter {
             Filter::Compare(at, ..) | Filter::In(at, _) | Filter::Prefix(at, _) => {
                 table.indexed.contains(&columns[*at])
@@ -31,16 +31,16 @@ impl Env {
             _ => false,
         };
         if !self.outer.is_empty()
-            && !demand.filters.iter().any(is_indexed)
+            && !pushdown.filters.iter().any(is_indexed)
             && let Some(Filter::Compare(at, _, value)) =
-                demand.filters.iter().find(|filter| matches!(filter, Filter::Compare(_, Comparison::Equal, _)))
+                pushdown.filters.iter().find(|filter| matches!(filter, Filter::Compare(_, Comparison::Equal, _)))
             && let Some(sorted) = self.sorted(table, columns, *at)?
         {
             let found =
                 sorted.0.partition_point(|row| row[*at] < *value)..sorted.0.partition_point(|row| row[*at] <= *value);
             return Ok(Stream::new(found.map(move |at| Ok(sorted.0[at].clone()))));
         }
-        self.read(table, &demand.scan(table, columns))
+        self.read(table, &pushdown.scan(table, columns))
     }
 
     /// Counts a search, and returns the sorted copy once the threshold is reached, if it fits in memory.
@@ -54,7 +54,7 @@ impl Env {
         searches.count += 1;
         if searches.count == SEARCHES_MAX + 1 {
             let (mut rows, mut bytes, mut memory) = (Vec::new(), 0, self.context.reserve());
-            for row in self.read(table, &Demand::default().scan(table, columns))? {
+            for row in self.read(table, &Pushdown::default().scan(table, columns))? {
                 let row = row?;
                 bytes += row_size(&row);
                 if bytes > self.context.bytes_left() / MEMORY_SHARE {
@@ -78,7 +78,10 @@ impl Env {
                 match batch.next() {
                     Some(row) if Row::len(&row) == width => return Ok(Some(row)),
                     Some(_) => {
-                        return Err(Error::new("XX000", "a scan returned different columns than requested"));
+                        return Err(Error::new(
+                            SqlState::INTERNAL_ERROR,
+                            "a scan returned different columns than requested",
+                        ));
                     }
                     None => context.source.check()?,
                 }

@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use super::{Demand, Env, Stream};
+use super::{Env, Pushdown, Stream};
 use crate::{
-    Error, Order, Result, Row, Value,
+    Error, Order, Result, Row, SqlState, Value,
     plan::{Expr, Limit, Plan},
 };
 
@@ -12,10 +12,10 @@ use crate::{
 const SURPLUS_ROWS: usize = 256;
 
 impl Env {
-    pub(super) fn sort(&self, input: &Plan, order: &[Order], demand: &Demand) -> Result<Stream> {
-        let demand = demand.through_sort(order);
-        let limit = demand.limit.map_or(usize::MAX, |limit| limit as usize);
-        let mut input = self.open(input, &[], demand)?;
+    pub(super) fn sort(&self, input: &Plan, order: &[Order], pushdown: &Pushdown) -> Result<Stream> {
+        let pushdown = pushdown.through_sort(order);
+        let limit = pushdown.limit.map_or(usize::MAX, |limit| limit as usize);
+        let mut input = self.open(input, &[], pushdown)?;
         if std::mem::take(&mut input.ordered) {
             return Ok(input);
         }
@@ -36,11 +36,11 @@ impl Env {
     }
 
     pub(super) fn limit(&self, input: &Plan, limit: &Limit) -> Result<Stream> {
-        let (mut count, mut offset, demand) = self.bounds(limit)?;
+        let (mut count, mut offset, pushdown) = self.bounds(limit)?;
         if count == Some(0) {
             return Ok(Stream::new(std::iter::empty()));
         }
-        let (mut input, ties, mut last) = (self.open(input, &[], demand)?, limit.ties.clone(), Row::new());
+        let (mut input, ties, mut last) = (self.open(input, &[], pushdown)?, limit.ties.clone(), Row::new());
         Ok(Stream::from_fn(move || {
             while offset > 0 && input.next().transpose()?.is_some() {
                 offset -= 1;
@@ -63,17 +63,19 @@ impl Env {
     }
 
     /// Returns the count and offset of a limit, and the pushdown for its input.
-    pub(super) fn bounds(&self, limit: &Limit) -> Result<(Option<u64>, u64, Demand)> {
+    pub(super) fn bounds(&self, limit: &Limit) -> Result<(Option<u64>, u64, Pushdown)> {
         let number =
             |expr: &Option<Expr>, clause, code| match expr.as_ref().map(|expr| self.evaluate(expr, &[])).transpose()? {
                 Some(Value::Int(..0)) => Err(Error::new(code, format!("{clause} must not be negative"))),
                 Some(Value::Int(number)) => Ok(Some(number as u64)),
                 _ => Ok(None),
             };
-        let (offset, count) =
-            (number(&limit.offset, "OFFSET", "2201X")?.unwrap_or(0), number(&limit.count, "LIMIT", "2201W")?);
+        let (offset, count) = (
+            number(&limit.offset, "OFFSET", SqlState::INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE)?.unwrap_or(0),
+            number(&limit.count, "LIMIT", SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE)?,
+        );
         let needed = count.filter(|_| limit.ties.is_none()).map(|count| count + offset);
-        Ok((count, offset, Demand { limit: needed, ..Demand::default() }))
+        Ok((count, offset, Pushdown { limit: needed, ..Pushdown::default() }))
     }
 }
 

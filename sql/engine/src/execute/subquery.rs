@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{Demand, Env, Reservation, evaluate::is_in, lock};
+use super::{Env, Pushdown, Reservation, evaluate::is_in, lock};
 use crate::{
-    Error, Result, Row, Value,
+    Error, Result, Row, SqlState, Value,
     plan::{Quantified, Subquery, SubqueryKind},
     value::{are_identical, check_size},
 };
 
-pub(super) struct Answer {
+pub(super) struct SubqueryResult {
     captured: Row,
     /// Its single value or, for a test, the values of all its rows (sorted for `IN`).
     pub values: Vec<Value>,
@@ -29,7 +29,7 @@ impl Env {
         }
     }
 
-    pub(super) fn answer(&self, subquery: &Subquery, captured: &[Value]) -> Result<Arc<Answer>> {
+    pub(super) fn answer(&self, subquery: &Subquery, captured: &[Value]) -> Result<Arc<SubqueryResult>> {
         if self.context.explaining {
             return Err(Error::unsupported("a subquery that EXPLAIN would have to run"));
         }
@@ -46,20 +46,23 @@ impl Env {
         Ok(answer)
     }
 
-    fn run(&self, subquery: &Subquery, captured: &[Value]) -> Result<Answer> {
+    fn run(&self, subquery: &Subquery, captured: &[Value]) -> Result<SubqueryResult> {
         let limit = match subquery.kind {
             SubqueryKind::Exists => Some(1),
             SubqueryKind::Scalar => Some(2),
             _ => None,
         };
-        let rows = self.with_outer(captured).open(&subquery.plan, &[], Demand { limit, ..Demand::default() })?;
+        let rows = self.with_outer(captured).open(&subquery.plan, &[], Pushdown { limit, ..Pushdown::default() })?;
         let mut memory = self.context.reserve();
         let rows = rows.take(limit.map_or(usize::MAX, |limit| limit as usize));
         let rows = rows.map(|row| row.and_then(|row| memory.hold(&row).map(|()| row))).collect::<Result<Vec<Row>>>()?;
         let mut values = match subquery.kind {
             SubqueryKind::Exists => vec![Value::Bool(!rows.is_empty())],
             SubqueryKind::Scalar if rows.len() > 1 => {
-                return Err(Error::new("21000", "more than one row returned by a subquery used as an expression"));
+                return Err(Error::new(
+                    SqlState::CARDINALITY_VIOLATION,
+                    "more than one row returned by a subquery used as an expression",
+                ));
             }
             SubqueryKind::Array => {
                 let array = Value::array(rows.into_iter().flatten());
@@ -72,7 +75,7 @@ impl Env {
             values.sort_unstable();
             values.dedup();
         }
-        Ok(Answer { captured: captured.to_vec(), values, _memory: memory })
+        Ok(SubqueryResult { captured: captured.to_vec(), values, _memory: memory })
     }
 }
 

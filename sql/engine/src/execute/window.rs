@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::{Env, Reservation, Stream, sort::compare_rows};
 use crate::{
-    Error, Result, Row, Value,
+    Error, Result, Row, SqlState, Value,
     function::{Accumulator, Body, WindowFunction},
     plan::{FrameBound, FrameUnit, Window},
 };
@@ -101,7 +101,9 @@ impl<'a> Partition<'a> {
             WindowFunction::DenseRank => Value::Int(group as i64 + 1),
             WindowFunction::PercentRank => Value::Float(self.groups[group] as f64 / (count - 1).max(1) as f64),
             WindowFunction::CumeDist => Value::Float(self.groups[group + 1] as f64 / count as f64),
-            WindowFunction::Ntile => positive(0, "22014")?.map(|tiles| tile(at, count, tiles) as i64 + 1).into(),
+            WindowFunction::Ntile => positive(0, SqlState::INVALID_ARGUMENT_FOR_NTILE_FUNCTION)?
+                .map(|tiles| tile(at, count, tiles) as i64 + 1)
+                .into(),
             WindowFunction::Shift(direction) => match operand(at, 1).unwrap_or(&Value::Int(1)) {
                 Value::Int(rows) => {
                     first_of((at as i64 + rows * direction).try_into().ok()).or(operand(at, 2).cloned()).into()
@@ -110,7 +112,7 @@ impl<'a> Partition<'a> {
             },
             WindowFunction::First => first_of(self.frame(at)?.next()).into(),
             WindowFunction::Last => first_of(self.frame(at)?.next_back()).into(),
-            WindowFunction::Nth => match positive(1, "22016")? {
+            WindowFunction::Nth => match positive(1, SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION)? {
                 Some(nth) => first_of(self.frame(at)?.nth(nth - 1)).into(),
                 None => Value::Null,
             },
@@ -155,8 +157,8 @@ impl<'a> Partition<'a> {
             Value::Int(offset @ 0..) => {
                 Ok(((from + past) as i64).saturating_add(sign * offset).clamp(0, last as i64) as usize)
             }
-            Value::Null => Err(Error::new("22004", "a frame offset must not be null")),
-            _ => Err(Error::new("22013", "a frame offset must not be negative")),
+            Value::Null => Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "a frame offset must not be null")),
+            _ => Err(Error::new(SqlState::INVALID_PRECEDING_OR_FOLLOWING_SIZE, "a frame offset must not be negative")),
         };
         Ok(match self.window.unit {
             FrameUnit::Rows => moved(at, self.rows.len())?,

@@ -2,7 +2,7 @@
 
 use super::{Body, Body::*, Call, Callee, Definition, WindowFunction as W, float, numeric};
 use crate::{
-    Error, Numeric, Result, Row, Type, Value,
+    Error, Numeric, Result, Row, SqlState, Type, Value,
     execute::{Context, Reservation},
     value::{
         cast::{checked_int, convert},
@@ -205,7 +205,10 @@ fn percentile(call: &Call, rows: &[Row]) -> Result<Value> {
     let at = |fraction: &Value| {
         let Value::Float(fraction) = *fraction else { return Ok(Value::Null) };
         if !(0.0..=1.0).contains(&fraction) {
-            return Err(Error::new("22003", format!("percentile value {fraction} is not between 0 and 1")));
+            return Err(Error::new(
+                SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+                format!("percentile value {fraction} is not between 0 and 1"),
+            ));
         }
         if call.name() == "percentile_disc" {
             return Ok(sorted[((fraction * sorted.len() as f64).ceil() as usize).max(1) - 1].clone());

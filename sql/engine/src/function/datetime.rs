@@ -2,7 +2,7 @@
 
 use super::{Body::*, Call, Definition};
 use crate::{
-    Error, Interval, Numeric, Result, Rows, TimeZone, Type, Value,
+    Error, Interval, Numeric, Result, Rows, SqlState, TimeZone, Type, Value,
     value::{
         datetime::{
             DAY, HOUR, MINUTE, SECOND, add, checked, checked_date, date_of, from_civil, from_local, from_parts,
@@ -176,7 +176,7 @@ fn bin(call: &Call) -> Result<Value> {
     let (stride, micros, origin) = (call.interval(0)?, i128::from(finite(call, 1)?), i128::from(finite(call, 2)?));
     match stride.span() {
         _ if stride.months != 0 => Err(Error::unsupported("a stride of months or years")),
-        ..=0 => Err(Error::new("22008", "stride must be greater than zero")),
+        ..=0 => Err(Error::new(SqlState::DATETIME_FIELD_OVERFLOW, "stride must be greater than zero")),
         span => checked(micros - (micros - origin).rem_euclid(span)).map(Value::Timestamp),
     }
 }

@@ -3,7 +3,7 @@
 
 use super::{Body::*, Call, Definition};
 use crate::{
-    Error, Result, Type, Value,
+    Error, Result, SqlState, Type, Value,
     value::datetime::{
         DAY, HOUR, MINUTE, MONTHS, SECOND, date_of, from_local, from_parts, is_infinite, offset_at, offset_text,
         overflow, to_civil, to_instant, to_local,
@@ -39,7 +39,9 @@ enum Piece<'a> {
 
 fn template<'a>(call: &Call<'a>) -> Result<&'a str> {
     let template = Some(call.text(1)?).filter(|template| template.len() <= TEMPLATE_BYTES_MAX);
-    template.ok_or_else(|| Error::new("54000", format!("a template is longer than {TEMPLATE_BYTES_MAX} bytes")))
+    template.ok_or_else(|| {
+        Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("a template is longer than {TEMPLATE_BYTES_MAX} bytes"))
+    })
 }
 
 fn pieces(mut rest: &str) -> Vec<Piece<'_>> {
@@ -175,7 +177,7 @@ fn read_time(call: &Call) -> Result<Value> {
             }
         };
         rest = rest.trim_start_matches(|c: char| !c.is_alphanumeric());
-        let invalid = || Error::new("22007", format!("invalid value for \"{name}\""));
+        let invalid = || Error::new(SqlState::INVALID_DATETIME_FORMAT, format!("invalid value for \"{name}\""));
         let ended = rest.is_empty();
         let mut digits = |most: usize| {
             let (digits, after) = rest.split_at(rest.bytes().take(most).take_while(u8::is_ascii_digit).count());

@@ -2,7 +2,7 @@
 
 use super::{Body::*, Call, Definition, column};
 use crate::{
-    Error, Result, Rows, Type, Value,
+    Error, Result, Rows, SqlState, Type, Value,
     value::json::{self, Json},
 };
 
@@ -52,7 +52,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
 /// Returns two arguments as a member of an object.
 pub(super) fn member(call: &Call, at: usize) -> Result<(String, Json)> {
     if call.args[at].is_null() {
-        return Err(Error::new("22004", "the key of a JSON object must not be null"));
+        return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "the key of a JSON object must not be null"));
     }
     let key = call.json(at)?;
     Ok((key.as_str().map_or_else(|| key.to_string(), str::to_owned), Json::clone(&*call.json(at + 1)?)))
@@ -176,14 +176,17 @@ fn edit(call: &Call) -> Result<Value> {
 /// Replaces or removes one member or item. A missing one is added if `create` is set.
 fn set(parent: &mut Json, step: &Value, new: Option<Json>, create: bool) -> Result<()> {
     match (parent, new) {
-        (_, _) if step.is_null() => return Err(Error::new("22004", "an element of the path is null")),
+        (_, _) if step.is_null() => {
+            return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "an element of the path is null"));
+        }
         (Json::Object(members), None) => drop(members.shift_remove(step.as_text()?)),
         (Json::Object(members), Some(new)) if create || members.contains_key(step.as_text()?) => {
             members.insert(step.as_text()?.to_owned(), new);
         }
         (Json::Array(items), new) => {
-            let at = position(step, items.len())
-                .ok_or_else(|| Error::new("22P02", "an element of the path is not an integer"))?;
+            let at = position(step, items.len()).ok_or_else(|| {
+                Error::new(SqlState::INVALID_TEXT_REPRESENTATION, "an element of the path is not an integer")
+            })?;
             if (0..items.len() as i64).contains(&at) {
                 items.splice(at as usize..=at as usize, new);
             } else if let Some(new) = new.filter(|_| create) {

@@ -2,7 +2,7 @@
 
 use super::{Body::*, Call, Definition};
 use crate::{
-    Error, Numeric, Result, Rows, Type, Value,
+    Error, Numeric, Result, Rows, SqlState, Type, Value,
     value::cast::{checked_int, convert},
 };
 
@@ -113,7 +113,7 @@ fn rounded(call: &Call) -> Result<Value> {
 fn power(call: &Call) -> Result<Value> {
     let (base, exponent) = (call.float(0)?, call.float(1)?);
     if (base == 0.0 && exponent < 0.0) || (base < 0.0 && exponent.fract().abs() > 0.0) {
-        return Err(Error::new("2201F", "the power is undefined"));
+        return Err(Error::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, "the power is undefined"));
     }
     match &call.args[0] {
         Value::Numeric(base) if exponent.fract() == 0.0 && exponent.abs() < 1e9 => {
@@ -132,12 +132,18 @@ fn real(call: &Call) -> Result<Value> {
     let y = if call.args.len() < 2 { 1.0 } else { call.float(1)? };
     let result = match (call.name(), call.args) {
         ("sqrt" | "|/", _) if x < 0.0 => {
-            return Err(Error::new("2201F", "cannot take square root of a negative number"));
+            return Err(Error::new(
+                SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION,
+                "cannot take square root of a negative number",
+            ));
         }
         ("sqrt", [Value::Numeric(number)]) => return Ok(number.sqrt(None).into()),
         ("sqrt" | "|/", _) => x.sqrt(),
         ("ln" | "log" | "log10", _) if x <= 0.0 || y <= 0.0 => {
-            return Err(Error::new("2201E", "cannot take logarithm of zero or a negative number"));
+            return Err(Error::new(
+                SqlState::INVALID_ARGUMENT_FOR_LOGARITHM,
+                "cannot take logarithm of zero or a negative number",
+            ));
         }
         ("log", [_, _]) if x == 1.0 => return Err(Error::division_by_zero()),
         ("log", [_, _]) => y.log(x),
@@ -175,7 +181,10 @@ fn width_bucket(call: &Call) -> Result<Value> {
     let exact = |at| if let Value::Float(float) = call.args[at] { Numeric::from_f64(float) } else { call.numeric(at) };
     let (offset, width, count) = (exact(0)?.minus(&exact(1)?)?, exact(2)?.minus(&exact(1)?)?, call.int(3)?);
     if count <= 0 || width.is_zero() {
-        return Err(Error::new("2201G", "width_bucket needs two different bounds and a count greater than zero"));
+        return Err(Error::new(
+            SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET_FUNCTION,
+            "width_bucket needs two different bounds and a count greater than zero",
+        ));
     }
     let bucket = offset.times(&count.into())?.divide_whole(&width)?.to_i64().unwrap_or(count).min(count);
     checked_int(if offset.signum() * width.signum() < 0 { 0 } else { i128::from(bucket) + 1 }, Type::Int4)

@@ -11,7 +11,7 @@ use std::{
 
 use super::{Body, Callee, TABLES};
 use crate::{
-    Column, Error, Result, Returns, Signature, Source, Type,
+    Column, DataSource, Error, Result, Returns, Signature, SqlState, Type,
     bind::common_type,
     value::cast::{Coercion, coercion},
 };
@@ -51,7 +51,7 @@ static OVERLOADS: LazyLock<BTreeMap<&'static str, Vec<Overload>>> = LazyLock::ne
 });
 
 /// Returns the overload that matches these argument types.
-pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn Source) -> Result<Arc<Callee>> {
+pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Result<Arc<Callee>> {
     let is_operator = !name.starts_with(|c: char| c.is_alphabetic() || c == '_');
     let hosted: Vec<Overload> =
         if is_operator { Vec::new() } else { source.functions(name).into_iter().map(Overload::from).collect() };
@@ -67,13 +67,15 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn Source) -> Result
     };
     match best {
         Some((_, callee)) if untyped && !callee.types[0].is_string() => {
-            Err(Error::new("42725", format!("{call} is not unique")).with_hint("Cast one of the operands."))
+            Err(Error::new(SqlState::AMBIGUOUS_FUNCTION, format!("{call} is not unique"))
+                .with_hint("Cast one of the operands."))
         }
         Some((_, callee)) => Ok(Arc::new(callee)),
         None if ["lastval", "last_insert_id", "currval", "nextval"].contains(&name) => {
-            Err(Error::new("42883", format!("{call} does not exist")).with_hint("Use INSERT ... RETURNING."))
+            Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
+                .with_hint("Use INSERT ... RETURNING."))
         }
-        None => Err(Error::new("42883", format!("{call} does not exist"))
+        None => Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
             .with_hint("Cast the arguments, or see the SQL reference for the functions that Vivarium has.")),
     }
 }
@@ -210,7 +212,7 @@ mod tests {
         }
     }
 
-    impl Source for Host {
+    impl DataSource for Host {
         fn table(&self, _: Option<&str>, _: &str) -> Result<Option<Table>> {
             unreachable!()
         }
@@ -289,7 +291,7 @@ mod tests {
                         .and_then(|rows| Ok(rows.take(3).last().transpose()?.and_then(|mut row| row.pop()).into())),
                 };
                 let shown = result.and_then(|value| value.to_text(callee.columns[callee.columns.len() - 1].ty, &Host));
-                assert!(!shown.is_err_and(|error| error.code == "XX000"), "{name}{args:?}");
+                assert!(!shown.is_err_and(|error| error.code.as_str() == "XX000"), "{name}{args:?}");
             }
         }
     }

@@ -6,7 +6,7 @@ use regex::{Captures, Regex, RegexBuilder};
 
 use super::{Body::*, Call, Definition, column};
 use crate::{
-    Error, Result, Rows, Value,
+    Error, Result, Rows, SqlState, Value,
     error::excerpt,
     execute::lock,
     value::{bounded, check_size},
@@ -67,7 +67,9 @@ fn compile(call: &Call, pattern: String) -> Result<Arc<Regex>> {
         return Ok(regex.clone());
     }
     call.context.source.check()?;
-    let invalid = |reason: &str| Error::new("2201B", format!("invalid regular expression: {}", excerpt(reason)));
+    let invalid = |reason: &str| {
+        Error::new(SqlState::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {}", excerpt(reason)))
+    };
     if pattern.len() > PATTERN_BYTES_MAX / 64 {
         return Err(invalid("it is too long"));
     }
@@ -171,14 +173,14 @@ fn is_like(text: &str, pattern: &str, call: &Call) -> Result<bool> {
 }
 
 fn dangling_escape() -> Error {
-    Error::new("22025", "a pattern must not end with its escape character")
+    Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, "a pattern must not end with its escape character")
 }
 
 fn escape_character(call: &Call) -> Result<Option<char>> {
     let mut characters = call.text_or(1, "\\")?.chars();
     match (characters.next(), characters.next()) {
         (escape, None) => Ok(escape),
-        _ => Err(Error::new("22025", "an escape string must be empty or one character")),
+        _ => Err(Error::new(SqlState::INVALID_ESCAPE_SEQUENCE, "an escape string must be empty or one character")),
     }
 }
 

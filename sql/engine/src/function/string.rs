@@ -5,7 +5,7 @@ use sqlparser::{dialect::PostgreSqlDialect, parser::Parser, tokenizer::Token};
 
 use super::{Body::*, Call, Definition};
 use crate::{
-    Error, Result, Type, Value, object_name,
+    Error, Result, SqlState, Type, Value, object_name,
     value::{
         check_size,
         text::{from_hex, join, to_hex},
@@ -122,7 +122,7 @@ fn between(text: &str, start: i64, end: i64) -> &str {
 fn substring(call: &Call) -> Result<Value> {
     let (start, length) = (call.int(1)? - 1, call.int_or(2, i64::MAX / 2)?);
     if length < 0 {
-        return Err(Error::new("22011", "negative substring length not allowed"));
+        return Err(Error::new(SqlState::SUBSTRING_ERROR, "negative substring length not allowed"));
     }
     Ok(match &call.args[0] {
         Value::Bytes(bytes) => Value::Bytes(
@@ -135,7 +135,7 @@ fn substring(call: &Call) -> Result<Value> {
 fn overlay(call: &Call) -> Result<Value> {
     let (text, placed, start) = (call.text(0)?, call.text(1)?, call.int(2)? - 1);
     if start < 0 {
-        return Err(Error::new("22011", "negative substring length not allowed"));
+        return Err(Error::new(SqlState::SUBSTRING_ERROR, "negative substring length not allowed"));
     }
     let end = start + call.int_or(3, placed.chars().count() as i64)?;
     Ok([between(text, 0, start), placed, between(text, end, i64::MAX)].concat().into())
@@ -207,7 +207,10 @@ fn split_part(call: &Call) -> Result<Value> {
 
 fn chr(call: &Call) -> Result<Value> {
     let character = u32::try_from(call.int(0)?).ok().and_then(char::from_u32).filter(|c| *c != '\0');
-    Ok(character.ok_or_else(|| Error::new("54000", "there is no such character"))?.to_string().into())
+    Ok(character
+        .ok_or_else(|| Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "there is no such character"))?
+        .to_string()
+        .into())
 }
 
 fn recode(call: &Call) -> Result<Value> {
@@ -260,7 +263,10 @@ fn format(call: &Call) -> Result<Value> {
         let piece = match (kind, call.args.get(at).filter(|_| at > 0)) {
             ("%", _) => "%".to_owned(),
             ("I", Some(Value::Null)) => {
-                return Err(Error::new("22004", "null cannot be formatted as an SQL identifier"));
+                return Err(Error::new(
+                    SqlState::NULL_VALUE_NOT_ALLOWED,
+                    "null cannot be formatted as an SQL identifier",
+                ));
             }
             ("L", Some(Value::Null)) => "NULL".to_owned(),
             ("s", Some(_)) => call.shown(at)?,

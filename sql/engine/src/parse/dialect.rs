@@ -16,7 +16,7 @@ use sqlparser::{
 const CLONE_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug, Default)]
-pub(super) struct Bounded {
+pub(super) struct BoundedDialect {
     /// The number of operands that the parser may still start to parse.
     pub operands: Cell<usize>,
 }
@@ -32,7 +32,7 @@ macro_rules! forward {
     };
 }
 
-impl Dialect for Bounded {
+impl Dialect for BoundedDialect {
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
         self.operands.set(self.operands.get().saturating_sub(1));
         // The parser's own precedence of these operators is not PostgreSQL's.

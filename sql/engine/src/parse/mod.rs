@@ -2,7 +2,7 @@
 //! A tree may be a thousand levels deep, and `Clone` recurses unguarded: share a tree, do not clone it.
 
 mod dialect;
-mod respell;
+mod token_rewrite;
 
 use sqlparser::{
     ast::{Ident, ObjectName, Statement},
@@ -12,7 +12,7 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
 
-use crate::{Error, Result, Type, error::excerpt};
+use crate::{Error, Result, SqlState, Type, error::excerpt};
 
 /// The maximum length of the SQL text.
 pub const TEXT_BYTES_MAX: usize = 16 << 20;
@@ -40,7 +40,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
         let dialects: [&dyn Dialect; 2] = [&GenericDialect {}, &MySqlDialect {}];
         dialects
             .into_iter()
-            .filter(|_| error.code == "42601")
+            .filter(|_| error.code == SqlState::SYNTAX_ERROR)
             .find_map(|dialect| definitions(dialect, text))
             .ok_or(error)
     })
@@ -72,16 +72,16 @@ pub fn object_name(name: &ObjectName) -> Result<Vec<String>> {
 
 /// Reads a text in PostgreSQL's dialect.
 fn read<T>(text: &str, read: impl FnOnce(&mut Parser) -> Result<T, ParserError>) -> Result<T> {
-    let dialect = dialect::Bounded::default();
+    let dialect = dialect::BoundedDialect::default();
     let tokens = tokenize(&dialect, text)?;
     // The dialect would silently ignore the keyword.
     if mentions(&tokens, &[Keyword::TABLE]) && mentions(&tokens, &[Keyword::AUTO_INCREMENT, Keyword::AUTOINCREMENT]) {
         return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
     }
     dialect.operands.set((tokens.len() + 1000) * READINGS_MAX);
-    let lacking = respell::lacking(&tokens);
+    let lacking = token_rewrite::lacking(&tokens);
     run(&dialect, tokens, RECURSION_MAX, read)
-        .map_err(|error| lacking.filter(|_| error.code == "42601").unwrap_or(error))
+        .map_err(|error| lacking.filter(|_| error.code == SqlState::SYNTAX_ERROR).unwrap_or(error))
 }
 
 /// Reads a text in another dialect, if it defines tables.
@@ -113,7 +113,7 @@ fn mentions(tokens: &[TokenWithSpan], keywords: &[Keyword]) -> bool {
 fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
     let too_long = || {
         let limits = format!("{} MiB or {TOKENS_MAX} tokens", TEXT_BYTES_MAX >> 20);
-        Error::new("54000", format!("the statement is longer than {limits}"))
+        Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("the statement is longer than {limits}"))
             .with_hint("Send it in parts, or use COPY.")
     };
     // The tokenizer cannot be interrupted, and creates a token even for a space. So a long text is tokenized in growing
@@ -138,7 +138,7 @@ fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
         return Err(too_long());
     }
     check_chains(&tokens)?;
-    Ok(respell::respell(tokens))
+    Ok(token_rewrite::rewrite(tokens))
 }
 
 /// The parser reads `a + b + c` in a loop, so its own limit does not bound the tree, which is dropped by recursion.

@@ -7,7 +7,7 @@ use super::{
     datetime::{self, DAY},
     json,
 };
-use crate::{Error, Interval, Numeric, Result, Type, Utc, Value};
+use crate::{Error, Interval, Numeric, Result, SqlState, Type, Utc, Value};
 
 /// The protocol counts from the year 2000.
 const EPOCH_DAYS: i32 = 10_957;
@@ -95,7 +95,7 @@ fn put_sized(value: &Value, ty: Type, out: &mut Vec<u8>) -> Result<()> {
 }
 
 fn malformed() -> Error {
-    Error::new("22P03", "incorrect binary data format")
+    Error::new(SqlState::INVALID_BINARY_REPRESENTATION, "incorrect binary data format")
 }
 
 struct Reader<'a>(&'a [u8]);
@@ -132,7 +132,12 @@ impl Reader<'_> {
                 Some(element) => self.array(element)?,
                 None => match std::str::from_utf8(std::mem::take(&mut self.0)) {
                     Ok(text) if !text.contains('\0') => Value::from_text(text, ty, &Utc)?,
-                    _ => return Err(Error::new("22021", "invalid byte sequence for encoding \"UTF8\"")),
+                    _ => {
+                        return Err(Error::new(
+                            SqlState::CHARACTER_NOT_IN_REPERTOIRE,
+                            "invalid byte sequence for encoding \"UTF8\"",
+                        ));
+                    }
                 },
             },
         })
@@ -156,7 +161,10 @@ impl Reader<'_> {
     fn array(&mut self, element: Type) -> Result<Value> {
         let (dimensions, _has_nulls, oid) = (self.int()?, self.int()?, self.int()? as u32);
         if oid != element.oid() && !(element.is_string() && Type::from_oid(oid).is_some_and(Type::is_string)) {
-            return Err(Error::new("42804", format!("the elements of a binary array are not of type {element}")));
+            return Err(Error::new(
+                SqlState::DATATYPE_MISMATCH,
+                format!("the elements of a binary array are not of type {element}"),
+            ));
         }
         let (length, lower) = match dimensions {
             0 => (0, 1),

@@ -7,7 +7,7 @@ use super::{
     datetime::{self, DAY},
     json,
 };
-use crate::{Column, Error, Interval, Numeric, Result, Session, Type, Value};
+use crate::{Column, Error, Interval, Numeric, Result, Session, SqlState, Type, Value};
 
 /// The context in which a cast applies. Each context also allows the casts of the previous ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +38,7 @@ impl Value {
 }
 
 pub(crate) fn no_cast(from: Type, to: Type) -> Error {
-    Error::new("42846", format!("cannot cast type {from} to {to}"))
+    Error::new(SqlState::CANNOT_COERCE, format!("cannot cast type {from} to {to}"))
 }
 
 pub(crate) fn check_assignable(from: Type, column: &Column) -> Result<()> {
@@ -46,7 +46,7 @@ pub(crate) fn check_assignable(from: Type, column: &Column) -> Result<()> {
         return Ok(());
     }
     let message = format!("column \"{}\" is of type {} but expression is of type {from}", column.name, column.ty);
-    Err(Error::new("42804", message).with_hint("Cast the expression."))
+    Err(Error::new(SqlState::DATATYPE_MISMATCH, message).with_hint("Cast the expression."))
 }
 
 /// Returns the most implicit context in which `from` converts to `to`, if any.
@@ -178,7 +178,10 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
                     text[..end].into()
                 }
                 Some(_) => {
-                    return Err(Error::new("22001", format!("value too long for type {}", ty.with_modifier(modifier))));
+                    return Err(Error::new(
+                        SqlState::STRING_DATA_RIGHT_TRUNCATION,
+                        format!("value too long for type {}", ty.with_modifier(modifier)),
+                    ));
                 }
                 None if ty == Type::Bpchar => format!("{text}{}", " ".repeat(length - text.chars().count())).into(),
                 None => Value::Text(text),

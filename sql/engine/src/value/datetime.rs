@@ -7,7 +7,7 @@ use jiff::{
     tz::{AmbiguousOffset, Offset, TimeZone},
 };
 
-use crate::{Error, Interval, Result, Session, Type, Value, error::excerpt};
+use crate::{Error, Interval, Result, Session, SqlState, Type, Value, error::excerpt};
 
 pub(crate) const SECOND: i64 = 1_000_000;
 pub(crate) const MINUTE: i64 = 60 * SECOND;
@@ -68,7 +68,7 @@ pub(crate) fn written_zone(name: &str) -> Result<TimeZone> {
 }
 
 pub(crate) fn overflow(what: &str) -> Error {
-    Error::new("22008", format!("{what} out of range"))
+    Error::new(SqlState::DATETIME_FIELD_OVERFLOW, format!("{what} out of range"))
 }
 
 pub(crate) fn is_infinite(micros: i64) -> bool {
@@ -198,7 +198,12 @@ pub(crate) fn parse_clock(text: &str) -> Option<i64> {
 
 /// Reads a `date`, a `time`, a `timestamp` or a `timestamptz`.
 pub(crate) fn parse(text: &str, ty: Type, session: &dyn Session) -> Result<Value> {
-    let invalid = || Error::new("22007", format!("invalid input syntax for type {ty}: \"{}\"", excerpt(text)));
+    let invalid = || {
+        Error::new(
+            SqlState::INVALID_DATETIME_FORMAT,
+            format!("invalid input syntax for type {ty}: \"{}\"", excerpt(text)),
+        )
+    };
     let now = || to_local(session.now(), &session.time_zone());
     let day = |ahead: i64| (Some(midnight(date_of(now())) + ahead * DAY), None, None);
     let (date, clock, zone) = match text.trim().to_lowercase().as_str() {

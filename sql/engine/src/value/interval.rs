@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::datetime::{DAY, HOUR, MINUTE, SECOND, clock_text, overflow, parse_clock};
-use crate::{Error, Result, error::excerpt};
+use crate::{Error, Result, SqlState, error::excerpt};
 
 /// An `interval`. `Display` is PostgreSQL's default style; `FromStr` reads that and ISO 8601.
 #[derive(Clone, Copy, Debug, Default)]
@@ -134,7 +134,12 @@ impl FromStr for Interval {
             Some(body) => Self::parts(body, true),
             None => Self::parts(body, false),
         };
-        let invalid = || Error::new("22007", format!("invalid input syntax for type interval: \"{}\"", excerpt(text)));
+        let invalid = || {
+            Error::new(
+                SqlState::INVALID_DATETIME_FORMAT,
+                format!("invalid input syntax for type interval: \"{}\"", excerpt(text)),
+            )
+        };
         let sum = parts.ok_or_else(invalid)?.into_iter().try_fold(Self::default(), |sum, part| sum.plus(part?))?;
         if ago { sum.negated() } else { Ok(sum) }
     }

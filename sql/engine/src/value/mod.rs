@@ -18,7 +18,7 @@ use std::{
 pub use interval::Interval;
 pub use numeric::Numeric;
 
-use crate::{Column, Error, Result};
+use crate::{Column, Error, Result, SqlState};
 
 /// The largest value that a statement may compute: a quarter of its memory.
 pub(crate) const VALUE_BYTES_MAX: usize = 64 << 20;
@@ -309,7 +309,10 @@ pub(crate) fn are_identical(left: &[Value], right: &[Value]) -> bool {
 /// Rejects a value of `bytes` bytes if it is too large. Callers that know the size check before allocating.
 pub(crate) fn check_size(bytes: usize) -> Result<()> {
     if bytes > VALUE_BYTES_MAX {
-        return Err(Error::new("54000", format!("a value or a row is larger than {} MiB", VALUE_BYTES_MAX >> 20)));
+        return Err(Error::new(
+            SqlState::PROGRAM_LIMIT_EXCEEDED,
+            format!("a value or a row is larger than {} MiB", VALUE_BYTES_MAX >> 20),
+        ));
     }
     Ok(())
 }

@@ -10,7 +10,7 @@ use std::{
 
 use num_bigint::{BigInt, Sign};
 
-use crate::{Error, Result};
+use crate::{Error, Result, SqlState};
 
 /// PostgreSQL's bounds on the digits after and before the point.
 const SCALE_MAX: u32 = 16_383;
@@ -159,7 +159,7 @@ impl Numeric {
         let rounded = self.round(scale.into());
         if rounded.unscaled.magnitude() >= power_of_ten(precision).magnitude() {
             let detail = format!("The number does not fit numeric({precision},{scale}).");
-            return Err(Error::new("22003", "numeric field overflow").with_detail(detail));
+            return Err(Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "numeric field overflow").with_detail(detail));
         }
         Ok(rounded)
     }
@@ -300,5 +300,5 @@ fn divide_rounding(dividend: &BigInt, divisor: &BigInt) -> BigInt {
 }
 
 fn overflow() -> Error {
-    Error::new("22003", "value overflows numeric format")
+    Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
 }

@@ -3,7 +3,7 @@
 use std::{num::IntErrorKind, sync::Arc};
 
 use super::{Array, cast::checked_int, check_size, datetime, json};
-use crate::{Error, Result, Session, Type, Value, error::excerpt, parse::parse_type};
+use crate::{Error, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
 impl Value {
     /// Reads the text form of a type.
@@ -135,7 +135,10 @@ fn parse_float(text: &str, ty: Type) -> Result<Value> {
     let float = float.map_err(|_| Error::invalid_text(ty, text))?;
     let mantissa = text.split(['e', 'E']).next().unwrap_or(text);
     if (float.is_infinite() || float == 0.0) && mantissa.contains(|c| matches!(c, '1'..='9')) {
-        return Err(Error::new("22003", format!("\"{}\" is out of range for type {ty}", excerpt(text))));
+        return Err(Error::new(
+            SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+            format!("\"{}\" is out of range for type {ty}", excerpt(text)),
+        ));
     }
     Ok(Value::Float(float))
 }
@@ -198,7 +201,8 @@ fn array_text(array: &Array, ty: Type, session: &dyn Session) -> Result<String> 
 }
 
 fn parse_array(text: &str, element: Type, session: &dyn Session) -> Result<Value> {
-    let malformed = || Error::new("22P02", format!("malformed array literal: \"{}\"", excerpt(text)));
+    let malformed =
+        || Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("malformed array literal: \"{}\"", excerpt(text)));
     let (lower, body) = match text.trim_ascii().strip_prefix('[').and_then(|rest| rest.split_once("]=")) {
         Some((bounds, body)) => {
             (bounds.split_once(':').and_then(|bounds| bounds.0.parse().ok()).ok_or_else(malformed)?, body)

@@ -16,7 +16,7 @@ fn memory() -> Arc<Memory> {
 
 /// Returns the number of rows, or the SQLSTATE.
 fn outcome(sql: &str) -> Result<usize, &'static str> {
-    memory().run(sql).map(|rows| rows.len()).map_err(|error| error.code)
+    memory().run(sql).map(|rows| rows.len()).map_err(|error| error.code.as_str())
 }
 
 fn nested(before: &str, inside: &str, after: &str, depth: usize) -> String {
@@ -74,7 +74,7 @@ fn the_parser_has_stack_for_all_that_it_accepts() {
             ("SELECT f(a => (", "))"),
         ] {
             let parsed = vivarium_sql_engine::parse(&nested(before, "SELECT 1", after, depth));
-            assert!(parsed.is_ok() || parsed.is_err_and(|error| ["42601", "54001"].contains(&error.code)));
+            assert!(parsed.is_ok() || parsed.is_err_and(|error| ["42601", "54001"].contains(&error.code.as_str())));
         }
     }
 }
@@ -169,7 +169,7 @@ fn what_is_held_counts_against_the_memory_and_what_is_streamed_does_not() {
         "WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i + 1 FROM n) SELECT count(*) FROM n",
     ];
     for sql in held {
-        assert_eq!(run(sql).map_err(|error| error.code).err(), Some("53200"), "{sql}");
+        assert_eq!(run(sql).map_err(|error| error.code.as_str()).err(), Some("53200"), "{sql}");
     }
     let streamed = [
         "SELECT sum(g), count(DISTINCT g % 9) FROM MANY g",
@@ -193,7 +193,7 @@ fn an_endless_statement_can_be_cancelled() {
     for sql in endless {
         let memory = memory();
         memory.checks.store(20, Relaxed);
-        assert_eq!(memory.run(sql).unwrap_err().code, "57014", "{sql}");
+        assert_eq!(memory.run(sql).unwrap_err().code.as_str(), "57014", "{sql}");
     }
 }
 

@@ -92,7 +92,7 @@ impl Memory {
                 rows?.iter().map(|row: &Row| row.iter().zip(&columns).map(text).collect()).collect::<Result<_>>()?;
             Ok(Answer::Rows { parameters: prepared.parameters, columns, rows })
         };
-        run().unwrap_or_else(|error: Error| Answer::Error(error.code.to_owned(), error.message))
+        run().unwrap_or_else(|error: Error| Answer::Error(error.code.as_str().to_owned(), error.message))
     }
 }
 
@@ -141,7 +141,7 @@ impl Session for Memory {
     }
 }
 
-impl Source for Memory {
+impl DataSource for Memory {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
         let mut tables = self.tables.iter().map(|table| &table.0);
         Ok(tables.find(|table| table.name == name && schema.is_none_or(|schema| schema == table.schema)).cloned())
@@ -184,6 +184,6 @@ impl Source for Memory {
 
     fn check(&self) -> Result<()> {
         let left = self.checks.fetch_update(Relaxed, Relaxed, |checks| checks.checked_sub(1));
-        left.map(drop).map_err(|_| Error::new("57014", "cancelled"))
+        left.map(drop).map_err(|_| Error::new(SqlState::QUERY_CANCELED, "cancelled"))
     }
 }

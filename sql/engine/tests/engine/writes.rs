@@ -2,7 +2,7 @@
 
 use sqlparser::ast::{Expr, Statement};
 use vivarium_sql_engine::{
-    Binder, Column, Execution, Filter, Relation, Result, Row, Source, Type, Value, is_default, parse,
+    Binder, Column, DataSource, Execution, Filter, Relation, Result, Row, Type, Value, is_default, parse,
 };
 
 use crate::memory::{Memory, Pushdown, TABLES, query};
@@ -37,11 +37,11 @@ fn what_does_not_fit_its_column_is_refused() {
         ("VALUES (1, 2, 3, 1e9)", "22003"),
     ];
     for (source, code) in cases {
-        assert_eq!(insert(source, Vec::new()).unwrap_err().code, code, "{source}");
+        assert_eq!(insert(source, Vec::new()).unwrap_err().code.as_str(), code, "{source}");
     }
     let short = Column { modifier: 2 + 4, ..Column::new("code", Type::Varchar) };
     let assign = |text: &str| Value::from(text).assign(Type::Text, &short, &vivarium_sql_engine::Utc);
-    assert_eq!((assign("ab  "), assign("abc").unwrap_err().code), (Ok("ab".into()), "22001"));
+    assert_eq!((assign("ab  "), assign("abc").unwrap_err().code.as_str()), (Ok("ab".into()), "22001"));
 }
 
 #[test]
@@ -80,8 +80,8 @@ fn a_conflict_sees_the_stored_and_the_excluded_row() {
         Execution::new(memory.clone(), Vec::new()).evaluate(&expression, &[5.into(), 2.into()])
     };
     assert_eq!(evaluate("stock.count - (SELECT id FROM customers WHERE id = excluded.count)"), Ok(3.into()));
-    assert_eq!(evaluate("count").unwrap_err().code, "42702");
-    assert_eq!(evaluate("sum(stock.count)").unwrap_err().code, "42803");
+    assert_eq!(evaluate("count").unwrap_err().code.as_str(), "42702");
+    assert_eq!(evaluate("sum(stock.count)").unwrap_err().code.as_str(), "42803");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn tables_may_be_defined_in_mysqls_dialect_and_queries_may_not() {
     ] {
         assert!(parse(sql).unwrap()[0].to_string().contains("AUTO_INCREMENT"), "{sql}");
     }
-    assert_eq!(parse("SELECT 1 FROM `t`").unwrap_err().code, "42601");
+    assert_eq!(parse("SELECT 1 FROM `t`").unwrap_err().code.as_str(), "42601");
 }
 
 #[test]

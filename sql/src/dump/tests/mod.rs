@@ -12,18 +12,18 @@ pub(super) fn framed(body: &str) -> String {
     format!("--\n-- PostgreSQL database dump\n--\n{body}\n--\n-- PostgreSQL database dump complete\n--\n")
 }
 
-fn read(body: &str) -> Result<(Source, Vec<Row>), Error> {
+fn read(body: &str) -> Result<(SourceSchema, Vec<Row>), Error> {
     let dump = framed(body);
-    let mut reader = Reader::new(dump.as_bytes(), Source::default(), TimeZone::UTC);
+    let mut reader = Reader::new(dump.as_bytes(), SourceSchema::default(), TimeZone::UTC);
     let rows = std::iter::from_fn(|| reader.next_row().transpose()).collect::<Result<_, _>>()?;
     Ok((reader.finish(), rows))
 }
 
-fn translated(source: &Source) -> String {
+fn translated(source: &SourceSchema) -> String {
     translate(source, &Catalog::default(), Timestamps::Unzoned).unwrap().sdl
 }
 
-fn mapped(source: &Source, sdl: &str) -> Result<Mapping, String> {
+fn mapped(source: &SourceSchema, sdl: &str) -> Result<Mapping, String> {
     Mapping::new(source, &sdl::declare(sdl, None).unwrap(), TimeZone::UTC)
 }
 

@@ -33,7 +33,7 @@ const LIKES: [Token; 4] = [
     Token::ExclamationMarkDoubleTildeAsterisk,
 ];
 
-pub(super) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
     // For each inserted parenthesis, the number of remaining tokens at which it must be closed.
     let (mut closings, mut statement) = (Vec::new(), 0);

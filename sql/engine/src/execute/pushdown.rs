@@ -17,56 +17,56 @@ const DEPTH_MAX: usize = 16;
 const NEVER: Filter = Filter::Or(Vec::new());
 
 #[derive(Clone, Default)]
-pub(crate) struct Demand {
+pub(crate) struct Pushdown {
     pub filters: Vec<Filter>,
     pub order: Vec<Order>,
     /// The number of rows needed, after applying `filters` and `order`.
     pub limit: Option<u64>,
 }
 
-impl Demand {
+impl Pushdown {
     /// Maps the pushdown to the columns of an input, dropping the parts for which `input` has no column.
-    pub fn mapped(&self, input: impl Fn(usize) -> Option<usize>) -> Demand {
+    pub fn mapped(&self, input: impl Fn(usize) -> Option<usize>) -> Pushdown {
         let filters: Vec<Filter> = self.filters.iter().filter_map(|filter| map_columns(filter, &input)).collect();
         let order: Option<Vec<Order>> =
             self.order.iter().map(|key| Some(Order { column: input(key.column)?, ..*key })).collect();
         let limit = self.limit.filter(|_| order.is_some() && filters.len() == self.filters.len());
-        Demand { filters, order: order.unwrap_or_default(), limit }
+        Pushdown { filters, order: order.unwrap_or_default(), limit }
     }
 
-    pub fn through_place(&self, places: &[(usize, usize)]) -> Demand {
+    pub fn through_place(&self, places: &[(usize, usize)]) -> Pushdown {
         self.mapped(|slot| Some(places.iter().find(|place| place.1 == slot)?.0))
     }
 
-    pub fn through_project(&self, outputs: &[Expr]) -> Demand {
+    pub fn through_project(&self, outputs: &[Expr]) -> Pushdown {
         self.mapped(|column| outputs.get(column)?.as_slot())
     }
 
-    pub fn through_sort(&self, order: &[Order]) -> Demand {
+    pub fn through_sort(&self, order: &[Order]) -> Pushdown {
         let limit = self.limit.filter(|_| self.order.is_empty() && self.filters.is_empty());
-        Demand { filters: self.filters.clone(), order: order.to_vec(), limit }
+        Pushdown { filters: self.filters.clone(), order: order.to_vec(), limit }
     }
 
     /// Returns the pushdowns for the two sides of a join. A join preserves the order of its left side.
-    pub fn through_join(&self, join: &Join) -> (Demand, Demand) {
-        let side = |right: bool| Demand {
+    pub fn through_join(&self, join: &Join) -> (Pushdown, Pushdown) {
+        let side = |right: bool| Pushdown {
             limit: None,
             ..self.mapped(|slot| (join.slots.contains(&slot) == right).then_some(slot))
         };
         match join.kind {
             JoinKind::Inner => (side(false), side(true).unordered()),
-            JoinKind::Left => (side(false), Demand::default()),
+            JoinKind::Left => (side(false), Pushdown::default()),
             JoinKind::Full => Default::default(),
         }
     }
 
     /// Returns only the filters.
-    pub fn unordered(self) -> Demand {
-        Demand { filters: self.filters, ..Demand::default() }
+    pub fn unordered(self) -> Pushdown {
+        Pushdown { filters: self.filters, ..Pushdown::default() }
     }
 
     /// Adds conditions, or returns `None` if no row can match them.
-    pub fn through_filter(mut self, conditions: &[Expr], env: &Env) -> Option<Demand> {
+    pub fn through_filter(mut self, conditions: &[Expr], env: &Env) -> Option<Pushdown> {
         for condition in conditions {
             let mut translator = Translator { env, exact: true };
             match translator.filter(condition, true, 0) {
@@ -82,7 +82,7 @@ impl Demand {
 
     /// Returns the request to the source for a scan of these columns.
     pub fn scan(&self, table: &Table, columns: &[usize]) -> Scan {
-        let Demand { mut filters, order, limit } = self.mapped(|at| columns.get(at).copied());
+        let Pushdown { mut filters, order, limit } = self.mapped(|at| columns.get(at).copied());
         let count = filters.len();
         filters.retain_mut(|filter| fits(filter, table));
         let limit = limit.filter(|_| filters.len() == count);

@@ -1,0 +1,123 @@
+//! SQLSTATE codes, under the condition names of PostgreSQL's manual (appendix A).
+
+use std::fmt::{self, Display};
+
+/// The five-character code that classifies an error or a notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SqlState(&'static str);
+
+macro_rules! conditions {
+    ($($name:ident = $code:literal,)*) => {$(
+        #[doc = concat!("SQLSTATE `", $code, "`.")]
+        pub const $name: SqlState = SqlState($code);
+    )*};
+}
+
+impl SqlState {
+    conditions! {
+        SUCCESSFUL_COMPLETION = "00000",
+        WARNING = "01000",
+        TRANSACTION_RESOLUTION_UNKNOWN = "08007",
+        PROTOCOL_VIOLATION = "08P01",
+        FEATURE_NOT_SUPPORTED = "0A000",
+        CARDINALITY_VIOLATION = "21000",
+        STRING_DATA_RIGHT_TRUNCATION = "22001",
+        NUMERIC_VALUE_OUT_OF_RANGE = "22003",
+        NULL_VALUE_NOT_ALLOWED = "22004",
+        INVALID_DATETIME_FORMAT = "22007",
+        DATETIME_FIELD_OVERFLOW = "22008",
+        SUBSTRING_ERROR = "22011",
+        DIVISION_BY_ZERO = "22012",
+        INVALID_PRECEDING_OR_FOLLOWING_SIZE = "22013",
+        INVALID_ARGUMENT_FOR_NTILE_FUNCTION = "22014",
+        INTERVAL_FIELD_OVERFLOW = "22015",
+        INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION = "22016",
+        INVALID_REGULAR_EXPRESSION = "2201B",
+        INVALID_ARGUMENT_FOR_LOGARITHM = "2201E",
+        INVALID_ARGUMENT_FOR_POWER_FUNCTION = "2201F",
+        INVALID_ARGUMENT_FOR_WIDTH_BUCKET_FUNCTION = "2201G",
+        INVALID_ROW_COUNT_IN_LIMIT_CLAUSE = "2201W",
+        INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE = "2201X",
+        CHARACTER_NOT_IN_REPERTOIRE = "22021",
+        INVALID_PARAMETER_VALUE = "22023",
+        INVALID_ESCAPE_SEQUENCE = "22025",
+        INVALID_TEXT_REPRESENTATION = "22P02",
+        INVALID_BINARY_REPRESENTATION = "22P03",
+        BAD_COPY_FILE_FORMAT = "22P04",
+        INTEGRITY_CONSTRAINT_VIOLATION = "23000",
+        NOT_NULL_VIOLATION = "23502",
+        FOREIGN_KEY_VIOLATION = "23503",
+        UNIQUE_VIOLATION = "23505",
+        CHECK_VIOLATION = "23514",
+        INVALID_TRANSACTION_STATE = "25000",
+        ACTIVE_SQL_TRANSACTION = "25001",
+        READ_ONLY_SQL_TRANSACTION = "25006",
+        NO_ACTIVE_SQL_TRANSACTION = "25P01",
+        IN_FAILED_SQL_TRANSACTION = "25P02",
+        IDLE_IN_TRANSACTION_SESSION_TIMEOUT = "25P03",
+        TRANSACTION_TIMEOUT = "25P04",
+        INVALID_SQL_STATEMENT_NAME = "26000",
+        INVALID_AUTHORIZATION_SPECIFICATION = "28000",
+        INVALID_PASSWORD = "28P01",
+        DEPENDENT_OBJECTS_STILL_EXIST = "2BP01",
+        INVALID_CURSOR_NAME = "34000",
+        INVALID_SAVEPOINT_SPECIFICATION = "3B001",
+        INVALID_CATALOG_NAME = "3D000",
+        INVALID_SCHEMA_NAME = "3F000",
+        SERIALIZATION_FAILURE = "40001",
+        INSUFFICIENT_PRIVILEGE = "42501",
+        SYNTAX_ERROR = "42601",
+        INVALID_NAME = "42602",
+        NAME_TOO_LONG = "42622",
+        DUPLICATE_COLUMN = "42701",
+        AMBIGUOUS_COLUMN = "42702",
+        UNDEFINED_COLUMN = "42703",
+        UNDEFINED_OBJECT = "42704",
+        DUPLICATE_OBJECT = "42710",
+        DUPLICATE_ALIAS = "42712",
+        AMBIGUOUS_FUNCTION = "42725",
+        GROUPING_ERROR = "42803",
+        DATATYPE_MISMATCH = "42804",
+        WRONG_OBJECT_TYPE = "42809",
+        INVALID_FOREIGN_KEY = "42830",
+        CANNOT_COERCE = "42846",
+        UNDEFINED_FUNCTION = "42883",
+        GENERATED_ALWAYS = "428C9",
+        UNDEFINED_TABLE = "42P01",
+        UNDEFINED_PARAMETER = "42P02",
+        DUPLICATE_CURSOR = "42P03",
+        DUPLICATE_PREPARED_STATEMENT = "42P05",
+        DUPLICATE_TABLE = "42P07",
+        INVALID_COLUMN_REFERENCE = "42P10",
+        INVALID_TABLE_DEFINITION = "42P16",
+        INDETERMINATE_DATATYPE = "42P18",
+        WINDOWING_ERROR = "42P20",
+        DISK_FULL = "53100",
+        OUT_OF_MEMORY = "53200",
+        TOO_MANY_CONNECTIONS = "53300",
+        CONFIGURATION_LIMIT_EXCEEDED = "53400",
+        PROGRAM_LIMIT_EXCEEDED = "54000",
+        STATEMENT_TOO_COMPLEX = "54001",
+        TOO_MANY_COLUMNS = "54011",
+        OBJECT_NOT_IN_PREREQUISITE_STATE = "55000",
+        CANT_CHANGE_RUNTIME_PARAM = "55P02",
+        QUERY_CANCELED = "57014",
+        ADMIN_SHUTDOWN = "57P01",
+        CANNOT_CONNECT_NOW = "57P03",
+        IDLE_SESSION_TIMEOUT = "57P05",
+        SNAPSHOT_TOO_OLD = "72000",
+        INTERNAL_ERROR = "XX000",
+        DATA_CORRUPTED = "XX001",
+    }
+
+    /// Returns the code as clients receive it, such as `42P01`.
+    pub fn as_str(self) -> &'static str {
+        self.0
+    }
+}
+
+impl Display for SqlState {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.0)
+    }
+}
