@@ -62,7 +62,7 @@ impl StoreRepair {
 /// # Errors
 /// I/O errors on the marker file.
 pub(crate) fn mark_corrupt(store: &Path, address_book: &AddressBook, wal: &Wal, damage: &str) -> Result<bool> {
-    if mutant("disk-10") {
+    if mutant("corrupt-store-never-replaced") {
         return Ok(false);
     }
     if (address_book.others()?.is_empty() || address_book.holds_last_copy()) && !is_complete(wal) {

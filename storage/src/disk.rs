@@ -17,7 +17,7 @@ pub(crate) fn io<'a>(action: &'static str, path: &'a Path) -> impl FnOnce(std::i
 
 /// Makes creations, renames and deletions in a folder durable.
 pub(crate) fn sync_folder(dir: &Path) -> Result<()> {
-    if mutant("disk-04") {
+    if mutant("directory-not-fsynced") {
         return Ok(());
     }
     File::open(dir).and_then(|folder| folder.sync_all()).map_err(io("fsync", dir))

@@ -91,7 +91,7 @@ impl WriteLog {
         }
         let previous = std::mem::replace(&mut self.heads[bucket], sequence + 1);
         // A planted bug: a write hides the earlier ones of its chain.
-        let previous = if mutant("window-01") { 0 } else { previous };
+        let previous = if mutant("window-write-hides-earlier-ones") { 0 } else { previous };
         self.writes.push_back(Write { prefix: Prefix::of(space, &key), key, version, previous });
     }
 
@@ -165,7 +165,7 @@ impl WriteLog {
         let order = self.orders[self.blocks_before(start)].get_or_init(|| {
             let mut offsets: Box<[u16]> = (0..self.block as u16).collect();
             // A planted bug: a block is searched in the order in which it was written.
-            if !mutant("window-02") {
+            if !mutant("window-block-not-sorted") {
                 offsets.sort_unstable_by_key(sort_key);
             }
             offsets

@@ -180,7 +180,7 @@ async fn check_dispensable(node: &RunningNode, transaction: &mut Transaction, id
     }
     let unserved = node.shards.unserved(map.assignment(id).holds, transaction.index(), id).await?;
     // A planted bug: the last copy of a shard is removed with its node.
-    if unserved.is_empty() || mutant("place-04") {
+    if unserved.is_empty() || mutant("last-shard-copy-removed-with-node") {
         return Ok(());
     }
     sometimes("a node is not removed, because it has the last copy of a shard");

@@ -141,7 +141,7 @@ async fn serve_snapshot(
 async fn check_snapshot(node: &RunningNode, requester: u64, index: u64) -> Result<()> {
     let unserved = node.shards.unserved(ShardSet::ALL, index, requester).await?;
     // A planted bug: a snapshot replaces the last copy of a shard.
-    if unserved.is_empty() || mutant("floor-02") {
+    if unserved.is_empty() || mutant("snapshot-replaces-last-shard-copy") {
         sometimes("a node that lacks shards sends a snapshot");
         return Ok(());
     }

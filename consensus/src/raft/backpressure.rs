@@ -39,7 +39,7 @@ impl Group {
         if taken < message.entries.len() {
             sometimes("a follower takes a part of an append: its disk is slow");
             // A planted bug: a full queue is treated as a disk failure.
-            assert!(!mutant("flow-01"), "the log's queue is full");
+            assert!(!mutant("full-log-queue-is-fatal"), "the log's queue is full");
             message.entries.truncate(taken);
         }
     }

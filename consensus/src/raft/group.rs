@@ -139,11 +139,11 @@ impl Group {
             heartbeat_tick: HEARTBEAT_TICKS,
             applied,
             // The planted bug only shows when entries are replicated one at a time.
-            max_size_per_msg: if mutant("raft-04") { 0 } else { MESSAGE_BYTES_MAX },
+            max_size_per_msg: if mutant("older-term-entry-committed-by-count") { 0 } else { MESSAGE_BYTES_MAX },
             max_inflight_msgs: MESSAGES_IN_FLIGHT_MAX,
             // Planted bugs: a leader without a quorum does not step down, and a partitioned node disrupts the others.
-            check_quorum: !mutant("live-01") && !mutant("raft-09"),
-            pre_vote: !mutant("raft-09"),
+            check_quorum: !mutant("leader-without-quorum-stays") && !mutant("campaign-skips-pre-vote"),
+            pre_vote: !mutant("campaign-skips-pre-vote"),
             max_uncommitted_size: options.uncommitted_bytes_max as u64,
             max_committed_size_per_ready: COMMITTED_BYTES_MAX,
             ..Config::default()
@@ -395,7 +395,7 @@ impl Group {
             progress.next_idx = progress.next_idx.max(progress.matched + 1);
         }
         // A planted bug: an entry on a majority counts as committed regardless of its term.
-        if self.role() == Role::Leader && mutant("raft-04") {
+        if self.role() == Role::Leader && mutant("older-term-entry-committed-by-count") {
             let (index, _) = self.raw.raft.mut_prs().maximal_committed_index();
             self.raw.raft.raft_log.commit_to(index);
         }
@@ -416,7 +416,7 @@ impl Group {
         if let Some(durable) = durable {
             self.raw.on_persist_ready(durable);
             // A planted bug: an entry that is durable only on the leader counts as committed.
-            if self.role() == Role::Leader && mutant("raft-01") {
+            if self.role() == Role::Leader && mutant("leader-commits-without-majority") {
                 let log = &mut self.raw.raft.raft_log;
                 log.commit_to(log.persisted);
             }

@@ -87,7 +87,7 @@ impl Group {
             single.set_change_type(kind);
             let mut changes = vec![single];
             // A planted bug: all learners are promoted at once, so the old and new quorums need not overlap.
-            if kind == ConfChangeType::AddNode && mutant("raft-08") {
+            if kind == ConfChangeType::AddNode && mutant("all-learners-promoted-together") {
                 let others = group.learners().into_iter().filter(|learner| *learner != node);
                 changes.extend(others.map(|node_id| ConfChangeSingle { node_id, ..ConfChangeSingle::default() }));
             }

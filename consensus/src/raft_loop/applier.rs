@@ -93,7 +93,7 @@ impl Applier {
                 batch.extend(more);
             }
             // A planted bug: watches fire before the snapshot is published.
-            if mutant("watch-04") {
+            if mutant("watch-fires-before-publish") {
                 batch.iter().for_each(|task| self.config.watches.fire_early(&task.entry.written_keys()));
                 sleep(Duration::from_millis(20)).await;
             }
@@ -188,7 +188,11 @@ impl Applier {
         if !is_due && !buggify("buggify: the store is made durable early") {
             return Ok(());
         }
-        let durable = if mutant("disk-06") { self.config.store.position() } else { self.config.store.persist()? };
+        let durable = if mutant("log-purged-before-store-sync") {
+            self.config.store.position()
+        } else {
+            self.config.store.persist()?
+        };
         self.bytes_since_checkpoint = 0;
         self.config.progress.checkpointed(durable);
         // Without a floor, parts are left over from a larger cluster.

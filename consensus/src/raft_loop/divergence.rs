@@ -7,7 +7,7 @@ use vivarium_storage::runtime::{mutant, sometimes};
 /// Checks a message for a contradiction with local state.
 pub(super) fn find(group: &Group, message: &Message, context: &ReplicaContext) -> Option<Divergence> {
     // A planted bug: a node restored from an older copy takes part as if it had lost nothing.
-    if mutant("raft-11") {
+    if mutant("restored-node-keeps-its-id") {
         return None;
     }
     let has_applied_all = || context.progress.is_sole_leader() || context.progress.applied() >= group.last_index();

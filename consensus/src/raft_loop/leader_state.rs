@@ -37,7 +37,7 @@ impl LeaderState {
     /// Starts a term at entry `since`, with `last` as the newest version in the log.
     pub fn new(since: u64, last: Version, now: Instant) -> LeaderState {
         // A planted bug: a leader that trusts its empty window.
-        let floor = if mutant("txn-11") { Version(0) } else { last };
+        let floor = if mutant("new-leader-admits-old-snapshots") { Version(0) } else { last };
         LeaderState {
             since,
             alone_since: None,
@@ -61,7 +61,7 @@ impl LeaderState {
 
     /// The version of the next commit: the current time, unless the clock is behind the log.
     pub fn next_version(&self, runtime: &Runtime) -> Version {
-        if mutant("time-01") {
+        if mutant("commit-version-uses-wall-clock") {
             return Version(runtime.now_micros());
         }
         Version(runtime.now_micros().max(self.last.0 + 1))

@@ -136,7 +136,9 @@ impl DriverReceiver {
             messages.push(message);
         }
         // A planted bug: read requests are never subtracted from the count.
-        let forgotten = |message: &DriverMessage| mutant("res-04") && matches!(message, DriverMessage::ReadIndex(_));
+        let forgotten = |message: &DriverMessage| {
+            mutant("read-requests-stay-counted") && matches!(message, DriverMessage::ReadIndex(_))
+        };
         let taken = |message: &&DriverMessage| message.is_client_request() && !forgotten(message);
         let requests = messages.iter().filter(taken).count();
         self.requests.fetch_sub(requests, Ordering::AcqRel);

@@ -126,7 +126,7 @@ impl Driver {
         while iteration.is_ok() && !self.progress.is_reopening() && !self.may_close() {
             let messages = self.receiver.take(self.sleep(), self.progress.driver_woken()).await;
             // A planted bug: the Raft loop blocks on the disk of the store.
-            if mutant("stall-01") {
+            if mutant("raft-loop-blocks-on-store-disk") {
                 disk_latency(DiskWriter::Store).await;
             }
             iteration = self.run_iteration(messages);

@@ -88,7 +88,7 @@ impl PendingReads {
         let round = Round { readers: std::mem::take(&mut self.waiting), began: self.ticks };
         self.rounds.insert(self.next_round, round);
         // A planted bug: leadership is not confirmed with a quorum.
-        if mutant("raft-06") {
+        if mutant("read-index-skips-quorum") {
             self.answer(self.next_round, group.committed_index());
             return Ok(true);
         }

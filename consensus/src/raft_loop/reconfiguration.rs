@@ -52,7 +52,7 @@ impl GroupView<'_> {
 
     fn next_removal(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
         // A planted bug: only responsive members are removed, so a dead one never is.
-        let is_removable = |follower: &&Follower| follower.active || !mutant("live-02");
+        let is_removable = |follower: &&Follower| follower.active || !mutant("unreachable-member-not-removed");
         let gone = self.followers.iter().filter(is_removable).find(|follower| member_table.is_removed(follower.node));
         if let Some(gone) = gone
             && (!gone.voter || self.has_quorum_without(gone.node))

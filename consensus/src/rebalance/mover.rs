@@ -34,7 +34,7 @@ impl Mover {
         let Some(map) = node.address_book.shard_map() else { return Ok(NextRound::AfterPause) };
         let (id, holdings) = (node.identity.node, node.store.snapshot().holdings().clone());
         let Assignment { holds, copies, target } = map.assignment(id);
-        if !holdings.released.is_empty() && !mutant("copy-05") {
+        if !holdings.released.is_empty() && !mutant("released-shard-rows-not-deleted") {
             disk_latency(DiskWriter::Store).await;
             let bytes_max = if buggify("buggify: a shard is deleted in tiny batches") { 512 } else { DELETE_BYTES };
             fatal(node, node.store.delete_released(bytes_max).map_err(Error::from))?;

@@ -56,7 +56,7 @@ pub(super) fn missing_log(folder: &DataFolder) -> Result<Option<String>> {
     // and has not run yet.
     let is_founded =
         identity.node == FIRST_NODE && peer_count(folder, identity.node)? == 0 && folder.secret()?.is_some();
-    if folder.awaits_first_log() || is_founded || mutant("wipe-01") {
+    if folder.awaits_first_log() || is_founded || mutant("wiped-folder-counts-as-first-start") {
         return Ok(None);
     }
     Ok(Some(format!("it is gone, and so is the store: of node {} only its identity is left", identity.node)))

@@ -78,7 +78,7 @@ pub(crate) fn expect_node(dir: &Path) -> Result<()> {
         Some(folder) => folder.identity()?.is_none() && folder.leftovers().is_none(),
         None => DataFolder::is_vacant(dir)?,
     };
-    if !is_empty || mutant("mount-01") {
+    if !is_empty || mutant("unmounted-member-founds-cluster") {
         return Ok(());
     }
     let dir = dir.display();

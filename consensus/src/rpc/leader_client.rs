@@ -96,7 +96,7 @@ impl LeaderClient {
             self.submit(DriverMessage::ReadIndex(answer))?;
             let index = self.await_driver(index, deadline).await?;
             // A planted bug: a strong read gives up waiting for a slow store.
-            if mutant("slow-01") {
+            if mutant("strong-read-skips-slow-store-wait") {
                 return self
                     .progress
                     .wait_for_index(index, runtime::now() + Duration::from_millis(100))

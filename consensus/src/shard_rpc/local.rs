@@ -141,7 +141,7 @@ impl LocalShards {
                 Ok(ShardResponse::Report(self.report()?))
             }
             ShardRequest::Read { shards, at, read } => {
-                if !mutant("shard-01") {
+                if !mutant("replica-reads-before-applying") {
                     progress.wait_for_version(at, deadline).await?;
                 }
                 match self.answer(shards, at, &read) {

@@ -18,7 +18,7 @@ impl LocalShards {
     /// The shards of a decision that the store applies, and whose parts are not here.
     pub fn missing_parts(&self, decision: &Decision) -> ShardSet {
         // A planted bug: a decision is applied without its part.
-        if mutant("prepare-05") {
+        if mutant("decision-applied-without-writes") {
             return ShardSet::EMPTY;
         }
         let holdings = self.store.snapshot().holdings().clone();

@@ -100,7 +100,7 @@ impl Routing<'_> {
                     }
                     self.failed.insert(node);
                     // A planted bug: the shards of a replica that fails count as empty.
-                    left.extend((!mutant("shard-08")).then_some((shards, read)));
+                    left.extend((!mutant("failed-replica-counts-as-empty")).then_some((shards, read)));
                 }
             }
         }

@@ -23,7 +23,10 @@ impl ShardMap {
             let best = parts.max_by_key(|(node, part)| (*node == local, part.len(), local.wrapping_sub(*node)));
             let (node, part) = best.ok_or(left)?;
             // A planted bug: two nodes answer for one shard.
-            cover.push((node, if mutant("shard-05") { self.assignment(node).holds & shards } else { part }));
+            cover.push((
+                node,
+                if mutant("cover-assigns-shard-twice") { self.assignment(node).holds & shards } else { part },
+            ));
             left = left - part;
         }
         Ok(cover)

@@ -113,7 +113,7 @@ impl Layout {
     /// How many of `set` are in the zone of `node`.
     fn neighbours(&self, set: NodeSet, node: usize) -> usize {
         // A planted bug: zones are ignored.
-        if mutant("place-03") { 0 } else { (set & self.zones[node]).count_ones() as usize }
+        if mutant("placement-ignores-zones") { 0 } else { (set & self.zones[node]).count_ones() as usize }
     }
 
     fn members(&self, set: NodeSet) -> impl Iterator<Item = usize> + use<> {

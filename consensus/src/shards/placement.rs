@@ -98,7 +98,9 @@ fn removal(map: &ShardMap, reachable: &[(u64, Assignment)]) -> Option<PlacementS
     let is_settled = |shard: &Shard| {
         let targets = || map.nodes.values().filter(|node| node.target.contains(*shard));
         // A planted bug: a replica is removed while its successor is still copying.
-        let has = |node: &Assignment| node.holds.contains(*shard) || mutant("place-01") && node.copies.contains(*shard);
+        let has = |node: &Assignment| {
+            node.holds.contains(*shard) || mutant("replica-released-before-copy-ends") && node.copies.contains(*shard)
+        };
         let alive = reachable.iter().filter(|(_, node)| node.target.contains(*shard)).count();
         targets().all(has) && 2 * alive > targets().count()
     };

@@ -162,7 +162,7 @@ fn every_step_is_safe_and_the_steps_end_in_balance() {
 #[test]
 #[cfg(all(not(madsim), debug_assertions))]
 fn planted_bugs_are_detected() {
-    for bug in ["place-01", "place-03", "shard-05"] {
+    for bug in ["replica-released-before-copy-ends", "placement-ignores-zones", "cover-assigns-shard-twice"] {
         let test = "shards::tests::every_step_is_safe_and_the_steps_end_in_balance";
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
     }

@@ -115,7 +115,7 @@ pub(crate) fn deduplicate(
         mutations.push(Mutation { space: Space::Meta, key: expired, value: None });
     }
     // A planted bug: expiry depends on the node's batch boundaries.
-    let since = if mutant("apply-01") { snapshot.version() } else { now };
+    let since = if mutant("idempotency-expiry-depends-on-batch") { snapshot.version() } else { now };
     let expiry = Version(since.0.saturating_add(IDEMPOTENCY_MINUTES * 60 * 1_000_000));
     let record = IdempotencyRecord { outcome, expiry }.encode();
     pending.write(Space::Meta, stored_key.clone(), Some(record.clone()));

@@ -145,7 +145,9 @@ impl StateMachine {
         let mut position = Position { index, term, version: previous.version };
         let (mutations, outcome) = match payload {
             // A planted bug: a leader change erases all idempotency records.
-            Payload::Nothing if mutant("txn-07") => (idempotency::forget_all(snapshot, records)?, None),
+            Payload::Nothing if mutant("failover-forgets-idempotency-keys") => {
+                (idempotency::forget_all(snapshot, records)?, None)
+            }
             Payload::Nothing => (Vec::new(), None),
             Payload::Configuration(voters) => (vec![configuration_mutation(&voters)], None),
             Payload::Command(bytes) => match self.decode(index, &bytes, snapshot)? {
@@ -155,16 +157,20 @@ impl StateMachine {
                     (Vec::new(), None)
                 }
                 // A planted bug: replayed commits are skipped.
-                Command::Commit(commit) if !is_awaited && has_documents(&commit) && mutant("disk-08") => {
+                Command::Commit(commit)
+                    if !is_awaited && has_documents(&commit) && mutant("log-tail-not-applied-on-open") =>
+                {
                     (Vec::new(), None)
                 }
                 Command::Commit(mut commit) => {
                     // A planted bug: the store is assumed to contain replayed commits already.
-                    if !is_awaited && mutant("disk-07") {
+                    if !is_awaited && mutant("replayed-commit-assumed-stored") {
                         commit.mutations.retain(|mutation| mutation.space == Space::Meta);
                     }
                     assert!(
-                        commit.version > position.version || mutant("time-01") || mutant("txn-08"),
+                        commit.version > position.version
+                            || mutant("commit-version-uses-wall-clock")
+                            || mutant("versions-go-back-on-failover"),
                         "versions ascend with the log"
                     );
                     position.version = commit.version;
@@ -187,7 +193,7 @@ impl StateMachine {
             Some(parts) => parts.find(decision.prepared, needed)?,
             None => PreparedWrites::empty(decision.prepared),
         };
-        if part.shards != needed && !mutant("prepare-05") {
+        if part.shards != needed && !mutant("decision-applied-without-writes") {
             return Err(crate::Error::ShardsUnavailable(needed - part.shards));
         }
         Ok(Command::Commit(decision.complete(&part)))
@@ -210,7 +216,7 @@ fn commit_mutations(
             mutations.extend(more);
             Ok((mutations, outcome))
         }
-        Deduplication::Duplicate(_) if mutant("txn-06") => Ok((mutations, outcome)),
+        Deduplication::Duplicate(_) if mutant("repeated-mutation-applied-twice") => Ok((mutations, outcome)),
         Deduplication::Duplicate(first) => {
             sometimes("a repeated mutation is left out");
             Ok((Vec::new(), first))

@@ -116,7 +116,8 @@ impl PrepareLog {
         let mut index = self.index();
         let before = index.purged;
         // A planted bug: parts are deleted although they can still be decided.
-        while let Some(oldest) = index.records.pop_front_if(|oldest| oldest.expires <= version || mutant("prepare-03"))
+        while let Some(oldest) =
+            index.records.pop_front_if(|oldest| oldest.expires <= version || mutant("prepared-writes-deleted-early"))
         {
             index.purged += 1;
             let key = (oldest.id, index.purged);
@@ -205,6 +206,6 @@ mod tests {
     #[cfg(debug_assertions)]
     fn planted_bugs_are_detected() {
         let test = "state_machine::prepare_log::tests::parts_add_up_survive_a_restart_and_stay_until_they_expire";
-        vivarium_storage::runtime::mutation_testing::assert_killed("prepare-03", test);
+        vivarium_storage::runtime::mutation_testing::assert_killed("prepared-writes-deleted-early", test);
     }
 }

@@ -37,10 +37,12 @@ impl Transaction {
         match consistency {
             Consistency::Strong => node.leader.linearizable_barrier(deadline).await?,
             Consistency::Stale => return Transaction::begin_stale(node),
-            Consistency::Within(age) if node.progress.is_fresh(age) || mutant("read-01") => node.progress.check()?,
+            Consistency::Within(age) if node.progress.is_fresh(age) || mutant("staleness-bound-ignored") => {
+                node.progress.check()?
+            }
             Consistency::Within(_) => node.leader.linearizable_barrier(deadline).await?,
             Consistency::At(version) => return Transaction::begin_at(node, version, deadline).await,
-            Consistency::AtLeast(_) if mutant("read-02") => node.progress.check()?,
+            Consistency::AtLeast(_) if mutant("read-does-not-wait-for-version") => node.progress.check()?,
             Consistency::AtLeast(version) => node.progress.wait_for_version(version, deadline).await?,
         }
         Ok(Transaction::at_local_version(node, consistency == Consistency::Strong))

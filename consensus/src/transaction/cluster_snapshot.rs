@@ -146,7 +146,8 @@ impl<'a> RoutedReader<'a> {
             for found in self.read(ShardRead::Changes { collection, after, limit }).await.map_err(gone)? {
                 let ReadResult::Changes(page) = found else { return Err(malformed()) };
                 // A planted bug: a page of changes extends to the end of the furthest replica's page.
-                through = if mutant("shard-10") { through } else { through.min(page.through) };
+                through =
+                    if mutant("change-page-ends-at-fastest-replica") { through } else { through.min(page.through) };
                 page.commits
                     .into_iter()
                     .for_each(|commit| merged.entry(commit.version).or_default().extend(commit.changes));
@@ -183,7 +184,7 @@ impl<'a> RoutedReader<'a> {
         }
         for (rows, scan) in found.iter_mut().zip(scans) {
             // A stable sort merges the replicas' sorted runs.
-            if !mutant("shard-07") {
+            if !mutant("replica-rows-merged-unordered") {
                 rows.sort_by(|(one, _), (other, _)| if scan.reverse { other.cmp(one) } else { one.cmp(other) });
             }
             rows.truncate(scan.limit);

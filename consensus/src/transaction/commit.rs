@@ -92,17 +92,17 @@ impl Transaction {
         let encoded = self.encode(remembered)?;
         let two_phase = self.split(remembered)?;
         let Transaction { node, version: snapshot, writes, mut read_set, snapshot: read, .. } = self;
-        if mutant("res-01") {
+        if mutant("commit-leaks-task") {
             spawn("leak", std::future::pending()).detach();
         }
-        if mutant("res-03") {
+        if mutant("commit-leaks-snapshot") {
             std::mem::forget(Arc::clone(&read));
         }
         // Release the snapshot: the commit may wait for a long time.
         drop(read);
         let keyed = idempotency.is_some();
         let written = writes.into_keys();
-        if mutant("txn-01") {
+        if mutant("write-conflicts-not-checked") {
             read_set.forget(&written);
         }
         let commit = CommitRequest { snapshot, read_set, written, encoded, keyed, contender };
@@ -123,7 +123,7 @@ impl Transaction {
     }
 
     fn earlier_outcome(&self, key: &IdempotencyKey) -> Result<Option<CommitOutcome>> {
-        if mutant("txn-06") {
+        if mutant("repeated-mutation-applied-twice") {
             return Ok(None);
         }
         // The newest snapshot, not this transaction's: the first attempt may have committed since.

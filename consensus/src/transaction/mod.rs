@@ -101,7 +101,7 @@ impl Transaction {
     /// The commit that last changed the catalog of `database`, as of the snapshot. Joins the read set, so that a commit
     /// planned under an older catalog conflicts.
     pub fn catalog_version(&mut self, database: DatabaseId) -> Version {
-        if self.recording && !mutant("schema-01") {
+        if self.recording && !mutant("commit-with-old-catalog-admitted") {
             self.read_set.key(Space::Meta, &catalog_key(database));
         }
         self.snapshot.catalog_version(database)
@@ -159,7 +159,7 @@ impl Transaction {
     /// Limits the transaction's total reads. Reads beyond the limit fail.
     pub fn limit_reads(&mut self, limit: ReadLimit) {
         // A planted bug: an interactive transaction forgets the reads of its earlier statements.
-        if mutant("sql-01") {
+        if mutant("sql-block-forgets-earlier-reads") {
             self.read_set = ReadSet::default();
         }
         self.budget.limit(limit);

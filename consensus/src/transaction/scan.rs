@@ -62,7 +62,7 @@ impl Transaction {
     }
 
     fn record_scans(&mut self, space: Space, scans: &[Scan], found: &[Rows]) {
-        if self.recording && !mutant("txn-03") {
+        if self.recording && !mutant("read-ranges-not-checked") {
             for (scan, rows) in scans.iter().zip(found) {
                 self.read_set.range(space, scanned_range(scan, rows));
             }
@@ -111,7 +111,7 @@ impl Transaction {
                 _ => break last,
             }
         };
-        if self.recording && !mutant("txn-03") {
+        if self.recording && !mutant("read-ranges-not-checked") {
             let mut range = scan.range.clone();
             match &last {
                 Some(last) if scan.reverse => range.start = (**last).into(),

@@ -50,7 +50,7 @@ impl Transaction {
         };
         let decision = EncodedCommit::commit(self.version, &writes, idempotency).into_decision(values.prepared);
         // A planted bug: a transaction is decided although it was prepared at former replicas.
-        if !mutant("prepare-02") {
+        if !mutant("decision-ignores-shard-map-change") {
             self.read_set.key(Space::Meta, &ShardMap::KEY.into());
             self.read_set.range(Space::Meta, member_scan().range);
         }
@@ -131,7 +131,7 @@ impl TwoPhaseCommit {
         self.values.shards.iter().all(|shard| {
             let votes = voted.iter().filter(|shards| shards.contains(shard)).count();
             // A planted bug: a transaction is decided before any replica has its part.
-            2 * votes > self.map.holders(shard) || mutant("prepare-01")
+            2 * votes > self.map.holders(shard) || mutant("decision-without-prepare-quorum")
         })
     }
 }

@@ -117,7 +117,7 @@ impl Credentials {
             Some(RefusalReason::OtherCluster)
         } else if hello.from != 0 && self.node == UNASSIGNED {
             Some(RefusalReason::OtherNode)
-        } else if hello.from != 0 && hello.epoch != self.epoch && !mutant("epoch-01") {
+        } else if hello.from != 0 && hello.epoch != self.epoch && !mutant("old-epoch-node-accepted") {
             // A non-member is exempt: it receives the epoch with its node id.
             Some(RefusalReason::OtherEpoch)
         } else if hello.to != 0 && hello.to != self.node {

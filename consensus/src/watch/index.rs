@@ -44,7 +44,7 @@ impl WatchIndex {
         let id = WatchId(self.next_id);
         self.next_id += 1;
         self.keys.extend(hashes(&reads).map(|hash| (hash, id)));
-        for interval in intervals(&reads).filter(|_| !mutant("watch-02")) {
+        for interval in intervals(&reads).filter(|_| !mutant("ranges-not-watched")) {
             self.ranges.entry(interval).or_default().insert(id);
         }
         let (fire, fired) = oneshot::channel();
@@ -109,7 +109,7 @@ fn intervals(reads: &ReadSet) -> impl Iterator<Item = Range<Point>> {
 fn interval(space: Space, range: &KeyRange) -> Option<Range<Point>> {
     let (start, mut end) = (point(space, &range.start), point(space, &range.end));
     // A key inside the range may have the same point as the range's end.
-    if !mutant("watch-03") {
+    if !mutant("watched-range-end-truncated") {
         end[4] |= 1;
     }
     (start < end).then_some(start..end)

@@ -57,7 +57,7 @@ impl WatchTable {
     pub fn watch(self: Arc<WatchTable>, mut reads: ReadSet, since: Version) -> Option<Watch> {
         reads.coarsen();
         let mut state = self.state();
-        if state.is_closed || state.may_have_changed(&reads, since) && !mutant("watch-01") {
+        if state.is_closed || state.may_have_changed(&reads, since) && !mutant("watch-misses-commit-before-register") {
             sometimes("a read set is written before it is watched");
             return None;
         }
@@ -69,7 +69,8 @@ impl WatchTable {
     /// Fires the watches that match these writes. The snapshot that contains them must already be published.
     pub fn publish(&self, written: Vec<WrittenKey>) {
         let mut state = self.state();
-        let fired = if mutant("watch-04") { Vec::new() } else { state.index.remove_matches(&written) };
+        let fired =
+            if mutant("watch-fires-before-publish") { Vec::new() } else { state.index.remove_matches(&written) };
         state.remember(written);
         drop(state);
         // Wakes the tasks, which take the lock.

@@ -44,7 +44,7 @@ pub(super) struct Verifier<'a> {
 impl Credential {
     /// Makes the transaction's commit conflict with a revocation of this credential.
     pub(super) fn guard(&self, transaction: &mut Transaction) {
-        if !mutant("auth-02") {
+        if !mutant("commit-ignores-revocation") {
             self.cells.iter().for_each(|key| transaction.depend_on(Space::Meta, key));
         }
     }
@@ -53,7 +53,9 @@ impl Credential {
 impl Verifier<'_> {
     /// Whether the result of a verification in another snapshot, older or newer, is valid in this one.
     pub(super) async fn still_holds(&mut self, cached: &Credential, jwt: Option<&Jwt>) -> Result<bool, Error> {
-        if cached.revocation != Marker::Revocation(cached.owner).version(self.transaction) && !mutant("auth-01") {
+        if cached.revocation != Marker::Revocation(cached.owner).version(self.transaction)
+            && !mutant("cached-credential-survives-revoke")
+        {
             sometimes("a revocation invalidates a cached credential");
             return Ok(false);
         }
@@ -70,7 +72,7 @@ impl Verifier<'_> {
 
     pub(super) fn api_key(&mut self, digest: Digest) -> Result<Credential, Refusal> {
         // A planted bug: the keys of the first database open all others.
-        let database = if mutant("acc-32") { DatabaseId(1) } else { self.directory.database };
+        let database = if mutant("key-opens-other-databases") { DatabaseId(1) } else { self.directory.database };
         for (owner, prefix) in [(database, "key"), (CLUSTER, "cluster-key")] {
             let cell = CellKind::ApiKey.key(owner, &digest.0);
             if let Some(key) = meta::peek::<ApiKey>(self.transaction, &cell)? {

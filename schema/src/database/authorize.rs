@@ -238,7 +238,9 @@ impl Authorization {
 
     /// The policy under which the operation's records are read.
     pub(super) fn planner_policy(&self) -> Option<&Policy> {
-        self.policy().map(|policy| if self.as_of.is_some() && !mutant("acc-30") { policy.past() } else { policy })
+        self.policy().map(|policy| {
+            if self.as_of.is_some() && !mutant("past-read-ignores-history-rules") { policy.past() } else { policy }
+        })
     }
 
     pub(super) fn rights(&self) -> Rights {

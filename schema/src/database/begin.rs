@@ -124,7 +124,7 @@ impl Start<'_> {
     }
 
     fn bounds_staleness(&self) -> bool {
-        self.session.is_revocable() && !mutant("acc-27")
+        self.session.is_revocable() && !mutant("isolated-node-ignores-revocation")
     }
 
     async fn transaction(&self, consistency: Consistency) -> Result<OpenTransaction, Error> {
@@ -185,7 +185,7 @@ impl Start<'_> {
                 !ready.bound.versioned_cursors().all(|cursor| signer.verify(version, cursor.signature))
             });
             // `Consistency::At` would make the leader settle a version that does not exist yet.
-            if is_forged && !mutant("acc-23") || version > transaction.version() {
+            if is_forged && !mutant("forged-cursor-accepted") || version > transaction.version() {
                 return Err(foreign_cursor().into());
             }
             if transaction.version() != version {

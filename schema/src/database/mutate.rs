@@ -289,7 +289,7 @@ pub(super) fn scoped(database: &Database, caller: &Authorization, text: &str) ->
     }
     let mut scope = database.id().0.to_be_bytes().to_vec();
     // An admin without a credential has the database's scope alone, under which earlier releases stored their keys.
-    if !mutant("acc-22") {
+    if !mutant("idempotency-key-shared-by-callers") {
         scope.extend(caller.policy().map(|_| 0));
         scope.extend(caller.principal.user.iter().flat_map(|user| user.0));
         scope.extend(caller.principal.name.bytes());

@@ -65,7 +65,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
     for _ in 0..=CHANGES_MAX {
         let (ready, mut transaction) = match begin(database, request, session, deadline).await {
             Ok(begun) => begun,
-            Err(refused) if mutant("txn-13") => return refused,
+            Err(refused) if mutant("repeat-refused-after-schema-change") => return refused,
             // A mutation that is invalid now may have committed under an earlier schema.
             Err(refused) => {
                 return match Box::pin(mutate::remembered(database, request, session, deadline)).await {
@@ -131,7 +131,7 @@ pub(super) async fn read(
     let mut newest = caller.view(database, transaction);
     let mut old = caller.as_of.map(|version| newest.fork(version).map(Box::new)).transpose()?;
     let view = match &mut old {
-        Some(old) if mutant("acc-30") => newest.through(old),
+        Some(old) if mutant("past-read-ignores-history-rules") => newest.through(old),
         Some(old) => newest.past(old),
         None => newest.reborrow(),
     };

@@ -43,7 +43,7 @@ impl PreparedOperation {
         request: &Request,
     ) -> Result<PreparedOperation, Vec<ApiError>> {
         let (limits, began) = (&database.inner.limits, runtime::now());
-        let cache = if mutant("acc-26") { &caller.schema.admin_api } else { &caller.api };
+        let cache = if mutant("plan-cache-shared-by-roles") { &caller.schema.admin_api } else { &caller.api };
         let (prepared, known) = cache
             .prepare(limits, &request.query, request.operation_name.as_deref())
             .map_err(|failures| with_hint(database, &caller, request, failures))?;
@@ -52,7 +52,10 @@ impl PreparedOperation {
             let message = "Only queries can be sent with GET: send this with POST.";
             return Err(vec![ApiError::new(Code::OperationNotAllowed, message)]);
         }
-        if request.explain == Some(Explain::Plan) && !caller.has_diagnostics() && !mutant("acc-24") {
+        if request.explain == Some(Explain::Plan)
+            && !caller.has_diagnostics()
+            && !mutant("diagnostics-shown-to-everyone")
+        {
             return Err(vec![ApiError::new(Code::Forbidden, "Only admins may see plans.")]);
         }
         let variables = Variables::coerce(schema, operation, request.variables.as_deref())?;
@@ -86,7 +89,7 @@ impl PreparedOperation {
 
     /// Whether the response may have a plan, warnings and timings, all of which depend on hidden data.
     pub(super) fn has_diagnostics(&self) -> bool {
-        self.caller.has_diagnostics() || mutant("acc-24")
+        self.caller.has_diagnostics() || mutant("diagnostics-shown-to-everyone")
     }
 
     /// The response extensions that are known so far.

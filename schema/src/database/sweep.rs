@@ -115,7 +115,7 @@ async fn batch(
     let backs: Vec<Key> = links.iter().map(|(back, _)| back.clone()).collect();
     let cells = transaction.get_many(Space::Index, &backs).await?;
     for ((back, link), cell) in links.into_iter().zip(cells) {
-        if cell.is_some_and(|cell| cell.version < tombstone) && !mutant("sweep-01") {
+        if cell.is_some_and(|cell| cell.version < tombstone) && !mutant("sweep-unlinks-one-side") {
             transaction.delete(Space::Index, back);
         }
         transaction.delete(Space::Index, link);

@@ -119,9 +119,9 @@ impl Resolver<'_> {
         purpose: Purpose<'_>,
     ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (commit.version, self.reader.view.collection(plan.collection));
-        let earlier = if mutant("feed-05") { version } else { preceding(version) };
+        let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
         let ids_unless = |absent| commit.changes.iter().map(move |change| (change.kind != absent).then_some(change.id));
-        let filtered_at = if mutant("feed-07") { version } else { earlier };
+        let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };
         let old = self.seen(plan, ids_unless(WriteKind::Created).collect(), (earlier, filtered_at), purpose).await?;
         let new = self.seen(plan, ids_unless(WriteKind::Deleted).collect(), (version, version), purpose).await?;
         let (mut changes, mut before, mut after) = (Vec::new(), State::default(), State::default());
@@ -132,7 +132,7 @@ impl Resolver<'_> {
                 (None, Some((_, true))) => ChangeKind::Created,
                 (Some((_, false)), Some((_, true))) => ChangeKind::Entered,
                 (Some((_, true)), Some((_, true))) => ChangeKind::Updated,
-                (Some((_, true)), Some((_, false))) if !mutant("feed-04") => ChangeKind::Left,
+                (Some((_, true)), Some((_, false))) if !mutant("feed-omits-record-leaving-filter") => ChangeKind::Left,
                 (Some((record, true)), None) if write.kind == WriteKind::Deleted && is_due(record) => {
                     ChangeKind::Expired
                 }

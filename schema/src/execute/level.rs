@@ -95,7 +95,10 @@ impl<'a> Resolver<'a> {
                         .for_each(|record| references(record.document().field(path[0]), &path[1..], &mut ids));
                     ids.sort_unstable();
                     ids.dedup();
-                    let found = self.reader.records_unless_mutant(mutant("acc-02"), record.collection, &ids).await?;
+                    let found = self
+                        .reader
+                        .records_unless_mutant(mutant("reference-shows-hidden-record"), record.collection, &ids)
+                        .await?;
                     Child::Reference(self.level(record, found).await?)
                 }
                 ChildPlan::OneToOne { index, record } => {
@@ -106,7 +109,10 @@ impl<'a> Resolver<'a> {
                         self.reader.view.referrers(IndexRef::new(*index, record.collection), &parents).await?;
                     let mut ids: Vec<DocumentId> = referring.iter().flatten().copied().collect();
                     ids.sort_unstable();
-                    let found = self.reader.records_unless_mutant(mutant("acc-02"), record.collection, &ids).await?;
+                    let found = self
+                        .reader
+                        .records_unless_mutant(mutant("reference-shows-hidden-record"), record.collection, &ids)
+                        .await?;
                     let level = self.level(record, found).await?;
                     let place = |record: &Record| level.place(referring[parents.binary_search(&record.id).ok()?]?);
                     let of = records.iter().map(place).collect();

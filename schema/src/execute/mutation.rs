@@ -171,7 +171,8 @@ impl MutationAttempt<'_> {
     ) -> Result<Option<Record>, TransactionError> {
         let key = bound.by.as_ref().unwrap_or(&RecordKey::NoMatch);
         let Some(id) = self.view.resolve(collection.id, key).await? else { return Ok(None) };
-        let found = self.view.unless_mutant(mutant("acc-19")).records(collection.id, &[id]).await?;
+        let found =
+            self.view.unless_mutant(mutant("upsert-matches-hidden-record")).records(collection.id, &[id]).await?;
         Ok(found.into_iter().flatten().next())
     }
 
@@ -330,7 +331,8 @@ impl Resolver<'_> {
         collection: CollectionId,
         ids: &[DocumentId],
     ) -> Result<Vec<Record>, TransactionError> {
-        let records = self.reader.records_unless_mutant(mutant("acc-12"), collection, ids).await?;
+        let records =
+            self.reader.records_unless_mutant(mutant("payload-shows-hidden-records"), collection, ids).await?;
         if records.len() < ids.len() && self.reader.view.hides(collection) {
             let name = self.reader.view.collection(collection).name.as_str();
             let message =

@@ -55,11 +55,13 @@ impl Resolver<'_> {
             Root::Get { slot, record } => {
                 let mut found = self.reader.view.resolve(record.collection, bound.key(*slot)).await?;
                 // A planted bug: a lookup that misses returns the next entry.
-                if found.is_none() && mutant("idx-09") {
+                if found.is_none() && mutant("absent-unique-lookup-finds-next") {
                     found = self.next_of(record.collection, bound.key(*slot)).await?;
                 }
-                let records =
-                    self.reader.records_unless_mutant(mutant("acc-01"), record.collection, found.as_slice()).await?;
+                let records = self
+                    .reader
+                    .records_unless_mutant(mutant("lookup-finds-hidden-record"), record.collection, found.as_slice())
+                    .await?;
                 RootLevel::Get(self.level(record, records).await?)
             }
             Root::List(connection) => {
@@ -105,7 +107,10 @@ impl Resolver<'_> {
             let mut wanted: Vec<DocumentId> = ids.iter().filter_map(own).collect();
             wanted.sort_unstable();
             wanted.dedup();
-            let records = self.reader.records_unless_mutant(mutant("acc-01"), variant.collection, &wanted).await?;
+            let records = self
+                .reader
+                .records_unless_mutant(mutant("lookup-finds-hidden-record"), variant.collection, &wanted)
+                .await?;
             levels.push(self.level(variant, records).await?);
         }
         let variant_of =

@@ -88,7 +88,7 @@ fn ranges(view: &mut View<'_>, bucket: &str, list: &List) -> Result<Vec<KeyRange
     validate::check_length("prefix", &list.prefix)?;
     validate::check_page(list.first)?;
     let mut wanted = KeyRange::prefix(&layout::pair_key(view.database(), bucket, &list.prefix));
-    if list.prefix.is_empty() && mutant("kv-02") {
+    if list.prefix.is_empty() && mutant("prefix-scan-overruns-bucket") {
         wanted.end = KeyRange::prefix(&view.database().0.to_be_bytes()).end;
     }
     if let Some(after) = &list.after {

@@ -57,7 +57,7 @@ fn check_condition(condition: Condition, current: Option<&Entry>) -> Result<(), 
     let message = match (condition, current) {
         (Condition::Absent, Some(_)) => "The key has an entry already.",
         (Condition::Present | Condition::Version(_), None) => "The key has no entry.",
-        (Condition::Version(wanted), _) if version != Some(wanted) && !mutant("kv-01") => {
+        (Condition::Version(wanted), _) if version != Some(wanted) && !mutant("compare-and-set-does-not-compare") => {
             "The entry is at another version: read it again."
         }
         _ => return Ok(()),

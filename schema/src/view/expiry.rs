@@ -22,7 +22,7 @@ impl<'a> View<'a> {
     /// The horizons of the snapshot.
     pub(crate) async fn horizons(&mut self) -> Result<Horizons, TransactionError> {
         let mut horizons = Horizons::read(self.transaction, self.database).await?;
-        if mutant("ttl-01") {
+        if mutant("expiry-uses-local-clock") {
             let collections = self.catalog.collections.iter().map(|each| Expiring::Collection(each.id));
             let now = i64::try_from(self.node.runtime().now_micros()).ok();
             collections.chain([Expiring::Buckets]).for_each(|data| horizons.set(data, now));

@@ -73,7 +73,11 @@ impl Resolution for Resolved {
 async fn resolve(filter: &Filter, view: &mut View<'_>, records: &[&Record]) -> Result<Resolved, TransactionError> {
     let mut relations = Vec::with_capacity(filter.relations.len());
     for (number, relation) in filter.relations.iter().enumerate() {
-        let leaks = if matches!(relation.condition, Condition::Count(_)) { mutant("acc-07") } else { mutant("acc-06") };
+        let leaks = if matches!(relation.condition, Condition::Count(_)) {
+            mutant("relation-count-includes-hidden")
+        } else {
+            mutant("quantifier-sees-hidden-relatives")
+        };
         let mut reader = RelationReader { view: view.unless_mutant(leaks) };
         relations.push(match relation.kind {
             RelationKind::Reference { field, .. } => {

@@ -94,7 +94,7 @@ impl<'a> View<'a> {
                 records.retain(|_| visible.next() == Some(true));
             }
         }
-        if !policy.masks.is_empty() && !mutant("acc-11") {
+        if !policy.masks.is_empty() && !mutant("field-masks-not-applied") {
             self.mask_fields(policy, &mut records).await?;
         }
         if self.newest.is_some() {

@@ -172,7 +172,7 @@ impl Policy {
             let Some(written) = written else { return Some(None) };
             let Ok(source) = substitute(written, &mut |parameter| self.arguments.get(parameter).cloned().ok_or(()))
             else {
-                return mutant("acc-28").then_some(None);
+                return mutant("missing-rule-value-grants-access").then_some(None);
             };
             Some(Some(BoundCondition { filter: Filter::of_rule(&self.catalog, collection, &source).ok()?, source }))
         };

@@ -186,11 +186,11 @@ impl RowBatch {
                     stored.push((key::document_id(&key)?, cell));
                 }
                 let collection = view.collection(collection);
-                view.unless_mutant(mutant("acc-03")).admit(collection, stored).await
+                view.unless_mutant(mutant("scan-returns-hidden-records")).admit(collection, stored).await
             }
             ScanSource::Index(index) => {
                 let ids = self.ids().collect::<Result<Vec<_>, TransactionError>>()?;
-                view.unless_mutant(mutant("acc-03")).visible(index.target, &ids).await
+                view.unless_mutant(mutant("scan-returns-hidden-records")).visible(index.target, &ids).await
             }
         }
     }

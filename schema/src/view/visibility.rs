@@ -13,7 +13,8 @@ use vivarium_storage::{Cell, CollectionId, DocumentId, key};
 impl View<'_> {
     /// Whether the rows that point to the collection's records must be screened.
     pub(super) async fn screens(&mut self, collection: CollectionId) -> Result<bool, TransactionError> {
-        Ok(self.newest_may_hide(collection) || self.backlog(collection).await?.is_some() && !mutant("ttl-03"))
+        Ok(self.newest_may_hide(collection)
+            || self.backlog(collection).await?.is_some() && !mutant("index-count-includes-expired"))
     }
 
     /// Those of the ids that pass screening, in the same order.

@@ -179,7 +179,7 @@ impl<'a> WorkingSet<'a> {
         path: &InputPath<'_>,
     ) -> Result<(), TransactionError> {
         self.stop_if_invalid()?;
-        if permit.operation == AccessOperation::Update && mutant("acc-14") {
+        if permit.operation == AccessOperation::Update && mutant("update-result-not-authorized") {
             return Ok(());
         }
         for (field, rules) in &permit.candidates {

@@ -318,7 +318,7 @@ async fn change_related(
     let mut unrelated = BTreeSet::new();
     let named = wanted.update.iter().map(|(other, key, _)| (*other, *key));
     for (other, key) in named.chain(wanted.delete.iter().copied()) {
-        if !is_related(working_set, side, id, other).await? && !mutant("nest-02") {
+        if !is_related(working_set, side, id, other).await? && !mutant("nested-write-reaches-unrelated") {
             let failure = violation::unrelated(collection, field, target, Some(key.key.clone()));
             working_set.deferred.refuse(InputPath::Root(&key.path).blame(failure));
             unrelated.insert(other);
@@ -448,7 +448,12 @@ async fn relatives(
     id: DocumentId,
     (collection, field, place): At<'_, '_>,
 ) -> Result<Vec<DocumentId>, TransactionError> {
-    let there = working_set.view.unless_mutant(mutant("acc-18")).relatives(index, &[id], SET_MAX + 1).await?.concat();
+    let there = working_set
+        .view
+        .unless_mutant(mutant("set-unlinks-hidden-relatives"))
+        .relatives(index, &[id], SET_MAX + 1)
+        .await?
+        .concat();
     if there.len() > SET_MAX {
         let message = format!(
             "{} {} has more than {SET_MAX} {}: name those that are to change instead of setting all.",

@@ -36,8 +36,10 @@ impl Checks {
             }
             let compiled = &self.collections[&collection.id];
             for (check, _) in collection.checks.iter().zip(compiled).filter(|(_, compiled)| !compiled.holds(document)) {
-                let is_closed =
-                    |field: &Field| policy.is_some_and(|policy| !policy.names(collection, field)) && !mutant("acc-20");
+                let is_closed = |field: &Field| {
+                    policy.is_some_and(|policy| !policy.names(collection, field))
+                        && !mutant("violation-quotes-hidden-fields")
+                };
                 if collection
                     .fields
                     .iter()

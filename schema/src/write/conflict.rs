@@ -71,7 +71,9 @@ impl Conflict {
             keys.iter().find_map(|entry| working_set.entry(&entry.key))
         };
         let Some(id) = found else { return Ok(None) };
-        Ok((working_set.may(AccessOperation::Read, pending.collection.id, id).await? || mutant("acc-19")).then_some(id))
+        Ok((working_set.may(AccessOperation::Read, pending.collection.id, id).await?
+            || mutant("upsert-matches-hidden-record"))
+        .then_some(id))
     }
 
     /// The entries that a new record would have in the index. References to records that do not exist yet count as
@@ -114,7 +116,7 @@ impl Conflict {
         let (Some(overwrite), Some(draft)) = (&self.overwrite, draft) else { return Ok(ConflictOutcome::Skipped) };
         working_set.load_documents(collection.id, [there]).await?;
         if let Some(filter) = &overwrite.filter
-            && !mutant("conflict-02")
+            && !mutant("on-conflict-ignores-condition")
             && working_set.matching(collection.id, &[there], filter).await?.is_empty()
         {
             return Ok(ConflictOutcome::Skipped);
@@ -130,7 +132,10 @@ impl Overwrite {
     fn draft(&self, collection: &Collection, input: &Input, draft: Draft) -> Draft {
         let is_given = |id: FieldId| {
             collection.field(id).is_some_and(|field| input.field(&field.name).is_some())
-                && self.fields.as_ref().is_none_or(|fields| fields.contains(&id) || mutant("conflict-01"))
+                && self
+                    .fields
+                    .as_ref()
+                    .is_none_or(|fields| fields.contains(&id) || mutant("on-conflict-overwrites-all-fields"))
         };
         let Draft { given, values, connects, references, creates, changes, .. } = draft;
         Draft {

@@ -233,13 +233,15 @@ fn write<'f>(
                 revision
             }
         };
-        if working_set.is_restricted() && !(matches!(at, InputLocation::Nested(_)) && mutant("acc-15")) {
+        if working_set.is_restricted()
+            && !(matches!(at, InputLocation::Nested(_)) && mutant("nested-write-not-authorized"))
+        {
             put_own_links(working_set, id, link, &first_links);
             working_set.confirm_revision(&permit, &revision, &place).await?;
         }
         working_set.write(revision, &place).await?;
         if let Some(Link::Pair(indexes, from)) = link
-            && !mutant("nest-01")
+            && !mutant("nested-create-not-linked")
         {
             links::update(working_set, indexes, from, &[], &[id]).await?;
         }
@@ -267,7 +269,7 @@ async fn take_first_links<'a>(
     draft: &mut Draft,
 ) -> Result<Vec<(LinkIndexes, DocumentId, Permit<'a>)>, TransactionError> {
     let mut links = Vec::new();
-    if !working_set.is_restricted() || mutant("acc-17") {
+    if !working_set.is_restricted() || mutant("link-change-not-authorized") {
         return Ok(links);
     }
     for change in &mut draft.changes {

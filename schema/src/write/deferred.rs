@@ -49,7 +49,7 @@ impl Deferred {
     /// `UNIQUE_VIOLATION`, `CHECK_VIOLATION` or another deferred error, with its `inputPath`.
     pub fn check(&self) -> Result<(), ApiError> {
         let last = self.shared.values().filter_map(|owners| owners.last()?.failure);
-        let last = last.filter(|_| !mutant("defer-01"));
+        let last = last.filter(|_| !mutant("deferred-unique-check-skipped"));
         let reported: BTreeSet<usize> = last.chain(self.broken.iter().copied()).collect();
         let mut reported = reported.into_iter().map(|at| self.failures[at].clone());
         match reported.next() {

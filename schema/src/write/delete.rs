@@ -49,7 +49,7 @@ pub(super) fn delete<'f>(
         }
         let mut budget = Budget { left: CASCADE_MAX, collection, id: *first };
         let to_delete = cascade(working_set, collection, ids, &mut budget).await?;
-        let is_redacted = working_set.is_restricted() && !mutant("acc-21");
+        let is_redacted = working_set.is_restricted() && !mutant("delete-error-names-hidden-records");
         if is_redacted {
             Box::pin(restrict_visible(working_set, &to_delete, path)).await?;
         }
@@ -142,7 +142,7 @@ async fn cascade(
         if !next.is_empty() {
             sometimes("a delete cascades");
         }
-        if mutant("rel-02")
+        if mutant("cascade-skips-last-record")
             && let Some(ids) = next.values_mut().next_back()
             && let Some(last) = ids.pop_last()
         {

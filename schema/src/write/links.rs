@@ -29,7 +29,7 @@ pub(super) async fn update(
     working_set.load_entries(keys).await?;
     for (others, linked) in [(remove, false), (add, true)] {
         for other in others {
-            let sides = if mutant("rel-01") { 1 } else { 2 };
+            let sides = if mutant("link-written-on-one-side") { 1 } else { 2 };
             for (entry, target) in indexes.entries(database, id, *other).into_iter().zip([*other, id]).take(sides) {
                 match (working_set.entry(&entry.key).is_some(), linked) {
                     (false, true) => working_set.put_entry(entry.key, Vec::new(), target),
@@ -51,7 +51,7 @@ pub(super) async fn update_checked(
     path: &InputPath<'_>,
 ) -> Result<(), TransactionError> {
     let mut permits = Vec::new();
-    if working_set.is_restricted() && !mutant("acc-17") {
+    if working_set.is_restricted() && !mutant("link-change-not-authorized") {
         for (others, linked) in [(remove, false), (add, true)] {
             for other in others {
                 let [forward, _] = indexes.entries(working_set.database, id, *other);

@@ -121,7 +121,7 @@ impl<'a> Restorer<'_, 'a> {
             );
             working_set.deferred.restore_overdue(collection.id, id, path.fail(Code::PreconditionFailed, message));
         }
-        if mutant("past-05") {
+        if mutant("restored-record-not-indexed") {
             revision.added.clear();
         }
         working_set.load_entries(revision.unique_keys().collect()).await?;

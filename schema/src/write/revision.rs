@@ -101,10 +101,11 @@ impl<'a> WorkingSet<'a> {
         self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, path, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
         let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
-        for index in collection.indexes.iter().filter(|index| index.ready || !mutant("idx-06")) {
+        for index in collection.indexes.iter().filter(|index| index.ready || !mutant("concurrent-writes-not-migrated"))
+        {
             let of = |document| entries::of_document(self.catalog, self.database, collection, index, id, document);
             // Planted bug: a compound index is updated only when its first field changes.
-            let looked_at = if mutant("idx-10") { 1 } else { index.elements.len() };
+            let looked_at = if mutant("composite-index-tracks-first-field") { 1 } else { index.elements.len() };
             if let Some(before) = before
                 && !compute::is_over_virtual(collection, index)
                 && index.elements.iter().take(looked_at).all(|element| same(before, after, &element.path))
@@ -137,13 +138,13 @@ impl<'a> WorkingSet<'a> {
         }
         let Revision { collection, id, document, added, removed, broken } = revision;
         broken.into_iter().for_each(|broken| self.deferred.refuse(broken));
-        for (key, index) in removed.into_iter().filter(|_| !mutant("idx-01")) {
+        for (key, index) in removed.into_iter().filter(|_| !mutant("update-skips-index-entry")) {
             if index.unique { self.release(key, id) } else { self.delete_entry(key) }
         }
         for (key, value, index) in added {
             if index.unique
                 && let Some(there) = self.entry(&key)
-                && !mutant("idx-05")
+                && !mutant("unique-check-skipped")
             {
                 let failure = self.unique_violation(collection, index, &document, path);
                 self.deferred.share(&key, there, id, failure);
@@ -221,7 +222,7 @@ impl<'a> WorkingSet<'a> {
         let seen = compute::read(collection, document);
         let document = seen.as_deref().map_or(document, Document::trusted);
         let mut inputs = violation::inputs(collection, index);
-        let failure = match self.view.policy().filter(|_| !mutant("acc-20")) {
+        let failure = match self.view.policy().filter(|_| !mutant("violation-quotes-hidden-fields")) {
             Some(policy) => {
                 inputs.retain(|field| policy.names(collection, field));
                 violation::unique_without_values(collection, index, &inputs)
@@ -280,7 +281,7 @@ impl<'a> WorkingSet<'a> {
             let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
             fields.set(field.id, to.map_or(Value::Null, Value::Uuid));
             let revision = self.next_revision(collection, id, &cell, fields, path).await?;
-            if !mutant("acc-15") {
+            if !mutant("nested-write-not-authorized") {
                 self.confirm_revision(&permit, &revision, path).await?;
             }
             self.write(revision, path).await?;

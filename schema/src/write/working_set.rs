@@ -184,7 +184,8 @@ impl<'a> WorkingSet<'a> {
 
     /// The visible record that a loaded target identifies.
     pub(super) fn find(&self, target: &Target) -> Option<DocumentId> {
-        let is_exempt = target.is_default || !self.view.rules_hide(target.collection) || mutant("acc-16");
+        let is_exempt =
+            target.is_default || !self.view.rules_hide(target.collection) || mutant("hidden-record-can-be-referenced");
         let alive = self.resolve(target).filter(|id| !self.expired.contains(&(target.collection, *id)));
         alive.filter(|id| is_exempt || self.visible.contains(&(target.collection, *id)))
     }

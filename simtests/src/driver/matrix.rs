@@ -56,7 +56,7 @@ pub fn print(chosen: &[&Mutant], arguments: &Mutants, limit: Duration) -> bool {
             row.add(&report);
             true
         });
-        print_info(&format!("{:<10} {}", mutant.label(), line(row)));
+        print_info(&format!("{:<50} {}", mutant.label(), line(row)));
     }
     print_info("");
     lines(&rows).iter().for_each(|line| print_info(line));

@@ -397,7 +397,7 @@ mod tests {
             profile,
             workload: None,
             time_s: TIME_S,
-            mutants: vec!["idx-01".into()],
+            mutants: vec!["update-skips-index-entry".into()],
             images: 10,
             black_box: false,
         }

@@ -69,7 +69,11 @@ fn sort_key(table: &Table, order: &Order) -> Option<SortKey> {
     let column = Some(&table.columns[order.column]).filter(|column| column.is_ordered && column.steps.is_empty())?;
     let Start::Field(path) = &column.start else { return None };
     let direction = if order.descending { Direction::Descending } else { Direction::Ascending };
-    Some(SortKey { path: path.clone(), direction, nulls_first: order.nulls_first || mutant("sql-04") })
+    Some(SortKey {
+        path: path.clone(),
+        direction,
+        nulls_first: order.nulls_first || mutant("pushed-order-puts-nulls-first"),
+    })
 }
 
 impl Translator<'_> {
@@ -88,7 +92,7 @@ impl Translator<'_> {
             | Filter::IsNotNull(at)
             | Filter::Prefix(at, _) => self.of_column(&self.table.columns[*at], filter),
         };
-        self.is_exact &= criterion.is_some() || mutant("sql-05");
+        self.is_exact &= criterion.is_some() || mutant("partial-pushdown-counts-as-exact");
         criterion
     }
 

@@ -57,7 +57,7 @@ impl Session<'_> {
             |replay: &Replay| error.code == SqlState::SERIALIZATION_FAILURE && runtime::now() < replay.deadline;
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
         self.roll_back();
-        if !mutant("sql-06") {
+        if !mutant("sql-retry-repeats-output") {
             self.wire.output.truncate(replay.output_bytes);
         }
         self.statements = replay.statements.clone();

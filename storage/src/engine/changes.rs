@@ -67,7 +67,7 @@ impl Snapshot {
         limit: usize,
     ) -> Result<ChangePage> {
         let oldest = self.oldest_version(database, collection).max(self.header.changes_since);
-        if after < oldest && !mutant("feed-08") {
+        if after < oldest && !mutant("expired-feed-token-accepted") {
             sometimes("the changes after a token are no longer kept");
             return Err(Error::HistoryGone { version: after, watermark: oldest });
         }

@@ -230,7 +230,7 @@ impl Export {
                 let (space, key, end) = split_past_key(key)?;
                 self.snapshot.retained.needs(space, &key, end, self.watermark)
                     && keeps(space, &key)
-                    && !mutant("past-04")
+                    && !mutant("checkpoint-omits-history")
             }
             None => self.snapshot.needs_history(table, key, self.watermark)?,
         })
@@ -324,7 +324,7 @@ impl Restore {
             Chunk::Begin { watermark, .. } => self.watermark = watermark,
             Chunk::Rows(TableRows { table, mut rows }) => {
                 // A planted bug: half of a key range is dropped.
-                if mutant("raft-05") && table != Table::Meta {
+                if mutant("installed-snapshot-loses-keys") && table != Table::Meta {
                     rows.truncate(rows.len() / 2);
                 }
                 if self.table != Some(table) {

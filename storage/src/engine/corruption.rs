@@ -27,7 +27,7 @@ impl CorruptionFlag {
 
     /// Records a read error if it indicates corruption.
     pub fn record(&self, error: &Error) {
-        if !matches!(error, Error::Corrupt { .. }) || mutant("disk-09") {
+        if !matches!(error, Error::Corrupt { .. }) || mutant("corrupt-row-treated-as-absent") {
             return;
         }
         let is_first = self.found.send_if_modified(|found| {

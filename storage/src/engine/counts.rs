@@ -25,7 +25,7 @@ impl CountDeltas {
     pub fn record(&mut self, key: &[u8], was_there: bool, is_there: bool) {
         let Some(prefix) = key.first_chunk::<8>().filter(|_| was_there != is_there) else { return };
         // A planted bug: deleted documents are still counted.
-        if was_there && mutant("count-01") {
+        if was_there && mutant("deleted-record-still-counted") {
             return;
         }
         let change = if is_there { 1 } else { -1 };

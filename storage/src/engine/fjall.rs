@@ -195,8 +195,11 @@ impl Tables {
     /// Opens or creates the tables in `dir`.
     pub fn open(dir: &Path, options: TableOptions) -> Result<Tables> {
         let keyspaces = keyspaces::sync_folders(dir)?;
-        let journal =
-            if mutant("doctor-01") { journal_repair::Journal::default() } else { journal_repair::repair(dir)? };
+        let journal = if mutant("journal-repair-skipped") {
+            journal_repair::Journal::default()
+        } else {
+            journal_repair::repair(dir)?
+        };
         keyspaces::check(&keyspaces)?;
         let droppable = Arc::new(Mutex::new(Droppable::default()));
         let shared = droppable.clone();
@@ -255,7 +258,7 @@ impl Tables {
     pub fn get(&self, view: &View, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
         let found = view.0.get(self.keyspace(table), key);
         // A planted bug: an unreadable row is treated as absent.
-        if found.is_err() && mutant("disk-09") {
+        if found.is_err() && mutant("corrupt-row-treated-as-absent") {
             return Ok(None);
         }
         Ok(found.map_err(|error| self.translate(error))?.map(Bytes::from))
@@ -479,7 +482,7 @@ fn translate(error: fjall::Error, dir: &Path) -> Error {
         fjall::Error::Io(source) | fjall::Error::Storage(fjall::LsmError::Io(source))
             if matches!(source.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
                 // A planted bug: running out of file descriptors (EMFILE) counts as corruption.
-                || source.raw_os_error() == Some(24) && crate::runtime::mutant("files-01") =>
+                || source.raw_os_error() == Some(24) && crate::runtime::mutant("fd-exhaustion-treated-as-corruption") =>
         {
             corrupt("table", format!("it is truncated or malformed: {source}"))
         }

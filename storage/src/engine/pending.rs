@@ -51,7 +51,7 @@ impl<'a> PendingWrites<'a> {
             self.add_write(mutation, version)?;
         }
         // A planted bug: the changes of a whole batch get the version of its last entry.
-        if !mutant("feed-03") {
+        if !mutant("batched-changes-share-a-version") {
             self.put_change_rows(version);
         }
         Ok(())
@@ -59,7 +59,7 @@ impl<'a> PendingWrites<'a> {
 
     /// Completes the batch, whose last entry has `version`.
     pub fn finish(&mut self, version: Version) {
-        if mutant("feed-03") {
+        if mutant("batched-changes-share-a-version") {
             self.put_change_rows(version);
         }
         let tables = &self.before.engine.tables;

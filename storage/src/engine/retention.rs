@@ -122,7 +122,7 @@ impl Retained {
     /// retention cell that is newer than `self`.
     pub fn is_expired(&self, row_key: &[u8], watermark: Version) -> bool {
         let Ok((space, key, end)) = split_past_key(row_key) else { return false };
-        end <= watermark && (!self.needs(space, &key, end, watermark) || mutant("past-01"))
+        end <= watermark && (!self.needs(space, &key, end, watermark) || mutant("compaction-drops-retained-history"))
     }
 }
 
@@ -155,7 +155,11 @@ fn decode(cell: &Cell) -> Result<(Period, BTreeSet<IndexId>)> {
     };
     // The watermark was at most the cell's version for as long as the previous retention applied.
     let released = cell.version.0.saturating_sub(u64::from_be_bytes(previous_retain));
-    let floor = if mutant("past-02") { 0 } else { released.max(u64::from_be_bytes(previous_floor)) };
+    let floor = if mutant("retention-promises-dropped-versions") {
+        0
+    } else {
+        released.max(u64::from_be_bytes(previous_floor))
+    };
     let period = Period { retain_micros: u64::from_be_bytes(retain), floor: Version(floor) };
     Ok((period, indexes.iter().map(|index| IndexId(u32::from_be_bytes(*index))).collect()))
 }

@@ -170,7 +170,7 @@ impl Store {
         pending.finish(position.version);
         let PendingWrites { mut batch, newest, count_deltas, catalogs, retained, format, replaced_pairs, .. } = pending;
         // A planted bug: the position is written before the cells, whose write may fail on a full disk.
-        if mutant("disk-05") {
+        if mutant("full-disk-applies-half-a-batch") {
             put_position(&engine.tables, position, before.watermark())?;
         }
         let header = Header { format, position, watermark: applier.watermark_next, ..before.header };

@@ -44,7 +44,7 @@ pub(super) fn push_int(int: i64, out: &mut Vec<u8>) {
     let (tag, body) = if int >= 0 {
         (ZERO + length, doubled)
     } else {
-        (ZERO - length, if mutant("idx-02") { doubled } else { !doubled })
+        (ZERO - length, if mutant("negative-numbers-sort-wrongly") { doubled } else { !doubled })
     };
     let end = out.len() + 1 + usize::from(length);
     // Copy all eight bytes, then truncate: a fixed-length copy is a few instructions.

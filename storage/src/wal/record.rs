@@ -210,7 +210,7 @@ impl DecodedRecord {
         let end = (start + RECORD_HEADER).checked_add(u32_at(header, 0) as usize)?;
         let record = bytes.get(start..end)?;
         let chain = record_crc(previous, record);
-        if chain != u32_at(header, 4) && !mutant("disk-02") {
+        if chain != u32_at(header, 4) && !mutant("log-checksum-not-verified") {
             return None;
         }
         let found = DecodedRecord {

@@ -183,7 +183,10 @@ impl<'a> Reader<'a> {
         } else {
             self.last.as_ref().filter(|last| last.logical_sequence == header.logical_sequence)?.previous
         };
-        if header.previous != expected || header.sequence < self.next || (header.span() > BLOCK && mutant("disk-01")) {
+        if header.previous != expected
+            || header.sequence < self.next
+            || (header.span() > BLOCK && mutant("committed-entry-treated-as-torn"))
+        {
             return None;
         }
         let (records, chain) = read_batch(bytes, at, &header)?;

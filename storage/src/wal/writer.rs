@@ -175,7 +175,7 @@ impl Writer {
         self.file.write_all_at(bytes, self.offset).map_err(io("write", &path))?;
         let synced = self.file.sync_data().map_err(io("fsync", &path));
         self.shared.fsyncs.fetch_add(1, Ordering::Relaxed);
-        if !mutant("disk-03") {
+        if !mutant("fsync-error-ignored") {
             synced?;
         }
         let location = |(offset, bytes, previous): (usize, usize, u32)| Location {
@@ -230,7 +230,7 @@ impl Writer {
         }
         for number in first..needed {
             let path = segment::path(&self.dir, number);
-            if mutant("res-02") {
+            if mutant("purged-segments-stay-open") {
                 std::mem::forget(File::open(&path).map_err(io("open", &path))?);
             }
             std::fs::remove_file(&path).map_err(io("delete", &path))?;

@@ -139,7 +139,7 @@ pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryRepor
         // Raise the epoch first. Too early, it only cuts off nodes that are being removed anyway; too late, one of them
         // might be accepted.
         let epoch = Epoch(options.runtime.now_micros().max(identity.epoch.0 + 1));
-        if !mutant("epoch-02") {
+        if !mutant("forced-recovery-keeps-epoch") {
             folder.raise_epoch(epoch)?;
         }
         let position = force_single_voter(&folder, found, options, identity.node).await?;
@@ -286,7 +286,7 @@ fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Resu
             let payload = match raft::payload(bytes) {
                 Payload::Configuration(_) => Payload::Nothing,
                 // A planted bug: unapplied entries are treated as uncommitted.
-                Payload::Command(_) if mutant("epoch-03") => Payload::Nothing,
+                Payload::Command(_) if mutant("forced-recovery-drops-log-tail") => Payload::Nothing,
                 payload => payload,
             };
             Entry::without_waiter(index, term, payload)

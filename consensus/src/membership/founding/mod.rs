@@ -75,7 +75,7 @@ pub async fn found_or_join(dir: &Path, options: &ClusterOptions, token: &Token, 
 /// folder, all seeds could be new again, and would found an empty cluster in place of the one that took writes.
 pub fn is_replicated(status: &NodeStatus) -> bool {
     // A planted bug: the founder serves alone.
-    status.voters.len() > 1 || mutant("found-02")
+    status.voters.len() > 1 || mutant("founder-serves-as-sole-voter")
 }
 
 fn check_token(folder: &DataFolder, identity: &Identity, token: &Token) -> Result<()> {

@@ -43,7 +43,7 @@ pub(super) fn decide<'a>(seeds: &'a [String], answers: &[ProbeResult], own: u64)
             ProbeResult::Leaderless => obstacles.push(format!("{seed} {LEADERLESS}")),
             ProbeResult::Outdated => obstacles.push(format!("{seed} {OUTDATED}")),
             // A planted bug: silence counts as new.
-            ProbeResult::Silent(_) if mutant("found-01") => incarnations.push(0),
+            ProbeResult::Silent(_) if mutant("silent-seed-counts-as-new") => incarnations.push(0),
             ProbeResult::Silent(reason) => obstacles.push(format!("{seed} does not answer: {reason}")),
         }
     }

@@ -61,7 +61,7 @@ pub(crate) async fn replace(
     runtime: &Runtime,
 ) -> Result<Identity> {
     let Some(Replacement { node: old, join_id }) = folder.replacement()? else { return Ok(identity) };
-    let new = if mutant("raft-10") {
+    let new = if mutant("node-without-log-keeps-its-id") {
         // A planted bug: the node starts empty under its old id.
         identity
     } else if identity.node == old {

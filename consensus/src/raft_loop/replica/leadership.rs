@@ -59,7 +59,7 @@ impl Replica {
 
     /// The newest version in the log: the store's, or that of an entry that the store does not have yet.
     fn newest_version(&self) -> StepResult<Version> {
-        if mutant("txn-08") {
+        if mutant("versions-go-back-on-failover") {
             return Ok(self.context.store.position().version.min(Version(1)));
         }
         let mut next = self.context.progress.applied() + 1;

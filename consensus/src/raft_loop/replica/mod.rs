@@ -234,7 +234,7 @@ impl Replica {
         let held = holds.into_iter().flatten().min().filter(|_| self.context.wal.disk_bytes() < PINNED_LOG_BYTES_MAX);
         let index = held.map_or(index, |held| index.min(held)).min(self.context.wal.purgeable_index(self.id));
         // A planted bug: entries are purged that the replicas of their shards have not applied.
-        let has_floor = self.context.address_book.has_floor() && !mutant("floor-01");
+        let has_floor = self.context.address_book.has_floor() && !mutant("log-purged-past-shard-replicas");
         let index = if has_floor { index.min(self.context.log_holds.floor()) } else { index };
         if index > self.group.first_index() {
             let term = self.group.purged(index);
@@ -253,7 +253,7 @@ impl Replica {
 
     fn send(&self, mut messages: Vec<Message>) {
         // A planted bug: the message order depends on a memory address.
-        if mutant("nondet-01") && (std::ptr::from_ref(&messages).addr() >> 12) % 2 == 1 {
+        if mutant("message-order-depends-on-address") && (std::ptr::from_ref(&messages).addr() >> 12) % 2 == 1 {
             messages.reverse();
         }
         self.group.trace_messages(&messages);

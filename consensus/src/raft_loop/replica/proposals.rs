@@ -37,7 +37,7 @@ impl Replica {
         }
         let version = self.next_version();
         // The replicas may have deleted the parts of an expired transaction.
-        if encoded.expires().is_some_and(|expires| version >= expires) && !mutant("prepare-04") {
+        if encoded.expires().is_some_and(|expires| version >= expires) && !mutant("expired-prepare-is-decided") {
             responder.respond(Err(Error::VersionGone { version: snapshot, oldest: version }));
             return Ok(());
         }
@@ -129,7 +129,7 @@ impl Replica {
         let conflict = match leader_state.window().find_conflict(snapshot, read_set) {
             None if forgets => Conflict { version: snapshot, contended: None },
             None => return Ok(()),
-            Some(_) if mutant("txn-02") => return Ok(()),
+            Some(_) if mutant("conflict-check-skipped") => return Ok(()),
             Some(conflict) => conflict,
         };
         sometimes("a commit conflicts");

@@ -71,7 +71,7 @@ impl Replica {
             self.context.wal.append(self.id, records, done);
         }
         self.group.advance().map_err(fatal)?;
-        if (writes && mutant("raft-03")) || (votes && mutant("raft-02")) {
+        if (writes && mutant("commit-acknowledged-before-fsync")) || (votes && mutant("vote-sent-before-fsync")) {
             self.persisted(number)?;
         }
         self.send(messages);

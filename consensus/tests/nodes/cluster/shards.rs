@@ -254,12 +254,12 @@ async fn data_is_first_spread_only_while_every_member_responds() {
 #[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {
     for (bug, test) in [
-        ("place-04", "the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed"),
-        ("floor-01", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
-        ("floor-02", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
-        ("prepare-01", "a_large_transaction_is_one_entry_while_a_shard_cannot_vote"),
-        ("prepare-02", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
-        ("prepare-04", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
+        ("last-shard-copy-removed-with-node", "the_last_copy_of_a_shard_survives_an_outage_and_cannot_be_removed"),
+        ("log-purged-past-shard-replicas", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
+        ("snapshot-replaces-last-shard-copy", "the_log_keeps_what_the_only_replica_of_a_shard_has_missed"),
+        ("decision-without-prepare-quorum", "a_large_transaction_is_one_entry_while_a_shard_cannot_vote"),
+        ("decision-ignores-shard-map-change", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
+        ("expired-prepare-is-decided", "a_decision_needs_an_unchanged_map_and_unexpired_parts"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("cluster::shards::{test}"));
     }

@@ -10,7 +10,9 @@ use vivarium_storage::runtime::mutant;
 pub fn role_catalog(whole: &Catalog, roles: &Roles) -> Catalog {
     let restrictor = Restrictor { whole, roles };
     let mut catalog = Catalog { sdl: String::new(), pending: None, is_restricted: true, ..whole.clone() };
-    catalog.collections.retain(|collection| restrictor.is_named(collection) || mutant("acc-25"));
+    catalog
+        .collections
+        .retain(|collection| restrictor.is_named(collection) || mutant("role-api-lists-hidden-collections"));
     catalog.buckets.retain(|each| roles.applies(&each.rule));
     for field in catalog.embedded.iter_mut().flat_map(|embedded| &mut embedded.fields) {
         restrictor.restrict_reads(field, Coverage::All);
@@ -71,7 +73,7 @@ impl Restrictor<'_> {
         let coverage = self.reads(field).min(at_most);
         let may_be_hidden = |target: &Collection| self.roles.coverage(&target.rules, Read) != Coverage::All;
         field.hidden |= coverage == Coverage::None;
-        field.restrictions.opaque = coverage != Coverage::All && !mutant("acc-10");
+        field.restrictions.opaque = coverage != Coverage::All && !mutant("masked-field-is-filterable");
         field.restrictions.nullable = coverage != Coverage::All || self.target(field).is_some_and(may_be_hidden);
     }
 

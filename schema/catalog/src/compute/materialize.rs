@@ -26,7 +26,7 @@ pub fn stored<'c>(
     for field in &collection.fields {
         let Some(computed) = &field.computed else { continue };
         // Planted bug: stored computed fields are not refreshed on update.
-        if computed.stored && !document.field(field.id).is_null() && mutant("comp-01") {
+        if computed.stored && !document.field(field.id).is_null() && mutant("computed-field-not-updated") {
             continue;
         }
         let value = evaluate::value(field, &computed.expression, document).map_err(|fragment| (field, fragment))?;
@@ -49,7 +49,7 @@ pub fn is_kept(held: &Value, value: &Value) -> bool {
 /// A cell with its virtual fields filled in.
 pub fn with_computed(collection: &Collection, cell: Cell) -> Cell {
     // Planted bug: a transaction's own writes lack their virtual fields.
-    if cell.version == Version::UNCOMMITTED && mutant("comp-02") {
+    if cell.version == Version::UNCOMMITTED && mutant("computed-field-misses-own-writes") {
         return cell;
     }
     match read(collection, Document::trusted(&cell.value)) {

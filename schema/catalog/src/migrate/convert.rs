@@ -28,7 +28,7 @@ pub(super) fn value(
             0 => Ok(Value::Null),
             1 => items.iter().next().map_or(Ok(Value::Null), one),
             // Planted bug: of several elements the first one is kept.
-            _ if mutant("conv-04") => items.iter().next().map_or(Ok(Value::Null), one),
+            _ if mutant("list-to-scalar-keeps-first-element") => items.iter().next().map_or(Ok(Value::Null), one),
             many => Err(format!("It has {many} elements, but only one is allowed.")),
         },
         (ValueRef::List(items), Some(list)) if list.element_required && items.iter().any(|item| item.is_null()) => {
@@ -69,7 +69,7 @@ fn element(
         }
         (ValueRef::DateTime(micros), FieldKind::Scalar(Scalar::Date)) => {
             // Planted bug: the time of day is truncated.
-            let is_whole = micros % MICROS_A_DAY == 0 || mutant("conv-05");
+            let is_whole = micros % MICROS_A_DAY == 0 || mutant("time-to-date-truncates");
             let days = i32::try_from(micros.div_euclid(MICROS_A_DAY)).ok().filter(|_| is_whole);
             days.map(Value::Date).ok_or_else(|| "A Date has no time of day.".to_owned())
         }

@@ -96,7 +96,7 @@ impl<'a> DocumentMigrator<'a> {
             named(format!("has no {}, which cannot be computed: {fragment}.", field.name))
         })?;
         // Planted bug: existing records are not recomputed.
-        let computed = if runtime::mutant("comp-03") { Vec::new() } else { computed };
+        let computed = if runtime::mutant("changed-expression-not-backfilled") { Vec::new() } else { computed };
         if !computed.is_empty() {
             runtime::sometimes("a record that is there is computed anew");
         }
@@ -194,7 +194,7 @@ impl<'a> DocumentMigrator<'a> {
             let Conversion::Values { owner: at, from, to } = conversion else { continue };
             let old = known.iter().find(|field| field.id == *from);
             let (Some(old), Some(new)) = (old, fields.iter().find(|field| field.id == *to)) else { continue };
-            if *at != owner || runtime::mutant("conv-01") {
+            if *at != owner || runtime::mutant("retyped-field-loses-values") {
                 continue;
             }
             let value = match convert::value((self.previous, old), (self.catalog, new), held(*from)) {
@@ -226,7 +226,7 @@ impl<'a> DocumentMigrator<'a> {
             return Ok(None);
         };
         // Planted bug: only the fields of the record itself are converted.
-        if runtime::mutant("conv-06") {
+        if runtime::mutant("retyped-embedded-field-loses-values") {
             return Ok(None);
         }
         match value {

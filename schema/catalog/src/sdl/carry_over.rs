@@ -109,7 +109,7 @@ pub(super) fn resolve(
         }
         if !found.is_empty() {
             // Planted bug: of two relations that become one, the first is kept.
-            let kept = if mutant("conv-07") { 1 } else { found.len() };
+            let kept = if mutant("relation-merge-drops-second-side") { 1 } else { found.len() };
             carry.pairs.insert(*at, found.into_values().take(kept).collect());
         }
     }

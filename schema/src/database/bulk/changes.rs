@@ -62,7 +62,7 @@ impl<'a> Replay<'a> {
         if let Some(Position { key, expected, .. }) = &batch.position {
             let entry = kv::get(&mut self.writer.view, POSITIONS, key).await?;
             let position = entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
-            if position != *expected && !mutant("imp-01") {
+            if position != *expected && !mutant("import-position-not-checked") {
                 return Ok(ChangesWritten { applied: false, position, after: None });
             }
         }

@@ -221,7 +221,7 @@ impl<'a> BatchImport<'a> {
             Ok(id) => {
                 sometimes("a record is written before what it refers to");
                 self.remember(row, id);
-                if !runtime::mutant("import-02") {
+                if !runtime::mutant("resumed-import-skips-references") {
                     let mark = source::begun_key(self.database, self.collection.id, id);
                     self.transaction.put(Space::Meta, mark, Vec::new());
                 }
@@ -427,7 +427,7 @@ impl<'a> BatchImport<'a> {
     }
 
     fn remember(&mut self, row: &Row<'_>, id: DocumentId) {
-        for key in row.kept.iter().filter(|_| !runtime::mutant("import-01")) {
+        for key in row.kept.iter().filter(|_| !runtime::mutant("import-forgets-source-line")) {
             self.transaction.put(Space::Meta, key.clone(), id.0.to_vec());
         }
     }

@@ -157,7 +157,7 @@ impl Candidates<'_> {
     /// The candidates that still exist and are still due.
     async fn expired(&self, view: &mut View<'_>) -> Result<Vec<DocumentId>, TransactionError> {
         let mut horizons = Horizons::default();
-        horizons.set(self.source, Some(if mutant("ttl-02") { i64::MAX } else { self.until }));
+        horizons.set(self.source, Some(if mutant("sweeper-deletes-prolonged-record") { i64::MAX } else { self.until }));
         let expired = view.expired_under(&horizons, self.collection, self.ids).await?;
         if expired.len() < self.ids.len() {
             sometimes("a record is prolonged or deleted just before it expires");
@@ -171,7 +171,9 @@ async fn delete_entries(transaction: &mut Transaction, items: &[Item]) -> Result
     let rows: Vec<Key> = items.iter().map(|item| item.key.clone()).collect();
     let cells = transaction.get_many(Space::KeyValue, &rows).await?;
     let mut deleted = 0;
-    for (row, _) in rows.into_iter().zip(cells).filter(|(_, cell)| cell.is_some() || mutant("ttl-02")) {
+    for (row, _) in
+        rows.into_iter().zip(cells).filter(|(_, cell)| cell.is_some() || mutant("sweeper-deletes-prolonged-record"))
+    {
         transaction.delete(Space::KeyValue, layout::split_queue_key(&row)?.1);
         transaction.delete(Space::KeyValue, row);
         deleted += 1;

@@ -154,7 +154,11 @@ impl Pass<'_> {
             self.hide(view).await?;
             return Ok(POLL_INTERVAL);
         }
-        let batch = if buggify("buggify: expiry deletes one item a commit") || mutant("ttl-03") { 1 } else { BATCH };
+        let batch = if buggify("buggify: expiry deletes one item a commit") || mutant("index-count-includes-expired") {
+            1
+        } else {
+            BATCH
+        };
         let mut due = queue.items(view, self.cursor.start.clone(), self.until(), batch + 1).await?;
         if due.len() > batch || batch == 1 {
             self.hide(view).await?;
@@ -162,7 +166,7 @@ impl Pass<'_> {
         }
         let Some(first) = due.first() else { return Ok(POLL_INTERVAL) };
         self.cursor.start = first.key.clone();
-        if mutant("ttl-02") {
+        if mutant("sweeper-deletes-prolonged-record") {
             // Gives a client time to extend an item's lifetime.
             runtime::sleep(Duration::from_millis(50)).await;
         }

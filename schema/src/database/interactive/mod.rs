@@ -146,7 +146,7 @@ impl Interactive {
     pub fn roll_back_to(&mut self, depth: usize) {
         self.savepoints.truncate(depth + 1);
         self.checked = self.savepoints[depth];
-        if !mutant("sql-02") {
+        if !mutant("savepoint-rollback-keeps-writes") {
             self.transaction.roll_back_to(self.checked);
         }
     }
@@ -188,7 +188,7 @@ impl Interactive {
 
     fn view(&mut self) -> View<'_> {
         let view = self.caller.view(&self.database, &mut self.transaction);
-        if mutant("sql-03") { view.restricted(None) } else { view }
+        if mutant("sql-scan-ignores-rules") { view.restricted(None) } else { view }
     }
 
     /// A collection of the caller's API, if that API offers the operation on it.

@@ -69,7 +69,7 @@ impl Interactive {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
-        binder.planner.policy.take_if(|_| mutant("sql-03"));
+        binder.planner.policy.take_if(|_| mutant("sql-scan-ignores-rules"));
         let planner = ScanPlanner { binder, collection, limit: query.limit.filter(|limit| *limit <= TOP_MAX) };
         let scan = match planner.ordered(&query.criteria, &query.order)? {
             Some(parts) => {

@@ -54,7 +54,7 @@ impl Batch {
         database.check_not_replaced(&today, collection, after, &mut transaction).await?;
         let limit = if runtime::buggify("one commit for each message") { 1 } else { CHANGES_MAX };
         let mut page = transaction.changes(database.id(), collection, after, limit).await.map_err(expired_token)?;
-        if page.commits.len() > 1 && mutant("feed-01") {
+        if page.commits.len() > 1 && mutant("feed-skips-commit-after-token") {
             page.commits.remove(0);
         }
         // The selection's reads are not watched.
@@ -62,7 +62,7 @@ impl Batch {
         let rendered = render(database, &ready, &mut transaction, &page).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
-        if changes == 0 && mutant("feed-06") {
+        if changes == 0 && mutant("empty-message-overshoots-token") {
             runtime::sleep(Duration::from_millis(20)).await;
             through = database.node().store()?.position().version;
         }

@@ -42,7 +42,7 @@ impl ChangeStream {
             return Err(ApiError::new(Code::InvalidCursor, message).into());
         }
         let after = match token {
-            Some(token) if mutant("feed-02") => Version(token.0.saturating_sub(1)),
+            Some(token) if mutant("feed-repeats-commit-of-token") => Version(token.0.saturating_sub(1)),
             token => token.unwrap_or(newest),
         };
         refresh_idle_version(subscriber.database.node(), newest).await;

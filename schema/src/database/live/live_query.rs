@@ -79,7 +79,7 @@ impl LiveQuery {
                 if let LiveQueryState::Running { answer, .. } = &state { answer.message.version } else { Version(0) };
             let (checked, rights_changed) = subscriber.watch_rights(offered.max(self.version)).await?;
             let may_have_differed = offered > self.version && checked.user_version > Some(offered);
-            if (checked.rights != self.rights || may_have_differed) && !mutant("acc-29") {
+            if (checked.rights != self.rights || may_have_differed) && !mutant("subscriber-keeps-initial-rights") {
                 return Ok(Event::Detached(checked.version));
             }
             match state {

@@ -139,8 +139,8 @@ impl LiveQueryKey {
         LiveQueryKey {
             request: fingerprint::verbatim(request),
             database: database.id(),
-            rights: if mutant("watch-06") { Rights { policy: None, ..rights } } else { rights },
-            diagnostics: caller.has_diagnostics() || mutant("watch-06"),
+            rights: if mutant("live-result-shared-across-rights") { Rights { policy: None, ..rights } } else { rights },
+            diagnostics: caller.has_diagnostics() || mutant("live-result-shared-across-rights"),
             cost_max: request.cost_max,
         }
     }
@@ -190,7 +190,7 @@ impl Query {
         let (node, subscriptions) = (self.database.node(), &self.database.inner.subscriptions);
         loop {
             let (mut since, rested) = (latest.message.version, runtime::now() + pause_after(latest.took));
-            if mutant("watch-05") {
+            if mutant("paused-live-query-misses-commit") {
                 runtime::sleep(pause_after(latest.took)).await;
                 since = node.store().map_or(since, |store| store.position().version);
             }

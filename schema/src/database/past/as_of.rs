@@ -30,7 +30,7 @@ pub(in crate::database) async fn begin_as_of(
     if caller.policy().is_some() {
         caller = database.reach_back(caller, (request, &[]), version, &mut transaction).await?;
         caller.upgrades.as_ref().map_or(Ok(()), |upgrades| upgrades.check(version))?;
-    } else if version < caller.schema.version && !mutant("past-03") {
+    } else if version < caller.schema.version && !mutant("past-query-uses-current-catalog") {
         sometimes("a query is planned with an earlier catalog");
         caller.schema = schema_at(database, &caller.schema, version, &mut transaction).await?;
     }
@@ -120,7 +120,8 @@ async fn schema_at(
 }
 
 fn has_history(caller: &Authorization, collection: &Collection) -> bool {
-    caller.policy().is_none_or(|policy| policy.allows(collection.id, AccessOperation::History)) || mutant("acc-30")
+    caller.policy().is_none_or(|policy| policy.allows(collection.id, AccessOperation::History))
+        || mutant("past-read-ignores-history-rules")
 }
 
 fn check(ready: &PreparedOperation) -> Result<(), ApiError> {

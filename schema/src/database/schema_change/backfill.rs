@@ -139,7 +139,7 @@ impl<'a> Backfill<'a> {
                 runtime::sometimes("a schema change goes on at the place where it was");
                 range.start = self.resume_point.next.clone();
                 // Planted bug: a resumed backfill skips its first row.
-                if runtime::mutant("backfill-01") && !range.is_empty() {
+                if runtime::mutant("resumed-backfill-skips-first-row") && !range.is_empty() {
                     range.start = self.batch(task, &range, 1).await?.next.unwrap_or(range.start);
                 }
             }
@@ -310,7 +310,7 @@ impl<'a> Backfill<'a> {
         let ends = transaction.get_many(Space::Document, &ends).await?;
         let alive = found.into_iter().zip(ends.chunks(2)).filter(|(_, ends)| ends.iter().all(Option::is_some));
         // Planted bug: the first link of each batch is lost.
-        let forgotten = usize::from(runtime::mutant("conv-03"));
+        let forgotten = usize::from(runtime::mutant("link-conversion-skips-first-pair"));
         let mut alive: BTreeSet<_> = alive.map(|(pair, _)| pair).collect();
         alive = alive.into_iter().skip(forgotten).collect();
         if !alive.is_empty() {

@@ -24,7 +24,7 @@ pub(in crate::database) async fn dual_write(
 ) -> Result<(), TransactionError> {
     let Some(pending) = &catalog.pending else { return Ok(()) };
     // Planted bug: writes during a schema change are not migrated.
-    if transaction.is_read_only() || mutant("idx-06") {
+    if transaction.is_read_only() || mutant("concurrent-writes-not-migrated") {
         return Ok(());
     }
     sometimes("a write is followed while the schema changes");

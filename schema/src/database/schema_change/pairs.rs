@@ -114,7 +114,7 @@ pub(super) async fn references(
     let mut given = vec![Vec::new(); records.len()];
     for conversion in &target.conversions {
         let Conversion::References { holder, field, from } = conversion else { continue };
-        if *holder != collection.id || runtime::mutant("conv-02") {
+        if *holder != collection.id || runtime::mutant("to-one-conversion-empties-relation") {
             continue;
         }
         let field = collection.field(*field).expect("a conversion is of one of the target's fields");

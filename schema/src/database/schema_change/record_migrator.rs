@@ -284,7 +284,7 @@ impl<'a> RecordMigrator<'a> {
                 continue;
             }
             // Planted bug: a rebuilt relation index stays empty.
-            if is_new && index.relation && mutant("conv-08") {
+            if is_new && index.relation && mutant("converted-reference-lacks-inverse") {
                 continue;
             }
             let held = if is_new { &before } else { &after };

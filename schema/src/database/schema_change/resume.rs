@@ -84,7 +84,7 @@ struct Observation {
 /// Polls for interrupted changes until the database is dropped.
 pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
     let mut seen: Option<Observation> = None;
-    if mutant("steward-01") {
+    if mutant("orphaned-schema-change-not-resumed") {
         return;
     }
     loop {

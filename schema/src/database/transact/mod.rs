@@ -81,7 +81,7 @@ impl Database {
                 },
                 Err(abort) => {
                     // Planted bug: the writes of a failed body are committed.
-                    if mutant("txn-09") {
+                    if mutant("failed-mutation-keeps-writes") {
                         let _ = commit_internal(attempt.transaction, retry.deadline).await;
                     } else {
                         drop(attempt);
@@ -92,7 +92,9 @@ impl Database {
             match abort {
                 TransactionError::Consensus(error) => retry.after_error(error).await?,
                 // What an older snapshot forbids, the newest may allow.
-                TransactionError::Failed(_) if !is_newest && !mutant("txn-12") => retry.after_stale_refusal().await?,
+                TransactionError::Failed(_) if !is_newest && !mutant("mutation-fails-on-stale-snapshot") => {
+                    retry.after_stale_refusal().await?
+                }
                 // The violation may come from a duplicate of this request that has committed meanwhile.
                 TransactionError::Failed(_) => {
                     let Some(key) = key else { return Err(abort) };

@@ -39,7 +39,8 @@ impl AggregatePlan {
         aggregate: Aggregate,
     ) -> AggregatePlan {
         let Aggregate { aggregations, keys, groups } = aggregate;
-        let planner = &Planner { policy: planner.policy.filter(|_| !mutant("acc-05")), ..*planner };
+        let planner =
+            &Planner { policy: planner.policy.filter(|_| !mutant("aggregate-plan-ignores-rules")), ..*planner };
         let fields = fields_to_read(&keys, &aggregations);
         // An index entry does not show whether the record that it refers to is hidden.
         let is_masked = |id: &FieldId| {

@@ -63,7 +63,7 @@ impl Planner<'_> {
         // One extra record shows whether there is a next page.
         let limit = Some(window.offset + window.count + 1);
         let page = Requirements { filter, order: &order, limit, passed: window.offset, counted: outputs.total, via };
-        let planner = Planner { policy: self.policy.filter(|_| !mutant("acc-04")), ..*self };
+        let planner = Planner { policy: self.policy.filter(|_| !mutant("page-plan-ignores-rules")), ..*self };
         let access_path = AccessPath::of(&planner, collection, &page);
         let all = Requirements::unordered(filter, via);
         let aggregates =

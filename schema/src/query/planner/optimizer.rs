@@ -161,6 +161,9 @@ impl SubqueryPlanner<'_> {
     }
 
     fn effective(&self) -> Planner<'_> {
-        Planner { policy: self.planner.policy.filter(|_| !self.is_of_rule && !mutant("acc-08")), ..*self.planner }
+        Planner {
+            policy: self.planner.policy.filter(|_| !self.is_of_rule && !mutant("semi-join-ignores-rules")),
+            ..*self.planner
+        }
     }
 }

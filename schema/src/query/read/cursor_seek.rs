@@ -117,7 +117,7 @@ impl OrderedRange {
             }
             _ => {}
         }
-        if with_id && mutant("idx-03") {
+        if with_id && mutant("cursor-skips-equal-sort-keys") {
             // A planted bug: all rows with the same values are skipped.
             return CursorPosition::beside(&bytes, !self.reverse);
         }

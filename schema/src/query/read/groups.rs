@@ -142,7 +142,7 @@ impl<'b> Aggregator<'b> {
         if self.bound.groups.is_some() && self.groups.get(self.last).is_none_or(|group| *group.key != *self.key) {
             // Planted bug: a group whose key recurs after another group's is started again.
             self.last = match self.places.get(self.key.as_slice()) {
-                Some(place) if !mutant("agg-01") => *place,
+                Some(place) if !mutant("recurring-group-is-reset") => *place,
                 _ => {
                     budget.take_group(self.key.len())?;
                     self.groups.push(self.group());
@@ -222,7 +222,7 @@ impl<'b> Aggregator<'b> {
                 (&bound.aggregations[aggregation], &mut self.groups[place].accumulators[aggregation]);
             if column.is_null(found) {
                 // A planted bug: nulls in a covering index are counted as values.
-                accumulator.count += u64::from(mutant("agg-02"));
+                accumulator.count += u64::from(mutant("index-aggregate-counts-nulls"));
                 continue;
             }
             accumulator.count += 1;

@@ -165,7 +165,7 @@ impl Reader<'_> {
             };
             candidates.complete &= found.complete;
             // Planted bug: ids that only one index yields are kept.
-            if mutant("idx-11") {
+            if mutant("index-intersection-keeps-nonmatches") {
                 candidates.ids.extend(found.ids);
                 candidates.ids.sort_unstable();
                 candidates.ids.dedup();

@@ -64,7 +64,7 @@ pub(super) fn merge(parts: Vec<Pages>, distinct: bool, window: &Window) -> Merge
         rows.extend(records.map(|(key, record)| (key, member, record)));
     }
     // A planted bug: ties between collections are broken by collection, although cursors break them by id.
-    let ignored = if !distinct && mutant("family-01") { ID_BYTES } else { 0 };
+    let ignored = if !distinct && mutant("family-ties-ordered-by-collection") { ID_BYTES } else { 0 };
     rows.sort_by(|(one, one_member, _), (other, other_member, _)| {
         let (one, other) = (&one[..one.len() - ignored], &other[..other.len() - ignored]);
         (one, one_member).cmp(&(other, other_member))

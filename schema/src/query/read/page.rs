@@ -217,7 +217,7 @@ impl Reader<'_> {
         } else {
             (2 * (count + 1)).clamp(16, BATCH)
         };
-        if mutant("idx-07") {
+        if mutant("filter-applied-after-page-limit") {
             let rows = stream.next(&mut self.view, offset + count + usize::from(more_wanted)).await?;
             let more = rows.len() > offset + count;
             let found = rows.records(&mut self.view).await?;
@@ -232,7 +232,7 @@ impl Reader<'_> {
                 return Ok(SliceRecords { records, skipped, more: false });
             }
             let mut found = rows.records(&mut self.view).await?;
-            if mutant("idx-04") && found.len() == batch {
+            if mutant("filtered-batch-loses-last-row") && found.len() == batch {
                 found.pop();
             }
             let mut matched = self.matching(Some(filter), found).await?;

@@ -53,7 +53,7 @@ impl Reader<'_> {
             pages.keys = self.sort_keys(&list.order, &pages.records).await?;
         }
         // A planted bug: pages are handed out in the order in which they were read.
-        if mutant("rel-03") && distinct.len() == parents.len() {
+        if mutant("related-lists-in-read-order") && distinct.len() == parents.len() {
             return Ok(pages);
         }
         let place = |parent: &DocumentId| pages.pages[distinct.binary_search(parent).expect("every parent is there")];

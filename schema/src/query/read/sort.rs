@@ -88,7 +88,7 @@ impl Reader<'_> {
         ids: &[Option<DocumentId>],
     ) -> Result<Vec<Option<Record>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let found = self.view.unless_mutant(mutant("acc-09")).records(target, &distinct).await?;
+        let found = self.view.unless_mutant(mutant("sort-reads-hidden-relative")).records(target, &distinct).await?;
         let record = |id: &Option<DocumentId>| found[distinct.binary_search(&(*id)?).ok()?].clone();
         Ok(ids.iter().map(record).collect())
     }
@@ -109,7 +109,11 @@ impl Reader<'_> {
         ids: &[Option<DocumentId>],
     ) -> Result<Vec<Option<i64>>, TransactionError> {
         let distinct = ascending(ids.iter().flatten().copied().collect());
-        let relatives = self.view.unless_mutant(mutant("acc-07")).relatives(index, &distinct, usize::MAX).await?;
+        let relatives = self
+            .view
+            .unless_mutant(mutant("relation-count-includes-hidden"))
+            .relatives(index, &distinct, usize::MAX)
+            .await?;
         let counts = relatives.iter().map(|ids| i64::try_from(ids.len()).unwrap_or(i64::MAX));
         let by_id: BTreeMap<DocumentId, i64> = distinct.into_iter().zip(counts).collect();
         Ok(ids.iter().map(|id| by_id.get(&(*id)?).copied()).collect())

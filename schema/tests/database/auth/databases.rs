@@ -14,8 +14,8 @@ pub async fn notes(database: &Database) -> u64 {
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn the_planted_bugs_are_detected() {
-    assert_killed("acc-32", "auth::databases::a_credential_is_unknown_in_other_databases");
-    for bug in ["auth-01", "auth-02"] {
+    assert_killed("key-opens-other-databases", "auth::databases::a_credential_is_unknown_in_other_databases");
+    for bug in ["cached-credential-survives-revoke", "commit-ignores-revocation"] {
         assert_killed(bug, "auth::keys::a_revocation_stops_its_key_and_no_other");
     }
 }

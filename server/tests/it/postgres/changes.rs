@@ -35,5 +35,5 @@ fn a_batch_is_applied_once_and_whole_or_not_at_all() {
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn a_batch_that_is_applied_again_is_detected() {
     let test = "postgres::changes::a_batch_is_applied_once_and_whole_or_not_at_all";
-    vivarium_storage::runtime::mutation_testing::assert_killed("imp-01", test);
+    vivarium_storage::runtime::mutation_testing::assert_killed("import-position-not-checked", test);
 }

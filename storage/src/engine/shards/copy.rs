@@ -94,8 +94,8 @@ impl Snapshot {
             }
             bytes += key.len() + value.len();
             // A planted bug: history is not copied.
-            let is_skipped =
-                table.holds_history() && (mutant("copy-04") || !self.needs_history(table, &key, self.watermark())?);
+            let is_skipped = table.holds_history()
+                && (mutant("shard-copy-omits-history") || !self.needs_history(table, &key, self.watermark())?);
             if !is_skipped && !matches!(RowOwner::of(table, &key)?, RowOwner::Everyone) {
                 rows.extend(restrict_row(table, &key, value, shards)?.map(|value| (key.to_vec(), value.to_vec())));
             }
@@ -129,12 +129,12 @@ impl Store {
         let outcome = self.rewrite(|snapshot, skipped, rewrite| {
             let holdings = snapshot.holdings();
             // A planted bug: a chunk is accepted although the writes since its position were discarded.
-            let is_recent = skipped.reaches_back_to(chunk.index) || mutant("copy-03");
+            let is_recent = skipped.reaches_back_to(chunk.index) || mutant("stale-chunk-accepted");
             if chunk.shards != holdings.copying || chunk.from != holdings.copied || !is_recent {
                 return Ok(ChunkOutcome::Stale);
             }
             // A planted bug: a chunk is imported ahead of the log.
-            if chunk.index > snapshot.position().index && !mutant("copy-02") {
+            if chunk.index > snapshot.position().index && !mutant("chunk-imported-ahead-of-log") {
                 return Ok(ChunkOutcome::TooNew(chunk.index));
             }
             match Space::of_newest(chunk.from.table()) {
@@ -190,14 +190,17 @@ impl ShardChunk {
         let cell = |row: &[u8]| Cell::decode(&row.into()).expect("the chunk was validated");
         let mut cells: BTreeMap<&[u8], Cell> = self.rows.iter().map(|(key, row)| (&key[..], cell(row))).collect();
         // A planted bug: the writes during the round trip of a chunk are lost.
-        let later = if mutant("copy-01") { &[] } else { skipped.after(self.index) };
+        let later = if mutant("copy-loses-concurrent-writes") { &[] } else { skipped.after(self.index) };
         for SkippedWrite { version, mutation, .. } in later.iter().filter(|write| self.spans(&write.mutation.key)) {
             let key = &*mutation.key;
             // As in every apply, an index entry keeps its version if its value is unchanged: link tombstones compare
             // that version.
             let is_unchanged = |value: &[u8]| cells.get(key).is_some_and(|cell| *cell.value == *value);
             match mutation.value.as_deref() {
-                Some(value) if space == Space::Index && is_unchanged(value) && !mutant("copy-07") => {}
+                Some(value)
+                    if space == Space::Index
+                        && is_unchanged(value)
+                        && !mutant("copy-rewrites-unchanged-index-entry") => {}
                 Some(value) => drop(cells.insert(key, Cell::for_write(*version, value))),
                 None => drop(cells.remove(key)),
             }

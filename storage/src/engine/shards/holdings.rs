@@ -92,7 +92,7 @@ impl Holdings {
         }
         if self.copying.is_empty() {
             // A planted bug: a shard is copied over its own leftovers.
-            if mutant("copy-05") {
+            if mutant("released-shard-rows-not-deleted") {
                 self.released = self.released - wanted;
             }
             (self.copying, self.copied) = (wanted - self.held - self.released, Cursor::default());

@@ -76,7 +76,7 @@ impl EarlierPairs {
     /// [`Error::HistoryGone`].
     pub fn of(snapshot: &Snapshot, at: Version) -> Result<EarlierPairs> {
         // A planted bug: a replica returns its newest pairs.
-        if at >= snapshot.version() || mutant("shard-09") {
+        if at >= snapshot.version() || mutant("replica-returns-newest-pairs") {
             return Ok(EarlierPairs::default());
         }
         let state = snapshot.engine.pair_history.state();

@@ -45,21 +45,21 @@ impl Snapshot {
     pub fn read_shards(&self, shards: ShardSet, at: Version) -> std::result::Result<ShardReader<'_>, ShardRefusal> {
         self.check_held(shards)?;
         // A planted bug: a replica serves a read before it has applied the version.
-        if at > self.version() && !mutant("shard-01") {
+        if at > self.version() && !mutant("replica-reads-before-applying") {
             return Err(ShardRefusal::Behind);
         }
         // A planted bug: a replica returns its newest rows.
-        let at = if mutant("shard-02") { self.version() } else { at };
+        let at = if mutant("replica-returns-newest-rows") { self.version() } else { at };
         Ok(ShardReader { snapshot: self, shards, at })
     }
 
     pub(super) fn check_held(&self, shards: ShardSet) -> std::result::Result<(), ShardRefusal> {
         let mut missing = shards - self.holdings.held;
         // Planted bugs: a store serves shards that it is deleting or still copying.
-        if mutant("shard-03") {
+        if mutant("store-serves-released-shards") {
             missing = missing - self.holdings.released;
         }
-        if mutant("shard-04") {
+        if mutant("store-serves-shards-being-copied") {
             missing = missing - self.holdings.copying;
         }
         if missing.is_empty() { Ok(()) } else { Err(ShardRefusal::NotHeld(missing)) }
@@ -88,7 +88,7 @@ impl ShardReader<'_> {
     /// As [`Snapshot::scan`].
     pub fn scan(&self, space: Space, scan: &Scan, bytes_max: usize) -> Result<ScanPage> {
         // A planted bug: rows of other shards count towards the limit.
-        let limit = if scan.limit == 0 || mutant("shard-06") { scan.limit } else { usize::MAX };
+        let limit = if scan.limit == 0 || mutant("other-shards-count-toward-limit") { scan.limit } else { usize::MAX };
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let (widened, pairs) = (Scan { limit, ..scan.clone() }, self.earlier_pairs(space)?);
         let stored = match &pairs {

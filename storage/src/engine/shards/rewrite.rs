@@ -40,7 +40,7 @@ impl Rewrite {
         engine.unique_entries.begin(apply);
         engine.tables.commit(batch)?;
         // A planted bug: deleted cells stay in the caches, where they are found when their shard returns.
-        for (space, key) in removed.iter().filter(|_| !mutant("copy-08")) {
+        for (space, key) in removed.iter().filter(|_| !mutant("released-cells-stay-cached")) {
             match space {
                 Space::Document => engine.documents.replace(key, None),
                 Space::Index => engine.unique_entries.replace(key, None),

@@ -60,7 +60,7 @@ pub(in crate::engine) fn restrict_row(
 pub(super) fn merge_change_rows(stored: &Bytes, copied: &Bytes) -> Result<Bytes> {
     let mut commit = decode_change_row(&Cell::decode(copied)?)?;
     // A planted bug: a copied change row replaces the changes of the other shards.
-    if !mutant("copy-06") {
+    if !mutant("copied-change-row-overwrites-others") {
         commit.changes.extend(decode_change_row(&Cell::decode(stored)?)?.changes);
     }
     commit.changes.sort_by_key(|change| change.id);

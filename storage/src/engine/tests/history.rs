@@ -188,7 +188,13 @@ fn the_past_is_read_exactly_or_refused() {
 #[test]
 #[cfg(all(feature = "mutation-testing", debug_assertions))]
 fn planted_bugs_are_detected() {
-    for bug in ["feed-03", "feed-08", "past-01", "past-02", "past-04"] {
+    for bug in [
+        "batched-changes-share-a-version",
+        "expired-feed-token-accepted",
+        "compaction-drops-retained-history",
+        "retention-promises-dropped-versions",
+        "checkpoint-omits-history",
+    ] {
         let test = "engine::tests::history::the_past_is_read_exactly_or_refused";
         crate::runtime::mutation_testing::assert_killed(bug, test);
     }

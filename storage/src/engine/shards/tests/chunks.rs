@@ -102,9 +102,9 @@ fn an_entry_that_is_rewritten_during_its_chunk_keeps_its_version() {
 #[cfg(all(feature = "mutation-testing", debug_assertions))]
 fn planted_bugs_are_detected() {
     use crate::runtime::mutation_testing::assert_killed;
-    assert_killed("copy-03", "engine::shards::tests::chunks::a_chunk_that_outlives_a_restart_is_stale");
+    assert_killed("stale-chunk-accepted", "engine::shards::tests::chunks::a_chunk_that_outlives_a_restart_is_stale");
     assert_killed(
-        "copy-07",
+        "copy-rewrites-unchanged-index-entry",
         "engine::shards::tests::chunks::an_entry_that_is_rewritten_during_its_chunk_keeps_its_version",
     );
 }

@@ -198,8 +198,20 @@ fn moved_shards_equal_those_of_a_store_with_all_shards() {
 #[cfg(all(feature = "mutation-testing", debug_assertions))]
 fn planted_bugs_are_detected() {
     let test = "engine::shards::tests::moves::moved_shards_equal_those_of_a_store_with_all_shards";
-    let copying = ["copy-01", "copy-02", "copy-04", "copy-05", "copy-06", "copy-08"];
-    for bug in copying.into_iter().chain(["shard-01", "shard-03", "shard-04", "shard-06"]) {
+    let copying = [
+        "copy-loses-concurrent-writes",
+        "chunk-imported-ahead-of-log",
+        "shard-copy-omits-history",
+        "released-shard-rows-not-deleted",
+        "copied-change-row-overwrites-others",
+        "released-cells-stay-cached",
+    ];
+    for bug in copying.into_iter().chain([
+        "replica-reads-before-applying",
+        "store-serves-released-shards",
+        "store-serves-shards-being-copied",
+        "other-shards-count-toward-limit",
+    ]) {
         crate::runtime::mutation_testing::assert_killed(bug, test);
     }
 }
