@@ -123,7 +123,7 @@ worlds: ## ROUNDS=500: over 100,000 random operations, without and with access r
 	VIVARIUM_DIFFERENTIAL_ROUNDS=$$((($(ROUNDS) + 2) / 3)) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture access::
 
 MINUTES ?= 10
-fuzz: ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
+fuzz: nextest ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
 	@./.ci/fuzz $(MINUTES)
 
 budgets: ## In a new clone: the time from an edit to its test, and the CPU time of a release build

@@ -17,7 +17,7 @@ interface Directive {
   args: string[];
 }
 
-/** As the server has them in schema/src/sdl/directive.rs, which a unit test compares. */
+/** As the server has them in schema/catalog/src/sdl/directive.rs, which a unit test compares. */
 export const DIRECTIVES: Directive[] = [
   {
     name: 'collection',

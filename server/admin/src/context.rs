@@ -13,9 +13,9 @@ pub const PAGE_MAX: usize = 500;
 pub fn database_of<'a>(context: &Context<'a>) -> async_graphql::Result<&'a Database> {
     let state = context.data::<AppState>()?;
     context.data::<Caller>()?.database.as_ref().ok_or_else(|| {
-        let reason = state.not_ready_reason().unwrap_or_else(|| "it is just starting".to_owned());
+        let reason = state.not_ready_reason().unwrap_or_else(|| "it is still starting".to_owned());
         coded(
-            format!("This node cannot answer yet: {reason}. Ask another node, or this one again later."),
+            format!("This node is not ready: {reason}. Try another node, or retry later."),
             Code::Unavailable,
         )
     })

@@ -91,7 +91,7 @@ impl Database {
             };
             match abort {
                 TransactionError::Consensus(error) => retry.after_error(error).await?,
-                // What an older snapshot forbids, the newest may allow.
+                // A body that fails at an older snapshot may succeed at the newest.
                 TransactionError::Failed(_) if !is_newest && !mutant("mutation-fails-on-stale-snapshot") => {
                     retry.after_stale_refusal().await?
                 }

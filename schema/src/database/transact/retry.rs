@@ -11,14 +11,14 @@ use vivarium_storage::runtime::{self, BoxFuture, Instant};
 
 /// Attempts without backoff: a conflicting transaction has already waited in the leader's queue.
 const ATTEMPTS_AT_ONCE: u32 = 4;
-/// The longest wait before the first attempt after those; a random part of it is taken. It doubles with each attempt.
+/// The limit of the first backoff, which doubles with each attempt. The wait is a random fraction of the limit.
 const BACKOFF_MICROS: u64 = 500;
 /// The longest wait before any attempt.
 const BACKOFF_MICROS_MAX: u64 = 100_000;
 /// The answer that [`OnUnknownOutcome::Resolve`] stores under its idempotency key.
 const COMMITTED: [u8; 1] = [1];
 
-/// The attempts of one piece of work that runs again when it conflicts. They keep their place in the leader's queue.
+/// The retry state of one unit of work. Its retries keep their place in the leader's queue.
 #[derive(Default)]
 pub struct Attempts {
     pub(super) ticket: RetryTicket,

@@ -69,13 +69,13 @@ pub struct Upload {
 pub struct UploadSummary {
     /// Records that were created.
     pub created: u64,
-    /// Records that were there already.
+    /// Records that already existed.
     pub there: u64,
-    /// Those of them that have other values.
+    /// Existing records with different values.
     pub differ: u64,
-    /// Records that got other values.
+    /// Records that were updated.
     pub updated: u64,
-    /// Rows that did not fit.
+    /// Rejected rows.
     pub rejected: u64,
     /// The first of them.
     pub rejects: Vec<UploadReject>,
@@ -83,7 +83,7 @@ pub struct UploadSummary {
     pub question: Option<Question>,
 }
 
-/// A row that did not fit.
+/// A rejected row.
 #[derive(Debug, Serialize)]
 pub struct UploadReject {
     /// The line that it begins on, from 1.
