@@ -43,7 +43,7 @@ struct Cli {
 }
 
 const AFTER_HELP: &str = "\
-Start with `vivarium demo`. For the options and examples of a command, run `vivarium COMMAND --help`.
+Start with `vivarium demo`. For options and examples, run `vivarium COMMAND --help`.
 
 Exit codes:
   0  success
