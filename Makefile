@@ -33,8 +33,7 @@ clippy:
 	cargo clippy --workspace --locked --all-targets -- -D warnings
 
 clippy-sim:
-	$(SIM_ENV) cargo clippy --locked --all-targets \
-		-p vivarium-simtests -p vivarium-schema -p vivarium-consensus -p vivarium-storage -- -D warnings
+	$(SIM_ENV) cargo clippy --locked --all-targets -p vivarium-simtests -p vivarium-consensus -p vivarium-storage -- -D warnings
 
 deny: ## Licences, bans and sources of all dependencies
 	@./.ci/install cargo-deny 0.20.2
