@@ -4,9 +4,10 @@
 const SIMILARITY_MIN: f64 = 0.8;
 
 /// Terms of other APIs, with our equivalents.
-const SYNONYMS: [(&str, &str); 15] = [
+const SYNONYMS: [(&str, &str); 16] = [
     ("all", "every"),
     ("any", "some"),
+    ("contains", "has"),
     ("equals", "eq"),
     ("filter", "where"),
     ("greaterthan", "gt"),
@@ -77,6 +78,7 @@ mod tests {
         ] {
             assert_eq!(did_you_mean(given, known), meant, "{given}");
         }
+        assert_eq!(did_you_mean("contains", ["containedIn", "has"]), " Did you mean has?");
         assert_eq!(did_you_mean("name", []), "");
     }
 }
