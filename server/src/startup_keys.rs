@@ -40,7 +40,7 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
         tracing::info!("development mode: programs on this machine are admins without a key");
     } else if !is_closed {
         tracing::info!(
-            "the database is open to every program on this machine: `vivarium key create admin --role admin` closes it"
+            "the database is open to every program on this machine: `vivarium key create admin --role admin` turns authentication on"
         );
     }
     if !is_closed && !settings.http.hosts.is_empty() {

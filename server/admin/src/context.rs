@@ -14,10 +14,7 @@ pub fn database_of<'a>(context: &Context<'a>) -> async_graphql::Result<&'a Datab
     let state = context.data::<AppState>()?;
     context.data::<Caller>()?.database.as_ref().ok_or_else(|| {
         let reason = state.not_ready_reason().unwrap_or_else(|| "it is still starting".to_owned());
-        coded(
-            format!("This node is not ready: {reason}. Try another node, or retry later."),
-            Code::Unavailable,
-        )
+        coded(format!("This node is not ready: {reason}. Try another node, or retry later."), Code::Unavailable)
     })
 }
 

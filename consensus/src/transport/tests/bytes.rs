@@ -61,8 +61,8 @@ fn frame_encodings_are_stable() {
 #[test]
 fn a_malformed_frame_is_reported_with_its_cause() {
     let refused = |bytes: &[u8]| Frame::take(bytes, 100).unwrap_err().to_string();
-    assert_eq!(refused(b"GET / HTTP/1.1"), "a frame of 542393671 bytes where at most 100 are taken");
-    assert_eq!(refused(&[0; 9]), "a frame of 0 bytes where at most 100 are taken");
+    assert_eq!(refused(b"GET / HTTP/1.1"), "a frame of 542393671 bytes where at most 100 are allowed");
+    assert_eq!(refused(&[0; 9]), "a frame of 0 bytes where at most 100 are allowed");
     let mut ping = Frame::Ping.bytes();
     *ping.last_mut().unwrap() = 99;
     assert_eq!(refused(&ping), "a checksum does not match its frame");

@@ -209,7 +209,7 @@ impl Attempt<'_> {
                 auth::create_cursor_key(transaction, database.id, node.runtime())?;
             }
         } else if first {
-            let message = "The first key closes all databases, so it must be a cluster admin key: run `vivarium key \
+            let message = "The first key turns authentication on for all databases, so it must be a cluster admin key: run `vivarium key \
                            create admin --role admin` first.";
             return Err(ApiError::new(Code::PreconditionFailed, message).into());
         }

@@ -97,7 +97,7 @@ impl Recover {
         if report.forced {
             return format!(
                 "Node {node} is the only voter of cluster {cluster} now, at version {version} ({instant}).\n\n\
-                 Writes that only the other nodes ({others}) acknowledged are missing. Stop them, move their folders aside, \
+                 Any writes that only the other nodes ({others}) acknowledged are missing. Stop them, move their folders aside, \
                  and keep those until their writes are known to be elsewhere (`vivarium backup --data` reads them). Never \
                  serve them again: this node and those that join it refuse to talk to them, but together they could still \
                  commit writes as the old cluster. Then start this node and join new nodes:\n\n    vivarium serve --data {dir} \
