@@ -11,6 +11,7 @@ pub mod key;
 pub mod runtime;
 pub mod value;
 pub mod wal;
+mod zeros;
 
 pub use document::{Document, DocumentBuilder};
 pub use engine::{Cell, Mutation, Position, Snapshot, Space, Store, StoreOptions};

@@ -5,6 +5,7 @@
 
 use crate::disk::{io, sync_parent};
 use crate::runtime::sometimes;
+use crate::zeros::{data_len, is_zero};
 use crate::{Error, Result};
 use std::fs::File;
 use std::io::{Read, Write};
@@ -86,7 +87,7 @@ fn scan(bytes: &[u8]) -> JournalScan {
         end = next;
         last_sequence = Some(sequence);
     }
-    let data_end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1).max(end);
+    let data_end = data_len(bytes).max(end);
     JournalScan { end, data_end, last_sequence }
 }
 
@@ -100,7 +101,7 @@ fn read_data(path: &Path) -> Result<Vec<u8>> {
         if bytes.len() == before {
             return Ok(bytes);
         }
-        if bytes[before..].iter().all(|byte| *byte == 0) {
+        if is_zero(&bytes[before..]) {
             bytes.truncate(before);
             return Ok(bytes);
         }

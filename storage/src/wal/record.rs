@@ -4,6 +4,7 @@
 
 use super::{GroupId, Record};
 use crate::runtime::mutant;
+use crate::zeros::is_zero;
 use bytes::Bytes;
 use std::ops::Range;
 use std::sync::Arc;
@@ -233,7 +234,7 @@ pub(super) fn read_batch(bytes: &[u8], start: usize, header: &BatchHeader) -> Op
     let records_end = start.checked_add(BATCH_HEADER)?.checked_add(header.bytes as usize)?;
     let whole = bytes.get(..records_end)?;
     let padding = bytes.get(records_end..start.checked_add(header.span())?)?;
-    if padding.iter().any(|byte| *byte != 0) {
+    if !is_zero(padding) {
         return None;
     }
     let mut found = Vec::new();

@@ -10,6 +10,7 @@ use super::segment_set::SegmentSet;
 use super::{GroupId, WalOptions};
 use crate::disk::{io, sync_folder, sync_parent};
 use crate::runtime::{Runtime, mutant, sometimes};
+use crate::zeros::data_len;
 use crate::{Error, Result};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -256,8 +257,9 @@ impl<'a> Reader<'a> {
     /// Zeroes everything after the last valid batch, so that the next one is not chained onto garbage.
     fn cut(&mut self, path: &Path, number: u32, bytes: &[u8]) -> Result<()> {
         let file = self.segments.file(number).expect("the newest segment is open");
-        if let Some(last) = bytes[self.offset..].iter().rposition(|byte| *byte != 0) {
-            let end = (self.offset + last + 1).next_multiple_of(BLOCK).min(bytes.len());
+        let torn = data_len(&bytes[self.offset..]);
+        if torn > 0 {
+            let end = (self.offset + torn).next_multiple_of(BLOCK).min(bytes.len());
             sometimes("a torn end of the log is cut");
             tracing::warn!(path = %path.display(), offset = self.offset, bytes = end - self.offset, "truncated the torn tail of the log");
             segment::fill(&file, path, self.offset as u64, end as u64)?;

@@ -9,6 +9,7 @@ use super::segment_set::SegmentSet;
 use super::shared::SharedLog;
 use super::{GroupId, RecoveredGroup, WalOptions};
 use crate::disk::io;
+use crate::zeros::is_zero;
 use crate::{Error, Result};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -182,7 +183,7 @@ impl<'a> Reader<'a> {
                 }
                 (None, _) => {
                     // Zeros are unused space, or left by a torn write.
-                    if bytes[at..bytes.len().min(at + BLOCK)].iter().any(|byte| *byte != 0) {
+                    if !is_zero(&bytes[at..bytes.len().min(at + BLOCK)]) {
                         self.unreadable.push(UnreadableBatch { path: path.clone(), at, header: None });
                     }
                     at += BLOCK;

@@ -4,6 +4,7 @@
 
 use super::record::{BLOCK, u32_at, u64_at};
 use crate::disk::{io, sync_folder};
+use crate::zeros::is_zero;
 use crate::{Error, Result};
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -46,7 +47,7 @@ impl SegmentHeader {
         let corrupt = |detail: &str| Error::Corrupt { what: "log segment", path: path.into(), detail: detail.into() };
         let block = bytes.get(..BLOCK).ok_or_else(|| corrupt("shorter than its header"))?;
         if u32_at(block, 12) != crc32c::crc32c_append(crc32c::crc32c(&block[..12]), &block[16..HEADER])
-            || block[HEADER..].iter().any(|byte| *byte != 0)
+            || !is_zero(&block[HEADER..])
         {
             return Err(corrupt("the header at offset 0 fails its checksum"));
         }
