@@ -132,7 +132,7 @@ impl<'a> WorkingSet<'a> {
             Box::pin(self.refuse_taken_keys(&revision, path)).await?;
         }
         for (holder, field) in self.displaced(&revision) {
-            sometimes("a record is let go by the one that refers to its path");
+            sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, path).await?;
         }

@@ -62,9 +62,17 @@ mod tests {
     fn each_mark_is_listed_once() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         let mut marks = BTreeSet::new();
-        for part in
-            ["consensus", "schema", "server", "server/admin", "server/http", "server/import", "simtests", "storage"]
-        {
+        for part in [
+            "consensus",
+            "schema",
+            "schema/catalog",
+            "server",
+            "server/admin",
+            "server/http",
+            "server/import",
+            "simtests",
+            "storage",
+        ] {
             made(&root.join(part).join("src"), &mut marks);
         }
         let groups = groups();

@@ -38,7 +38,7 @@ fn a_filter_that_takes_the_key_for_an_id_is_refused() {
     for reply in refused {
         let problem = answer(&reply, 400);
         assert!(
-            problem["detail"].as_str().unwrap().contains("no id of User. To filter by the table's key, use no."),
+            problem["detail"].as_str().unwrap().contains("not an id of User. To filter by the table's key, use no."),
             "{problem}"
         );
     }

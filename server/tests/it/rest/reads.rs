@@ -149,7 +149,7 @@ fn a_bad_parameter_is_refused_by_its_name() {
         ("address=x", "address", "a field of Address"),
         ("orders.total=1", "orders.total", "some, every, none or count"),
         ("orders.some.slot=x", "orders.some.slot", "The parameter orders.some.slot does not fit"),
-        ("orders.some.status.in=NEW,OLD", "orders.some.status.in", "no value of Status"),
+        ("orders.some.status.in=NEW,OLD", "orders.some.status.in", "not a value of Status"),
         ("name.regex=(", "name.regex", ""),
         ("preferences.zip.in=1,2", "preferences.zip.in", "not a JSON operator"),
         (r#"filter={"nmae":1}"#, "filter", "Did you mean name?"),

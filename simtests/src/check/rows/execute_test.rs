@@ -170,7 +170,7 @@ fn a_page_may_reorder_ties_but_not_skip_them() {
     assert!(skipped.contains("1 records were answered: [String(\"3\")]; it should be [\"1\", \"3\"]"), "{skipped}");
     let wrong = page(&[5, 7, 6], &[], &["0", "1"], true).unwrap_err();
     assert!(wrong.contains("1 was answered where 2 belongs"), "{wrong}");
-    assert!(page(&[5, 5, 5, 7], &["2", "0"], &["1", "0"], false).unwrap_err().contains("twice"));
+    assert!(page(&[5, 5, 5, 7], &["2", "0"], &["1", "0"], false).unwrap_err().contains("duplicated"));
     assert!(page(&[5, 5, 5], &[], &["0", "1"], false).unwrap_err().contains("hasNextPage"));
 }
 
