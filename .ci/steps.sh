@@ -9,7 +9,7 @@ declare -A BUDGET_S=(
     ["make quick"]=180
     ["make check"]=2700
 )
-summary=""
+summary="" failed=""
 
 record() { # record NAME SECONDS: prints a time, and keeps it for the summary
     local line budget=${BUDGET_S[$1]:-}
@@ -20,12 +20,17 @@ record() { # record NAME SECONDS: prints a time, and keeps it for the summary
     summary+="$line"$'\n'
 }
 
-step() { # step NAME COMMAND...
+step() { # step NAME COMMAND...: a failure is kept for `finish`, so that one run shows all failures
     local name=$1 began=$SECONDS
     shift
     printf '\n==> %s\n' "$name"
-    "$@"
+    "$@" || failed+="FAILED: $name"$'\n'
     record "$name" $((SECONDS - began))
+}
+
+finish() { # Prints all times. Exits with 1 if a step has failed.
+    printf '\n%s%s' "$summary" "$failed"
+    [ -z "$failed" ] || exit 1
 }
 
 first_command() ( # Runs the README's first command until the demo answers a query.
