@@ -22,7 +22,8 @@ FIRST_SEED = int(os.environ.get("SEED", "0"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("SEEDS", "10")))
 TRANSACTIONS = 30
 
-# The differences that docs/reference/sql.md and docs/reference/sql-tables.md list, as patterns of the statements and of the error.
+# The differences that docs/reference/sql.md and docs/reference/sql-tables.md list, as patterns of the statements and
+# of the error.
 # Only Vivarium refuses these, besides what is 0A000.
 STRICTER = [
     # A new type never rounds or cuts a value or a default.

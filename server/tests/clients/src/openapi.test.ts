@@ -19,7 +19,7 @@ async function validate(server: Server, headers: Record<string, string> = {}): P
 }
 
 test('a client generated from the document reads and writes', async context => {
-  const server = new Server('shop', ['--schema', '../rest/shop.graphql']);
+  const server = new Server('shop', ['--schema', '../it/rest/shop.graphql']);
   await server.start();
   context.after(() => server.stop());
   await validate(server);
