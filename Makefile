@@ -36,21 +36,22 @@ clippy-sim:
 	$(SIM_ENV) cargo clippy --locked --all-targets -p vivarium-simtests -p vivarium-consensus -p vivarium-storage -- -D warnings
 
 deny: ## Licences, bans and sources of all dependencies
-	@./.ci/install cargo-deny 0.20.2
+	@./.ci/install cargo-deny 0.19 0.20.2
 	cargo fetch --quiet --locked
 	cargo deny --offline check bans licenses sources
 
 # Tests
 
 NEXTEST = cargo nextest run --locked
-SLOW = binary(/^(it|reality|nodes|images|worlds)$$/) | binary(=database) & test(/^schema_change::/)
+SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | test(/planted_bug/) | \
+	binary(=database) & test(/^schema_change::/)
 # Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
 # it keeps the features of --workspace and builds nothing more.
 SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--workspace $(if $(EXE),--test $(EXE)))
 VIVARIUM_BINARY ?= $(or $(CARGO_TARGET_DIR),target)/debug/vivarium
 
 nextest:
-	@./.ci/install cargo-nextest 0.9.143
+	@./.ci/install cargo-nextest 0.9.100 0.9.143
 
 build-tests:
 	cargo test --workspace --locked --no-run

@@ -3,7 +3,6 @@
 
 declare -A BUDGET_S=(
     ["first command"]=300
-    ["release build, CPU time"]=RELEASEBUDGET
     ["edit and test a library"]=20
     ["edit and test the binary"]=60
     ["make quick"]=180
@@ -24,7 +23,10 @@ step() { # step NAME COMMAND...: a failure is kept for `finish`, so that one run
     local name=$1 began=$SECONDS
     shift
     printf '\n==> %s\n' "$name"
-    "$@" || failed+="FAILED: $name"$'\n'
+    if ! "$@"; then
+        echo "FAILED: $name"
+        failed+="FAILED: $name"$'\n'
+    fi
     record "$name" $((SECONDS - began))
 }
 
