@@ -30,7 +30,7 @@ use lifecycle::NodeLifecycle;
 use rpc_server::RpcServer;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Mutex, oneshot};
 use vivarium_storage::runtime::{self, BoxFuture, Instant, Runtime, Task};
 use vivarium_storage::{DataFolder, Identity, Store, Version};
 
@@ -47,8 +47,8 @@ pub struct Node {
 
 struct Handle {
     lifecycle: Arc<NodeLifecycle>,
-    /// Reopens the node to install a snapshot. Ends with the last clone.
-    _supervisor: Task,
+    /// Reopens the node to install a snapshot. Ends when the node closes, or with the last clone.
+    supervisor: Mutex<Option<Task>>,
 }
 
 impl Node {
@@ -143,7 +143,7 @@ impl Node {
         let lifecycle = NodeLifecycle::open(folder, identity, options, access).await?;
         reachable(&Arc::downgrade(&lifecycle));
         let supervisor = runtime::spawn("supervisor", lifecycle::supervise(Arc::downgrade(&lifecycle)));
-        let node = Node { handle: Arc::new(Handle { lifecycle, _supervisor: supervisor }) };
+        let node = Node { handle: Arc::new(Handle { lifecycle, supervisor: Mutex::new(Some(supervisor)) }) };
         node.caught_up(runtime::now() + OPEN_TIME_MAX).await?;
         Ok(node)
     }
@@ -402,6 +402,13 @@ impl Node {
     /// # Errors
     /// Errors of the final fsyncs; `Stopped` if the node had already failed.
     pub fn close(&self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async move { self.handle.lifecycle.close().await })
+        Box::pin(async move {
+            let closed = self.handle.lifecycle.close().await;
+            // After a reopening, the supervisor may still hold the lifecycle, and with it the folder's lock.
+            if let Some(supervisor) = self.handle.supervisor.lock().await.take() {
+                supervisor.end().await;
+            }
+            closed
+        })
     }
 }
