@@ -2,6 +2,7 @@
 //!
 //! Only dev-dependencies enable this module's feature, and only builds with debug assertions read the variable.
 
+use std::ops::Range;
 use std::process::Command;
 
 /// The environment variable that names the bug. Servers that a test starts inherit it.
@@ -42,4 +43,16 @@ pub fn assert_killed(id: &str, test: &str) {
         "{test} does not detect the planted bug {id}:\n{report}{}",
         String::from_utf8_lossy(&output.stderr)
     );
+}
+
+/// The seeds of a law, a seeded property test. `make check` runs `quick` seeds. With `VIVARIUM_LAW_CASES` there are
+/// enough for that many cases, if each seed checks `cases_per_seed`. `VIVARIUM_LAW_SEED` is the first seed, default 1.
+///
+/// # Panics
+/// If a variable is not a number.
+#[allow(clippy::disallowed_methods, reason = "the test harness passes no arguments to a test")]
+pub fn law_seeds(quick: u64, cases_per_seed: u64) -> Range<u64> {
+    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect(name));
+    let first = number("VIVARIUM_LAW_SEED").unwrap_or(1);
+    first..first + number("VIVARIUM_LAW_CASES").map_or(quick, |cases| cases.div_ceil(cases_per_seed))
 }
