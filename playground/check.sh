@@ -9,9 +9,12 @@ cd "$(dirname "$0")"
 npm ci --silent --no-audit --no-fund --ignore-scripts
 npm run --silent check
 npm run --silent unit
-npm run --silent build
-git diff --exit-code --stat -- dist || { echo "dist/ is not what the sources build: run make playground" >&2; exit 1; }
-test -z "$(git status --porcelain -- dist)" || { echo "dist/ has files that are not committed: run make playground" >&2; exit 1; }
+# Not into dist/: new times on its files would make cargo rebuild the server.
+built=$(mktemp -d)
+trap 'rm -rf "$built"' EXIT
+npx vite build --logLevel warn --outDir "$built" --emptyOutDir
+node finish.mjs "$built"
+diff --recursive --brief dist "$built" || { echo "dist/ is not what the sources build: run make playground" >&2; exit 1; }
 if [ -z "${VIVARIUM_BINARY:-}" ]; then
     cargo build --quiet --locked --package vivarium-server
     VIVARIUM_BINARY="${CARGO_TARGET_DIR:-$PWD/../target}/debug/vivarium"

@@ -17,7 +17,7 @@ const UNLISTED = {
   vite: ['LICENSE.md'],
 };
 
-const dist = 'dist';
+const dist = process.argv[2] ?? 'dist';
 const size = name => gzipSync(readFileSync(join(dist, 'assets', name)), { level: 9 }).length;
 
 function addLicences() {
