@@ -17,7 +17,7 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 check: ## Everything that CI runs
 	@./.ci/check
 
-long: sim-long worlds fuzz reality upgrade packages budgets ## As root, for hours: everything that is too long for CI
+long: sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
 
 # Lints
 
@@ -44,7 +44,8 @@ deny: ## Licences, bans and sources of all dependencies
 
 NEXTEST = cargo nextest run --locked
 SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | test(/planted_bug/) | \
-	binary(=database) & test(/^schema_change::/)
+	binary(=database) & test(/^(laws|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
+	package(=vivarium-consensus) & test(/state_transfer::/)
 # Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
 # it keeps the features of --workspace and builds nothing more.
 SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--workspace $(if $(EXE),--test $(EXE)))
@@ -81,16 +82,20 @@ test-manual: binary ## Run the examples of the README, the tutorial and the guid
 test-released: binary ## Open the data folders and backups of the last release, and compare its answers
 	python3 -B server/tests/released/verify.py $(VIVARIUM_BINARY)
 
+test-deploy: binary ## As root: install the packages, and run the image and the manifests in namespaces
+	deploy/check.sh $(VIVARIUM_BINARY)
+
 # Simulation
 
 SIMULATED_TESTS = $(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes
 
 build-sim:
 	simtests/sim --help > /dev/null
-	$(SIMULATED_TESTS) --no-run
 
-sim: ## The simulation's quick set: determinism, crash points, planted bugs
+test-simulated:
 	$(SIMULATED_TESTS) -- transport:: simulated::
+
+sim: test-simulated ## The simulation's quick set: determinism, crash points, planted bugs
 	simtests/quick.sh
 
 # Long runs
@@ -121,6 +126,10 @@ ROUNDS ?= 500
 worlds: ## ROUNDS=500: over 100,000 random operations, without and with access rules, against a model and a twin database
 	VIVARIUM_DIFFERENTIAL_ROUNDS=$(ROUNDS) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture answers_are
 	VIVARIUM_DIFFERENTIAL_ROUNDS=$$((($(ROUNDS) + 2) / 3)) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture access::
+
+CASES ?= 100000
+laws: ## CASES=100000: each law over that many drawn cases
+	VIVARIUM_LAW_CASES=$(CASES) cargo test --release --locked --workspace --test database --test it -- laws::
 
 MINUTES ?= 10
 fuzz: nextest ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure

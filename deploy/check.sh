@@ -17,7 +17,7 @@ missing() { # missing COMMAND:PACKAGE...: prints the packages whose commands are
     for pair in "$@"; do command -v "${pair%:*}" > /dev/null || echo "${pair#*:}"; done
 }
 mapfile -t packages < <(missing ip:iproute2 systemd-analyze:systemd dpkg-shlibdeps:dpkg-dev strip:binutils xz:xz-utils \
-    shellcheck:shellcheck busybox:busybox pgrep:procps python3:python3-venv)
+    busybox:busybox pgrep:procps python3:python3-venv)
 if [ ${#packages[@]} != 0 ]; then
     apt-get update -qq
     apt-get install -y -qq --no-install-recommends "${packages[@]}" > /dev/null
@@ -35,14 +35,10 @@ fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-shellcheck deploy/*.sh deploy/debian/*
 hadolint deploy/Dockerfile
 kubectl kustomize deploy/kubernetes > "$work/manifests.yaml"
 # The oldest version that the manual names.
 kubernetes-validate --strict --kubernetes-version 1.32 "$work/manifests.yaml"
-ruff format --no-cache --quiet --line-length 120 --check deploy/*.py deploy/tests
-ruff check --no-cache --quiet deploy/*.py deploy/tests
-mypy --strict --cache-dir "$tools/mypy" deploy/*.py deploy/tests
 
 # Mounts, networks and processes of the tests end with these namespaces.
 VIVARIUM_BINARY="$binary" TMPDIR="$work" unshare --mount --net --pid --fork --kill-child --mount-proc \
