@@ -25,6 +25,7 @@ pub use database::{
     SubscriptionEnd, Timing,
 };
 pub use transaction_error::TransactionError;
+pub use vivarium_catalog::counted;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
 pub use vivarium_catalog::{access, api, catalog, compute, filter, scalar, sdl};
 

@@ -7,6 +7,7 @@ pub mod api;
 pub mod catalog;
 pub mod compute;
 pub mod copy_escape;
+mod counted;
 pub mod enum_value;
 pub mod error;
 pub mod field_path;
@@ -20,6 +21,7 @@ pub mod sdl;
 pub mod suggest;
 
 pub use catalog::Catalog;
+pub use counted::counted;
 pub use error::{ApiError, Code, PathItem};
 pub use field_path::value_at;
 pub use global_id::GlobalId;

@@ -95,7 +95,7 @@ struct Inner {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The SDL has errors.
-    #[error("the schema has {} errors", .0.len())]
+    #[error("the schema has {}", crate::counted(.0.len(), "error"))]
     Schema(Vec<SchemaError>),
     /// These changes lose data or break clients, and were neither accepted nor forced. Nothing was applied.
     #[error("nothing was applied, because this breaks clients or loses data:{}", lines(.0))]

@@ -213,7 +213,8 @@ impl MutationAttempt<'_> {
             let all = list.with_limit(AFFECTED_MAX + 1);
             let matching = self.resolver().reader.root_page(&all, all.outputs).await?.records.len();
             let (more, shown) = if matching > AFFECTED_MAX { ("More than ", AFFECTED_MAX) } else { ("", matching) };
-            let message = format!("{more}{shown} records match, and maxAffected allows {limit}: nothing was written.");
+            let found = if shown == 1 { "1 record matches".to_owned() } else { format!("{more}{shown} records match") };
+            let message = format!("{found}, and maxAffected allows {limit}: nothing was written.");
             let failure = ApiError::new(Code::AffectedLimitExceeded, message).with("affected", matching);
             return Err(failure.with("limit", limit).with("inputPath", vec!["maxAffected"]).into());
         }

@@ -7,6 +7,7 @@ use super::kv::BoundKv;
 use super::plan_node::{Estimate, PlanNode};
 use super::tree::*;
 use crate::catalog::{Catalog, Collection, FieldKind};
+use crate::counted;
 use crate::kv::{Change, Operation};
 use crate::query::order::{OrderLeaf, OrderStep};
 use crate::query::planner::access_path::{Access, AccessPath, Element, ElementBound, SemiJoinRelation};
@@ -321,7 +322,7 @@ impl SelectExplainer<'_> {
         let collection = self.collection(access_path.collection);
         let name = &collection.name;
         match &access_path.access {
-            Access::Ids(ids) => ("Get", format!("{name} by {} ids", ids.len())),
+            Access::Ids(ids) => ("Get", format!("{name} by {}", counted(ids.len(), "id"))),
             Access::Documents { .. } => ("Scan", format!("scan of all {name}")),
             Access::Links { .. } => ("Links", "links of each parent".to_owned()),
             Access::SemiJoin { relation: SemiJoinRelation::Reference(_), .. } => {
@@ -390,7 +391,7 @@ impl SelectExplainer<'_> {
 fn key_value(key: &str, BoundKv { bucket, operation }: &BoundKv) -> PlanNode {
     let action = match operation {
         Operation::Get { .. } => "get",
-        Operation::List(list) => &format!("first {} keys", list.first),
+        Operation::List(list) => &format!("first {}", counted(list.first, "key")),
         Operation::Write(write) => match write.change {
             Change::Put { .. } => "put",
             Change::Increment { .. } => "increment",
@@ -410,7 +411,7 @@ fn direction(direction: Direction) -> &'static str {
 fn element(element: &Element) -> String {
     match &element.bound {
         ElementBound::Values(values) if values.len() == 1 => format!("= {}", shown(&values[0])),
-        ElementBound::Values(values) => format!("in {} values", values.len()),
+        ElementBound::Values(values) => format!("in {}", counted(values.len(), "value")),
         ElementBound::Parent => "= parent".to_owned(),
         ElementBound::Selected(_) => "= selected".to_owned(),
         ElementBound::Prefix(text) => format!("begins with {text:?}"),

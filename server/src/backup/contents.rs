@@ -7,6 +7,7 @@ use std::fmt::Write;
 use std::path::Path;
 use vivarium_http::backup::{DecodeError, Header};
 use vivarium_schema::auth::KeyInfo;
+use vivarium_schema::counted;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
 use vivarium_storage::engine::{Chunk, Chunks, Position, catalog_key};
 use vivarium_storage::{CollectionId, DatabaseId, Space, Version};
@@ -127,9 +128,7 @@ impl Contents {
     }
     /// The record count and snapshot time, as a sentence fragment.
     pub fn summary(&self) -> String {
-        let (records, collections) = (self.records, self.collections.len());
-        let of = if collections == 1 { "1 collection".to_owned() } else { format!("{collections} collections") };
-        let records = if records == 1 { "1 record".to_owned() } else { format!("{records} records") };
+        let (records, of) = (counted(self.records, "record"), counted(self.collections.len(), "collection"));
         let scope = self.database.as_ref().map(|name| format!(" in the database {name}")).unwrap_or_default();
         match self.version {
             Version(0) => "Nothing: the database is new".to_owned(),

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use vivarium_consensus::{Error, Node, NodeOptions, inspect};
 use vivarium_http::config::{ServeFlags, Settings};
+use vivarium_schema::counted;
 use vivarium_schema::database::{self, Databases, MAIN, VerifyReport};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::engine::{Shard, Verification};
@@ -75,12 +76,18 @@ impl Check {
             output::json(&report)?;
         } else {
             let Report { rows, documents, entries, .. } = &report;
+            let (rows, documents) = (counted(rows, "row"), counted(documents, "document"));
+            let entries = if *entries == 1 {
+                "1 index entry or link".to_owned()
+            } else {
+                format!("{entries} index entries and links")
+            };
             output::print_info(&match report.shards {
                 None => {
-                    format!("{rows} rows read; {documents} documents compared with {entries} index entries and links.")
+                    format!("{rows} read; {documents} compared with {entries}.")
                 }
                 Some(shards) => format!(
-                    "{rows} rows read. The folder holds {shards} of {} shards, so documents were not compared with their \
+                    "{rows} read. The folder holds {shards} of {} shards, so documents were not compared with their \
                      indexes. The query `{{ verify {{ problems }} }}` at /admin/graphql of a running node does that.",
                     Shard::COUNT
                 ),
@@ -91,9 +98,9 @@ impl Check {
             return Ok(());
         }
         let message = format!(
-            "{} is damaged: {} problems. Nothing was changed. Keep a copy of the folder, and check the disk. {}",
+            "{} is damaged: {}. Nothing was changed. Keep a copy of the folder, and check the disk. {}",
             self.data.display(),
-            report.problems.len(),
+            counted(report.problems.len(), "problem"),
             report.advice
         );
         Err(CliError::new(Exit::Found, message))

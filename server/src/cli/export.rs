@@ -140,7 +140,12 @@ impl Export {
             unfinished.finish().map_err(failed)?;
             count
         };
-        output::print_info(&format!("{}: {count} records to {}", collection.name, path.display()));
+        output::print_info(&format!(
+            "{}: {} to {}",
+            collection.name,
+            vivarium_schema::counted(count, "record"),
+            path.display()
+        ));
         Ok(())
     }
 }

@@ -12,6 +12,7 @@ use serde_json::json;
 use std::path::{Path, PathBuf};
 use vivarium_import::read::{self, ReadOptions, is_dump};
 use vivarium_schema::catalog::Collection;
+use vivarium_schema::counted;
 use vivarium_schema::database::bulk::{OnConflict, in_import_order};
 use vivarium_schema::{Catalog, sdl};
 
@@ -175,7 +176,7 @@ impl Import {
             collection, source, records, created, there, differ, updated, seconds, is_known_by_lines, ..
         } = summary;
         if let Some(links) = summary.links {
-            output::print_info(&format!("{collection}: {links} links from {source} in {seconds:.1} s"));
+            output::print_info(&format!("{collection}: {} from {source} in {seconds:.1} s", counted(links, "link")));
             return Ok(());
         }
         let rate = *records as f64 / seconds.max(0.001);
@@ -184,7 +185,8 @@ impl Import {
             parts.iter().filter(|(count, _)| **count > 0).map(|(count, what)| format!("{count} {what}")).collect();
         let parts = if created == records { String::new() } else { format!(", {},", parts.join(", ")) };
         output::print_info(&format!(
-            "{collection}: {records} records from {source}{parts} in {seconds:.1} s ({rate:.0} a second)"
+            "{collection}: {} from {source}{parts} in {seconds:.1} s ({rate:.0} a second)",
+            counted(records, "record")
         ));
         if *there > 0 && *created > 0 && *is_known_by_lines {
             output::print_info(&format!(
@@ -194,7 +196,9 @@ impl Import {
         }
         if *differ > 0 {
             output::print_info(&format!(
-                "{differ} existing records have different values: --on-conflict update overwrites them."
+                "{} {} different values: --on-conflict update overwrites them.",
+                counted(differ, "existing record"),
+                if *differ == 1 { "has" } else { "have" }
             ));
         }
         Ok(())

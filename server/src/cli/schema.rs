@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use vivarium_schema::counted;
 
 /// Inspect and change the schema of a database.
 #[derive(Subcommand)]
@@ -236,7 +237,10 @@ impl Apply {
         output::print_info(&if self.dry_run {
             format!("Nothing was applied (dry run). The schema would be at version {version}.")
         } else {
-            format!("The schema is at version {version}. Index entries were written for {backfilled} documents.")
+            format!(
+                "The schema is at version {version}. Index entries were written for {}.",
+                counted(&backfilled, "document")
+            )
         });
         Ok(())
     }
@@ -296,7 +300,12 @@ impl History {
             output::print_info("No schema was applied yet.");
         }
         let line = |one: &PastSchema| {
-            format!("{:>7}  {}  {} lines\n", one.version, instant(&one.applied_micros), one.sdl.lines().count())
+            format!(
+                "{:>7}  {}  {}\n",
+                one.version,
+                instant(&one.applied_micros),
+                counted(one.sdl.lines().count(), "line")
+            )
         };
         output::data(&past.schema_history.iter().map(line).collect::<String>())
     }

@@ -58,6 +58,6 @@ impl Progress {
             Step::Fill => "written",
         };
         let more = if of.whole { "" } else { "more than " };
-        format!("{collection}: {records} of {more}{} records {done}", of.rows)
+        format!("{collection}: {records} of {more}{} {done}", vivarium_schema::counted(of.rows, "record"))
     }
 }

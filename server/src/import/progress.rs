@@ -66,7 +66,12 @@ impl Progress {
         if reported_at.elapsed() >= LOG_INTERVAL {
             *reported_at = Instant::now();
             let share = self.bytes.filter(|bytes| *bytes > 0).map(|bytes| format!(", {} %", position * 100 / bytes));
-            output::print_info(&format!("{}: {rows} records{}", self.name, share.unwrap_or_default()));
+            output::print_info(&format!(
+                "{}: {}{}",
+                self.name,
+                vivarium_schema::counted(rows, "record"),
+                share.unwrap_or_default()
+            ));
         }
     }
 

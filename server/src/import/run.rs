@@ -121,6 +121,7 @@ impl ImportError {
     pub fn failure(self, records: u64) -> CliError {
         let resume = match records {
             0 => "Nothing has been imported yet.".to_owned(),
+            1 => "1 record is imported; running the same command again does not duplicate it.".to_owned(),
             _ => format!("{records} records are imported; running the same command again does not duplicate them."),
         };
         match self {

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use std::fmt::Write;
+use vivarium_schema::counted;
 use vivarium_schema::sdl::SchemaError;
 
 /// An error at a location in a source text.
@@ -45,7 +46,7 @@ pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
         let _ = writeln!(out, "{margin} = rule: {}", diagnostic.rule);
         out.push('\n');
     }
-    let errors = if diagnostics.len() == 1 { "1 error".to_owned() } else { format!("{} errors", diagnostics.len()) };
+    let errors = counted(diagnostics.len(), "error");
     let _ = write!(out, "{file} has {errors}; nothing was changed.");
     out
 }

@@ -139,8 +139,8 @@ impl<R: BufRead> Reader<R> {
         };
         let mut cells = vec![None; places.iter().flatten().count()];
         if values.len() != places.len() && !cells.is_empty() {
-            let (name, found) = (&self.source.tables[table].name, values.len());
-            return Err(self.invalid(format!("The row has {found} values, and {name} takes {}.", places.len())));
+            let (name, found) = (&self.source.tables[table].name, vivarium_schema::counted(values.len(), "value"));
+            return Err(self.invalid(format!("The row has {found}, and {name} takes {}.", places.len())));
         }
         for (place, value) in places.iter().zip(values) {
             if let Some(place) = place {

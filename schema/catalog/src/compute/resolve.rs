@@ -187,7 +187,7 @@ impl Resolver<'_> {
     fn call(&self, function: &str, operands: &[Syntax]) -> Resolved {
         let takes = |count: usize, what: &str| match operands.len() == count {
             true => Ok(()),
-            false => Err(format!("{function}() takes {what}, not {} values", operands.len())),
+            false => Err(format!("{function}() takes {what}, not {}", crate::counted(operands.len(), "value"))),
         };
         match function {
             "sum" | "avg" | "min" | "max" | "count" | "join" => self.aggregate(function, operands),

@@ -37,7 +37,7 @@ fn a_rule_over_relations_is_a_semi_join() {
       boards: Board first 20
         index team on Board [= selected]
           Team linked to selected records
-            User by 1 ids in order
+            User by 1 id in order
         sort by id asc
     ");
 }

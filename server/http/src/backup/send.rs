@@ -158,7 +158,10 @@ impl BackupSender {
             loop {
                 self.check()?;
                 if began.elapsed() > time_max {
-                    return Err(format!("it was not downloaded within {} hours", time_max.as_secs() / 3600));
+                    return Err(format!(
+                        "it was not downloaded within {}",
+                        vivarium_schema::counted(time_max.as_secs() / 3600, "hour")
+                    ));
                 }
                 match self.runtime.block_on(self.sender.send_timeout(piece, poll_interval)) {
                     Ok(()) => break,

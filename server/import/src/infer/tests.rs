@@ -120,7 +120,7 @@ fn no_first_row_and_no_id_is_left_out() {
 #[test]
 fn files_that_no_schema_takes_whole_are_refused() {
     for (name, text, words) in [
-        ("a.csv", "a,b\n1,2\n3\n", "line 3: The line has 1 cells"),
+        ("a.csv", "a,b\n1,2\n3\n", "line 3: The line has 1 cell,"),
         ("a.csv", "a,a\n1,2\n", "Two columns have the same name"),
         ("a.csv", "Staff list\nage,name\n1,Ann\n", "pass --skip 1"),
         ("a.csv", "email,,\na@example.com,Ann,Bonn\n", "--skip 0"),

@@ -186,7 +186,8 @@ impl Table {
         };
         let has_more = record.cells().skip(self.columns.len()).any(|(text, _)| !text.is_empty());
         if has_more || record.len() < self.columns.len() {
-            let reason = format!("The line has {} cells, but the header has {}.", record.len(), self.columns.len());
+            let cells = vivarium_catalog::counted(record.len(), "cell");
+            let reason = format!("The line has {cells}, but the header has {}.", self.columns.len());
             return wrong(String::new(), reason);
         }
         let mut tree = Map::new();

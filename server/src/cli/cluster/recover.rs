@@ -65,11 +65,13 @@ impl Recover {
         let instant = crate::cli::schema::instant(&version.0.to_string());
         let lost = match report.entries_lost {
             Some(0) => "No acknowledged write is missing".to_owned(),
+            Some(1) => "At most 1 later entry is lost, which is one write".to_owned(),
             Some(entries) => format!("At most {entries} later entries are lost, one write each"),
             None => "An unknown number of later writes may be lost".to_owned(),
         };
         let log = match last_index - applied_index {
             0 => String::new(),
+            1 => ", and 1 later entry is readable in the log".to_owned(),
             entries => format!(", and {entries} later entries are readable in the log"),
         };
         let what = format!(

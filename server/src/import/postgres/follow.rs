@@ -264,7 +264,8 @@ impl<'a> Follower<'a> {
         let lsn = self.position.state().lsn;
         self.slot.advance(&mut self.psql, lsn)?;
         if self.applied > 0 {
-            output::print_info(&format!("{} transactions applied, up to {lsn}.", std::mem::take(&mut self.applied)));
+            let applied = vivarium_schema::counted(std::mem::take(&mut self.applied), "transaction");
+            output::print_info(&format!("{applied} applied, up to {lsn}."));
         }
         self.reported_at = Instant::now();
         Ok(())

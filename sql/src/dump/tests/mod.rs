@@ -54,7 +54,7 @@ fn what_pg_dump_does_not_write_is_refused_with_its_line() {
         ("INSERT INTO t (a) VALUES (1);", "Line 5: This statement cannot"),
         ("UPDATE t SET a = 1;", "Line 5: This statement cannot be imported: UPDATE"),
         ("COPY t (a, b) FROM stdin WITH (FORMAT csv);\n\\.", "Line 5: This statement cannot"),
-        ("COPY t (a, b) FROM stdin;\n1\tx\n2\n\\.", "Line 7: The row has 1 values, and t takes 2."),
+        ("COPY t (a, b) FROM stdin;\n1\tx\n2\n\\.", "Line 7: The row has 1 value, and t takes 2."),
         ("CREATE TABLE t (a integer);", "Line 5: This statement cannot"),
     ] {
         let error = read(&format!("CREATE TABLE t (a integer, b text);\n{rest}")).unwrap_err().to_string();
