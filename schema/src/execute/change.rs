@@ -146,8 +146,9 @@ impl Resolver<'_> {
             old.take_if(|_| new.is_none() && write.kind != WriteKind::Deleted);
             changes.push(Change { kind, id: write.id, before: before.push(old), after: after.push(new) });
         }
-        self.read_below(plan, &mut before, (Side::Before, earlier), purpose).await?;
-        self.read_below(plan, &mut after, (Side::After, version), purpose).await?;
+        let differing = differing_fields(plan, &changes, [&before, &after]);
+        self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose).await?;
+        self.read_below(plan, (&mut after, &differing), (Side::After, version), purpose).await?;
         Ok(CommitLevel { version, changes, before, after })
     }
 
@@ -187,7 +188,7 @@ impl Resolver<'_> {
     async fn read_below(
         &mut self,
         plan: &ChangePlan,
-        state: &mut State,
+        (state, differing): (&mut State, &[FieldId]),
         (side, version): (Side, Version),
         purpose: Purpose<'_>,
     ) -> Result<(), TransactionError> {
@@ -210,9 +211,8 @@ impl Resolver<'_> {
                     resolver.children(record, &state.records).await?
                 }
                 // References to hidden records all read as null, so they do not differ.
-                (ChangeField::ChangedFields(fields), _) => {
-                    let fields: Vec<FieldId> = fields.iter().map(|(field, _)| *field).collect();
-                    resolver.reader.view.mask_references(plan.collection, &fields, &mut state.records).await?;
+                (ChangeField::ChangedFields(_), _) => {
+                    resolver.reader.view.mask_references(plan.collection, differing, &mut state.records).await?;
                     Vec::new()
                 }
                 _ => Vec::new(),
@@ -220,6 +220,14 @@ impl Resolver<'_> {
         }
         *memory = resolver.reader.memory;
         Ok(())
+    }
+}
+
+impl Change {
+    /// Whether the record is in both states, and has different values in the field.
+    fn alters(&self, field: FieldId, [before, after]: [&State; 2]) -> bool {
+        let value = |state: &State, at: usize| state.records[at].document().field(field).to_value();
+        self.before.zip(self.after).is_some_and(|(old, new)| value(before, old) != value(after, new))
     }
 }
 
@@ -246,10 +254,7 @@ impl JsonWriter<'_> {
                 out.changed_record((record, at), before, change.before, preceding(*version))
             }
             ChangeField::ChangedFields(fields) => {
-                let both =
-                    change.before.zip(change.after).map(|(old, new)| [&before.records[old], &after.records[new]]);
-                let values = |field| both.map(|both| both.map(|record| record.document().field(field).to_value()));
-                let changed = fields.iter().filter(|(field, _)| values(*field).is_some_and(|[old, new]| old != new));
+                let changed = fields.iter().filter(|(field, _)| change.alters(*field, [before, after]));
                 out.list(changed, |out, (_, name)| out.raw(name))
             }
             ChangeField::Commit(fields) => out.commit(fields, *version),
@@ -269,6 +274,16 @@ impl JsonWriter<'_> {
         self.shown = shown;
         written
     }
+}
+
+/// The candidates for `changedFields`. The targets of other references are not read, so they need no history.
+fn differing_fields(plan: &ChangePlan, changes: &[Change], states: [&State; 2]) -> Vec<FieldId> {
+    let listed = plan.fields.iter().find_map(|field| match &field.kind {
+        ChangeField::ChangedFields(fields) => Some(fields),
+        _ => None,
+    });
+    let fields = listed.into_iter().flatten().map(|(field, _)| *field);
+    fields.filter(|field| changes.iter().any(|change| change.alters(*field, states))).collect()
 }
 
 fn preceding(version: Version) -> Version {

@@ -3,7 +3,7 @@
 use super::aggregate::AggregateLevel;
 use crate::TransactionError;
 use crate::plan::bound::Bound;
-use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordPlan};
+use crate::plan::tree::{ChildPlan, ConnectionPlan, RecordField, RecordPlan};
 use crate::query::read::page::Pages;
 use crate::query::read::sort::SortKeys;
 use crate::query::{Page, Reader, Selection};
@@ -95,6 +95,11 @@ impl<'a> Resolver<'a> {
                         .for_each(|record| references(record.document().field(path[0]), &path[1..], &mut ids));
                     ids.sort_unstable();
                     ids.dedup();
+                    if selects_only_id(record)
+                        && let Some(targets) = self.reader.view.unread_targets(record.collection, &ids)?
+                    {
+                        return Ok(Child::Reference(self.level(record, targets).await?));
+                    }
                     let found = self
                         .reader
                         .records_unless_mutant(mutant("reference-shows-hidden-record"), record.collection, &ids)
@@ -149,6 +154,11 @@ impl<'a> Resolver<'a> {
         let Pages { records, keys, pages } = pages;
         Ok(ConnectionLevel { records, keys, pages, views, aggregates })
     }
+}
+
+/// Whether a reference to a record holds all that the plan selects of it.
+fn selects_only_id(plan: &RecordPlan) -> bool {
+    plan.fields.iter().all(|field| matches!(field.kind, RecordField::Id | RecordField::Typename(_)))
 }
 
 /// The ids at the end of a path, through embedded values and lists of them.

@@ -138,7 +138,8 @@ impl<'a> View<'a> {
 
     /// Reads the documents in the order of `ids`, and passes them through the gate.
     async fn fetch(&mut self, collection: CollectionId, ids: &[DocumentId]) -> Result<Vec<Record>, TransactionError> {
-        if ids.is_empty() {
+        // A past that the caller may not read need not be retained.
+        if ids.is_empty() || self.policy.is_some_and(|policy| policy.hides_past(collection)) {
             return Ok(Vec::new());
         }
         let stored = self.cells(collection, ids).await?;

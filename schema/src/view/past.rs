@@ -6,7 +6,8 @@ use crate::catalog::Collection;
 use crate::migrate::Upgrades;
 use std::collections::BTreeSet;
 use vivarium_consensus::{CommitChanges, Transaction};
-use vivarium_storage::{Cell, CollectionId, DocumentId, Version};
+use vivarium_storage::engine::Bytes;
+use vivarium_storage::{Cell, CollectionId, DocumentBuilder, DocumentId, Version};
 
 /// An older version of a view's snapshot. Only a view can read it.
 pub(crate) struct Fork(Transaction);
@@ -31,6 +32,21 @@ impl<'a> View<'a> {
     /// Whether it reads an older version than its snapshot's newest.
     pub(crate) fn is_historical(&self) -> bool {
         self.transaction.is_historical()
+    }
+
+    /// The targets of stored references, without their fields and without reading them, so that their past need not be
+    /// retained. `None` in the present, and if a target may be hidden.
+    pub(crate) fn unread_targets(
+        &self,
+        collection: CollectionId,
+        ids: &[DocumentId],
+    ) -> Result<Option<Vec<Record>>, TransactionError> {
+        if !self.is_historical() || self.hides(collection) {
+            return Ok(None);
+        }
+        let empty = DocumentBuilder::new().finish(self.catalog.version, None)?;
+        let cell = Cell { version: self.version(), value: Bytes::from(empty.as_slice()) };
+        Ok(Some(ids.iter().map(|id| Record { id: *id, cell: cell.clone() }).collect()))
     }
 
     /// The commits up to `through` that changed a record, newest first. The record may be hidden.

@@ -124,6 +124,11 @@ impl Policy {
         !self.allows(collection, AccessOperation::Read)
     }
 
+    /// Whether this is the policy for older versions, and no rule opens those of the collection.
+    pub(super) fn hides_past(&self, collection: CollectionId) -> bool {
+        self.is_past && !self.allows(collection, AccessOperation::History)
+    }
+
     /// Whether a rule allows the operation, on at least some records.
     pub(crate) fn allows(&self, collection: CollectionId, operation: AccessOperation) -> bool {
         self.of(collection).rules.iter().any(|rule| rule.operations.contains(&operation))

@@ -2,6 +2,7 @@
 
 mod access;
 mod as_of;
+mod references;
 mod retention;
 
 use crate::live::fixture::*;
