@@ -60,6 +60,15 @@ impl Input {
         if let Input::Coerced(coerced) = self { &coerced.source } else { self }
     }
 
+    /// Whether an object at any depth has a field of this name.
+    pub fn names(&self, name: &str) -> bool {
+        match self {
+            Input::List(items) => items.iter().any(|item| item.names(name)),
+            Input::Object(fields) => fields.iter().any(|(field, value)| field == name || value.names(name)),
+            _ => false,
+        }
+    }
+
     /// A field of an object: `None` when it is absent or this is not an object.
     pub fn field(&self, name: &str) -> Option<&Input> {
         match self {

@@ -145,6 +145,10 @@ impl Account {
             if state.created.unwrap_or(cell.version) == account.user.created() {
                 account.state = state;
             }
+            if super::session_cutoff::applies(transaction, account.user.database, cell.version)? {
+                account.state.sessions.clear();
+                account.state.mails.clear();
+            }
         }
         account.state.created = Some(account.user.created()).filter(|created| *created != Transaction::OWN);
         Ok(account)

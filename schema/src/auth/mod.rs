@@ -15,6 +15,7 @@ pub(crate) mod garbage;
 mod identity;
 pub mod scram;
 mod session;
+pub(crate) mod session_cutoff;
 pub(crate) mod time;
 mod token;
 pub(crate) mod user;

@@ -3,7 +3,7 @@
 //! `sdl::declare` derives them; a schema change applies them to existing records and concurrent writes. An applied
 //! catalog has none.
 
-use super::{Catalog, TypeId};
+use super::{Catalog, Field, FieldKind, TypeId};
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
@@ -80,5 +80,29 @@ impl Catalog {
             Conversion::Values { owner: at, from, to } if *at == owner && *to == field => Some(*from),
             _ => None,
         })
+    }
+}
+
+impl Field {
+    /// Whether it stores its values as `old` did, so that a conversion from `old` copies them.
+    pub fn has_storage_of(&self, old: &Field) -> bool {
+        let is_same_kind = match (old.kind, self.kind) {
+            (FieldKind::Scalar(old), FieldKind::Scalar(new)) => old.widens_to(new),
+            (FieldKind::Enum(old), FieldKind::Enum(new)) | (FieldKind::Embedded(old), FieldKind::Embedded(new)) => {
+                old == new
+            }
+            _ => false,
+        };
+        is_same_kind && old.list.is_some() == self.list.is_some() && old.computed.is_none()
+    }
+
+    /// Whether a backfill has a value for the records that lack one.
+    pub fn can_be_filled(&self) -> bool {
+        self.default.is_some() && !self.defaults_to_caller() || self.updated_at
+    }
+
+    /// Whether the records that had no value in `old` get one.
+    pub fn fills_nulls_of(&self, old: &Field) -> bool {
+        self.required && !old.required && self.can_be_filled()
     }
 }

@@ -197,6 +197,10 @@ impl<'a> DocumentMigrator<'a> {
             if *at != owner || runtime::mutant("retyped-field-loses-values") {
                 continue;
             }
+            if new.has_storage_of(old) {
+                values.push((*to, self.copied(new, held(*from))?));
+                continue;
+            }
             let value = match convert::value((self.previous, old), (self.catalog, new), held(*from)) {
                 Ok(value) => {
                     runtime::sometimes("a value is converted to another type");
@@ -218,6 +222,14 @@ impl<'a> DocumentMigrator<'a> {
             values.push((*to, value));
         }
         Ok(values)
+    }
+
+    /// A value whose type is unchanged. [`DocumentMigrator::field`] validates and fills it afterwards.
+    fn copied(&self, field: &Field, value: ValueRef<'_>) -> Result<Value, String> {
+        let FieldKind::Embedded(id) = field.kind else { return Ok(value.to_value()) };
+        let converted =
+            self.inside(id, value).map_err(|problem| format!("{problem} This is inside {}.", field.name))?;
+        Ok(converted.unwrap_or_else(|| value.to_value()))
     }
 
     /// Converts the fields inside an embedded value or a list of them; `None` if nothing changes.

@@ -1,5 +1,7 @@
 //! Assigns IDs to types, fields and enum values. An ID is kept if its name (or `@rename` source) remains and its stored
 //! form is unchanged; otherwise a new one is allocated. IDs are never reused.
+//!
+//! Invariant: a backfill changes no value under an ID of the previous catalog, so a rollback has nothing to undo.
 
 use super::carry_over::RelationCarryOver;
 use super::computed;
@@ -9,6 +11,7 @@ use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, Shape, Shapes};
 use crate::catalog::{self, Catalog, Computed, Conversion, FieldKind, Owner};
 use std::collections::BTreeMap;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, FieldId};
 
 /// The IDs of a document's types, fields and enum values.
@@ -182,6 +185,7 @@ fn assign_fields(
             && !carry.keeps_references((at, place));
         let known = carried(field.name, field.uses, find);
         let kept = known.filter(|known| !moves && known.computed.is_none());
+        let kept = kept.filter(|known| relation.is_some() || !is_rewritten(field, known));
         if let Some(known) = kept.filter(|known| has_same_storage(field, relation, known, numbers, previous)) {
             fields.push(known.id);
             continue;
@@ -206,6 +210,15 @@ fn take(next: &mut u32) -> u32 {
     let number = *next;
     *next += 1;
     number
+}
+
+/// Whether the backfill replaces values of the old field: nulls by a default, or Decimals by those of another scale.
+fn is_rewritten(field: &FieldShape<'_>, known: &catalog::Field) -> bool {
+    let has_default = field.uses.one("default").is_some() || field.uses.one("updatedAt").is_some();
+    let is_filled = field.required && !known.required && has_default;
+    let is_rescaled =
+        super::default::precision(field).is_some_and(|new| known.precision.is_none_or(|old| old.scale != new.scale));
+    (is_filled || is_rescaled) && !mutant("backfill-overwrites-served-values")
 }
 
 /// Whether the old field's stored values can be read as the new field's.

@@ -30,13 +30,15 @@ pub(super) async fn check_applicable(
     Ok(())
 }
 
-/// Audits the access that `target` grants and revokes, in the commit that activates it.
-pub(super) fn audit_changes(
+/// Audits the access that `target` grants and revokes, and ends sessions that it would revive. For the commit that
+/// activates it.
+pub(super) fn activate(
     (node, database): (&Node, DatabaseId),
     transaction: &mut Transaction,
     (previous, target): (&Catalog, &Catalog),
     actor: &str,
 ) -> vivarium_consensus::Result<()> {
+    auth::session_cutoff::update(transaction, database, (previous, target), node.runtime().now_micros());
     for (coordinate, sentence) in diff::access::changes(previous, target) {
         let detail = format!("Version {}, {coordinate}: {sentence}", target.version);
         let event = audit::Event { time: node.runtime().now_micros(), actor, action: "access.change", detail: &detail };

@@ -58,7 +58,7 @@ pub(super) fn is_additive(previous: &Catalog, target: &Catalog) -> bool {
 /// The legacy transitional catalog, or the reason why there is none.
 fn plan(previous: &Catalog, target: &Catalog) -> Result<Catalog, &'static str> {
     if !target.conversions.is_empty() {
-        return Err("Older releases cannot convert values or relations.");
+        return Err("Older releases cannot convert values or relations, nor fill an existing field.");
     }
     for collection in &target.collections {
         let Some(old) = previous.collection(collection.id) else { continue };

@@ -207,7 +207,7 @@ async fn switch_catalog(
                     Err(_) => return Ok(()),
                     Ok(()) => {}
                 }
-                access::audit_changes((node, database), transaction, (&build.previous, &build.target), &build.actor)?;
+                access::activate((node, database), transaction, (&build.previous, &build.target), &build.actor)?;
             }
             catalog_store::carry_sequences(transaction, database, &switch.catalog).await?;
             let catalog = Catalog { conversions: Vec::new(), ..switch.catalog.clone() };

@@ -181,6 +181,7 @@ version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("  age: Int\n", "  age: Int\n  boss: Person\n")).await, @r#"
 NeedsBackfill Person.boss: Adds the relation and its index. Reads 3 records.
+Safe schema: Person.boss and Person.friends are two relations. If they are the sides of one, write @relation(inverse:) on both.
 version 2, 3 backfilled
 "#);
     });
@@ -311,7 +312,7 @@ version 2, 3 backfilled
         assert_snapshot!(plain(&changed("  nick: String\n", "  nick: String! @default(value: \"none\")\n")).await, @r#"
 NeedsBackfill Person.nick: Changes the type from String to String!. Records without a value get the default.
 Safe Person.nick: Changes the default of new records.
-version 2, 2 backfilled
+version 2, 3 backfilled
 "#);
         assert_snapshot!(plain(&changed("zip: String }", "zip: String! @default(value: \"0\") floor: Int! @default(value: 1) }")).await, @r#"
 NeedsBackfill Home.zip: Changes the type from String to String!. Records without a value get the default.

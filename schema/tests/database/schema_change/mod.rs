@@ -3,6 +3,7 @@
 mod apply;
 mod auto_increment;
 pub mod cluster;
+mod consequences;
 mod conversions;
 mod online;
 mod relations;

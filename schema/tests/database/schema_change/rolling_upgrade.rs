@@ -68,6 +68,7 @@ async fn changes_that_an_outdated_member_would_corrupt_are_refused_until_it_is_g
         ("}", r#"} type Lease @collection @ttl(field: "until") { id: ID! until: DateTime }"#, "@ttl"),
         ("}", r#"} extend schema @bucket(name: "flags", to: [READ], role: "public")"#, "upgrade"),
         ("number: Int!", "number: String!", "convert"),
+        ("text: String", r#"text: String! @default(value: "")"#, "fill an existing field"),
         ("parent: Note", "parent: [Note!]!", "convert"),
         ("number: Int!", "number: Int! @autoIncrement", "@autoIncrement"),
         ("number: Int!", "number: Int! @unique", "unique key"),

@@ -1,28 +1,42 @@
 //! The access that a schema change grants and revokes. Neither is breaking: revoking access must never need `--force`.
 
-use super::{Differ, Safety};
+use super::effect::Effect;
+use super::{Differ, Owner, Safety, account};
 use crate::access::{Grant, PUBLIC};
-use crate::catalog::{Catalog, Rule};
+use crate::catalog::{Catalog, Collection, Rule};
 
 impl Differ<'_> {
     pub(super) fn access(&mut self) {
-        for (coordinate, sentence) in changes(self.previous, self.next) {
+        for (coordinate, sentence, effect) in account::changes(self.previous, self.next) {
+            self.add_with(coordinate, Safety::Safe, sentence, effect);
+        }
+        for (coordinate, sentence) in rule_changes(self.previous, self.next) {
             self.add(coordinate, Safety::Safe, sentence);
+        }
+    }
+
+    /// A default that fills a field can change which records a rule admits.
+    pub(super) fn filled_rule_fields(&mut self, before: Owner<'_>, collection: &Collection) {
+        let rules = collection.rules.iter().chain(collection.fields.iter().flat_map(|field| &field.rules));
+        let filters = Vec::from_iter(rules.filter_map(|rule| rule.filter.as_ref()));
+        for field in collection.fields.iter().filter(|field| filters.iter().any(|each| each.names(&field.name))) {
+            if let Some(old) = self.predecessor(before, field).filter(|old| field.fills_nulls_of(old)) {
+                let sentence = "A rule reads the field, so the default can change who has access to a record.";
+                let coordinate = format!("{}.{}", collection.name, field.name);
+                self.add_with(coordinate, Safety::Safe, sentence, Effect::ConcernsNulls(collection.id, old.id));
+            }
         }
     }
 }
 
 /// Each change of access: its schema coordinate, and a description.
 pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
+    let of_account = account::changes(previous, next).into_iter().map(|(coordinate, text, _)| (coordinate, text));
+    of_account.chain(rule_changes(previous, next)).collect()
+}
+
+fn rule_changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String)> {
     let mut changes = Vec::new();
-    if previous.account != next.account {
-        let (users, sentence) = match (previous.users(), next.users()) {
-            (Some(users), None) => (users, "Removes @account: its users can no longer sign in."),
-            (None, Some(users)) => (users, "Adds @account: its records are the users."),
-            (_, users) => (users.expect("the two differ"), "Changes @account."),
-        };
-        changes.push((users.name.clone(), sentence.to_owned()));
-    }
     for collection in &next.collections {
         let known = previous.collection(collection.id);
         let sentences = compare(None, known.map_or(&[], |known| &known.rules), &collection.rules);

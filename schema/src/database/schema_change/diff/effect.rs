@@ -8,12 +8,14 @@ use crate::catalog::{Collection, Field, Owner, TypeId};
 use crate::database::{Size, size};
 use crate::migrate::LostValues;
 use crate::view::relation_prefix;
-use crate::{Catalog, compute};
+use crate::{Catalog, compute, counted};
 use std::collections::BTreeMap;
 use vivarium_consensus::{Node, Result};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
-use vivarium_storage::{CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, key};
+use vivarium_storage::{
+    CollectionId, DatabaseId, Document, DocumentId, FieldId, IndexId, KeyRange, Space, ValueRef, key,
+};
 
 /// Maximum records scanned for a count: tens of milliseconds.
 const COUNTED_MAX: usize = 10_000;
@@ -59,6 +61,12 @@ pub(super) enum Effect {
     Joins([IndexId; 2]),
     /// Every record is read, for validation or indexing.
     ReadsRecords(CollectionId),
+    /// The difference applies to the records that have no value in the field.
+    ConcernsNulls(CollectionId, FieldId),
+    /// The difference applies to all records.
+    ConcernsAll(CollectionId),
+    /// Records expire this many microseconds after the field's time.
+    Expires(CollectionId, FieldId, i64),
 }
 
 /// Describes each difference's effect on the data stored under `previous`. `lost` counts the values that a forced
@@ -111,7 +119,7 @@ impl DataCounter<'_> {
                 let (name, size) = (name(previous, id), self.size(id).await?);
                 match size.rows {
                     0 => format!("Deletes {name}, which has no records."),
-                    _ => format!("Deletes {name} and its {}.", counted(size, "record")),
+                    _ => format!("Deletes {name} and its {}.", sized(size, "record")),
                 }
             }
             Effect::DeletesValues(id, field) => {
@@ -123,7 +131,7 @@ impl DataCounter<'_> {
             }
             Effect::DeletesLinks(links) => match size::entries(self.node, self.database, links).await? {
                 Size { rows: 0, .. } => "No records are linked by it.".to_owned(),
-                links => format!("Deletes {}.", counted(links, "link")),
+                links => format!("Deletes {}.", sized(links, "link")),
             },
             Effect::ConvertsValues(id, field) => match self.value_count(previous, id, field).await? {
                 ValueCount { with: 0, .. } => "No record has a value yet.".to_owned(),
@@ -149,9 +157,22 @@ impl DataCounter<'_> {
                 "Each gains the other's related records.".to_owned()
             }
             Effect::Joins(_) => "Related records are kept.".to_owned(),
+            Effect::ConcernsNulls(id, field) => {
+                concerns(&self.count(previous, (id, field), |value| value.is_null()).await?)
+            }
+            Effect::ConcernsAll(id) => match self.size(id).await? {
+                Size { rows: 0, .. } => String::new(),
+                size => format!("This concerns {}.", sized(size, "record")),
+            },
+            Effect::Expires(id, field, delay) => {
+                let now = i64::try_from(self.node.runtime().now_micros()).unwrap_or(i64::MAX);
+                let is_due =
+                    |value: ValueRef<'_>| matches!(value, ValueRef::DateTime(at) if at.saturating_add(delay) <= now);
+                concerns(&self.count(previous, (id, field), is_due).await?)
+            }
             Effect::ReadsRecords(id) => {
                 let size = self.size(id).await?;
-                if size.rows == 0 { String::new() } else { format!("Reads {}.", counted(size, "record")) }
+                if size.rows == 0 { String::new() } else { format!("Reads {}.", sized(size, "record")) }
             }
         })
     }
@@ -190,6 +211,16 @@ impl DataCounter<'_> {
 
     /// How many records have a value in a field.
     async fn value_count(&self, previous: &Catalog, id: CollectionId, field: FieldId) -> Result<ValueCount> {
+        self.count(previous, (id, field), |value| !value.is_null()).await
+    }
+
+    /// How many records have a value in a field that passes a test.
+    async fn count(
+        &self,
+        previous: &Catalog,
+        (id, field): (CollectionId, FieldId),
+        passes: impl Fn(ValueRef<'_>) -> bool,
+    ) -> Result<ValueCount> {
         let computing = previous.collection(id).filter(|known| known.field(field).is_some_and(compute::is_virtual));
         let snapshot = self.node.cluster_snapshot()?;
         let mut range = key::documents(self.database, id);
@@ -199,7 +230,7 @@ impl DataCounter<'_> {
             let rows = snapshot.scan_many(Space::Document, &[scan]).await?.pop().unwrap_or_default();
             let has = |cell: &[u8]| {
                 let seen = computing.and_then(|known| compute::read(known, Document::trusted(cell)));
-                !Document::trusted(seen.as_deref().unwrap_or(cell)).field(field).is_null()
+                passes(Document::trusted(seen.as_deref().unwrap_or(cell)).field(field))
             };
             value_count.with += rows.iter().filter(|(_, cell)| has(&cell.value)).count();
             value_count.of += rows.len();
@@ -230,18 +261,22 @@ impl std::fmt::Display for ValueCount {
         match (whole, with == of) {
             (true, true) if *of == 1 => write!(out, "the only record"),
             (true, true) => write!(out, "all {of} records"),
-            (true, false) => write!(out, "{with} of {of} records"),
+            (true, false) => write!(out, "{with} of {}", counted(*of, "record")),
             (false, _) => write!(out, "{with} of the first {of} records"),
         }
     }
 }
 
-fn counted(size: Size, what: &str) -> String {
-    match size {
-        Size { rows: 1, .. } => format!("1 {what}"),
-        Size { rows, whole: true, .. } => format!("{rows} {what}s"),
-        Size { rows, .. } => format!("more than {rows} {what}s"),
+fn concerns(count: &ValueCount) -> String {
+    match count {
+        ValueCount { of: 0, .. } => String::new(),
+        ValueCount { with: 0, whole: true, .. } => "This concerns no record now.".to_owned(),
+        count => format!("This concerns {count}."),
     }
+}
+
+fn sized(size: Size, what: &str) -> String {
+    format!("{}{}", if size.whole { "" } else { "more than " }, counted(size.rows, what))
 }
 
 fn name(catalog: &Catalog, id: CollectionId) -> &str {

@@ -31,7 +31,7 @@ impl Differ<'_> {
         }
         for field in after.fields {
             let coordinate = format!("{}.{}", after.name, field.name);
-            if let Some(old) = before.fields.iter().find(|old| old.id == field.id) {
+            if let Some(old) = self.predecessor(before, field) {
                 self.field(&coordinate, old, field);
                 if let Some(owner) = before.records {
                     self.relation(&coordinate, owner, old, field);
@@ -92,7 +92,7 @@ impl Differ<'_> {
             safety = Safety::Breaking;
             effect = before.records.map_or(Effect::None, |id| Effect::ConvertsValues(id, old.id));
         }
-        if field.required && !fills(field) {
+        if field.required && !field.can_be_filled() {
             what += " Creates must set it.";
             safety = Safety::Breaking;
         }
@@ -142,6 +142,12 @@ impl Differ<'_> {
     fn stored(&self, before: Owner<'_>) -> Option<catalog::Owner> {
         let embedded = || self.previous.embedded.iter().find(|each| each.name == before.name);
         before.records.map(catalog::Owner::Collection).or_else(|| Some(catalog::Owner::Embedded(embedded()?.id)))
+    }
+
+    /// The old field whose values `field` keeps as they are, under the same ID or under a new one.
+    pub(super) fn predecessor<'o>(&self, before: Owner<'o>, field: &Field) -> Option<&'o Field> {
+        let copied = || self.converted(before, field).filter(|old| field.has_storage_of(old));
+        before.fields.iter().find(|old| old.id == field.id).or_else(copied)
     }
 
     /// The old field that `field` is converted from.
@@ -197,7 +203,7 @@ impl Differ<'_> {
 
     fn typed(&mut self, coordinate: &str, old: &Field, field: &Field, before: &str, after: &str) {
         let only_required = !old.required && field.required && format!("{before}!") == *after;
-        let safety = if only_required && fills(field) { Safety::NeedsBackfill } else { Safety::Breaking };
+        let safety = if only_required && field.can_be_filled() { Safety::NeedsBackfill } else { Safety::Breaking };
         let what = match missing(old, field) {
             what if !what.is_empty() => what,
             _ if old.required && !field.required && format!("{after}!") == *before => {
@@ -298,7 +304,7 @@ fn added(field: &Field) -> (Safety, &'static str) {
         _ if field.computed.is_some() => {
             (Safety::NeedsBackfill, "Adds the field and computes it for each record; refused where that fails.")
         }
-        _ if field.required && fills(field) => {
+        _ if field.required && field.can_be_filled() => {
             (Safety::NeedsBackfill, "Adds the field. Existing records get the default.")
         }
         _ if field.auto_increment.is_some() && field.required => (
@@ -322,7 +328,7 @@ fn missing(old: &Field, field: &Field) -> String {
     let elements = |field: &Field| field.list.is_some_and(|list| list.element_required);
     let value = match field {
         _ if old.required || !field.required => "",
-        field if fills(field) => " Records without a value get the default.",
+        field if field.can_be_filled() => " Records without a value get the default.",
         _ => " Refused if a record has no value.",
     };
     let is_stricter = old.list.is_some() && elements(field) && !elements(old);
@@ -333,11 +339,6 @@ fn missing(old: &Field, field: &Field) -> String {
 /// A scan of all records, if the type is a collection.
 pub(super) fn reads(owner: Owner<'_>) -> Effect {
     owner.records.map_or(Effect::None, Effect::ReadsRecords)
-}
-
-/// Whether the backfill can fill the field in existing records.
-fn fills(field: &Field) -> bool {
-    field.default.is_some() && !field.defaults_to_caller() || field.updated_at
 }
 
 fn rule_name(rule: OnDelete) -> &'static str {

@@ -1,12 +1,14 @@
 //! Diffs two catalogs. Each difference has a description, a safety class and an effect on the data.
 
 pub(super) mod access;
+mod account;
 mod effect;
 mod fields;
 mod relations;
 mod renames;
 mod retention;
 mod tables;
+mod unpaired;
 
 pub(super) use effect::describe;
 
@@ -47,8 +49,9 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
             format!("No type is a collection, so no record can be stored. Write: type {name} @collection {{ ... }}");
         differ.add("schema", Safety::Safe, what);
     }
-    let known = api::warnings(previous);
-    for warning in api::warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
+    let warnings = |catalog: &Catalog| [api::warnings(catalog), unpaired::warnings(catalog)].concat();
+    let known = warnings(previous);
+    for warning in warnings(next).into_iter().filter(|warning| !known.contains(warning)) {
         differ.add("schema", Safety::Safe, warning);
     }
     differ.differences
@@ -127,7 +130,9 @@ impl Differ<'_> {
         self.indexes(known, collection);
         self.checks(before, after);
         self.history(known, collection);
-        self.ttl(known, collection);
+        self.ttl(before, known, collection);
+        self.cascaded_expiry(known, collection);
+        self.filled_rule_fields(before, collection);
         self.table(known, collection);
     }
 
@@ -303,10 +308,14 @@ impl Differ<'_> {
             let field = check.field.and_then(|id| owner.fields.iter().find(|field| field.id == id));
             field.map_or_else(|| owner.name.to_owned(), |field| format!("{}.{}", owner.name, field.name))
         };
-        for check in before.checks.iter().filter(|check| !after.checks.contains(check)) {
+        // A predicate names its field, whose ID may have changed.
+        let has = |owner: Owner<'_>, check: &Check| {
+            owner.checks.iter().any(|each| (&each.predicate, &each.message) == (&check.predicate, &check.message))
+        };
+        for check in before.checks.iter().filter(|check| !has(after, check)) {
             self.add(coordinate(before, check), Safety::Safe, "Removes a @check.");
         }
-        for check in after.checks.iter().filter(|check| !before.checks.contains(check)) {
+        for check in after.checks.iter().filter(|check| !has(before, check)) {
             let text = "Adds a @check; refused if a record breaks it.";
             self.add_with(coordinate(after, check), Safety::NeedsBackfill, text, reads(after));
         }

@@ -1,6 +1,7 @@
 //! Changes of `@history` and `@ttl`. Those that make data disappear sooner are breaking.
 
-use super::{Differ, Safety};
+use super::effect::Effect;
+use super::{Differ, Owner, Safety};
 use crate::catalog::{Collection, Scalar};
 use crate::scalar;
 use vivarium_storage::ValueRef;
@@ -21,25 +22,47 @@ impl Differ<'_> {
         self.add(&collection.name, safety, sentence);
     }
 
-    pub(super) fn ttl(&mut self, known: &Collection, collection: &Collection) {
-        let expiry = |each: &Collection| each.ttl.as_ref().map(|ttl| (ttl.field, ttl.after_micros));
-        let (safety, sentence) = match (expiry(known), expiry(collection)) {
-            (before, after) if before == after => return,
-            (_, None) => (Safety::Safe, "Removes @ttl: records no longer expire.".to_owned()),
-            (before, Some((field, delay))) => {
-                let field = collection.field(field).expect("a catalog resolves its own fields");
-                let when =
-                    if delay == 0 { "at".to_owned() } else { format!("{} after", duration(delay.unsigned_abs())) };
-                let sentence = format!("Records expire {when} their {}.", field.name);
-                let is_later = before.is_some_and(|(old_field, old_delay)| old_field == field.id && old_delay < delay);
-                if is_later {
-                    (Safety::Safe, sentence)
-                } else {
-                    (Safety::Breaking, sentence + " Records past that time are deleted immediately.")
-                }
+    pub(super) fn ttl(&mut self, before: Owner<'_>, known: &Collection, collection: &Collection) {
+        let Some(ttl) = collection.ttl else {
+            if known.ttl.is_some() {
+                self.add(&collection.name, Safety::Safe, "Removes @ttl: records no longer expire.");
             }
+            return;
         };
-        self.add(&collection.name, safety, sentence);
+        let field = collection.field(ttl.field).expect("a catalog resolves its own fields");
+        let (old, delay) = (self.predecessor(before, field), ttl.after_micros);
+        let old_delay = known.ttl.filter(|ttl| old.is_some_and(|old| old.id == ttl.field)).map(|ttl| ttl.after_micros);
+        let when = if delay == 0 { "at".to_owned() } else { format!("{} after", duration(delay.unsigned_abs())) };
+        let sentence = format!("Records expire {when} their {}.", field.name);
+        match old_delay {
+            Some(old_delay) if old_delay == delay => {}
+            Some(old_delay) if old_delay < delay => self.add(&collection.name, Safety::Safe, sentence),
+            _ => {
+                let effect = old.map_or(Effect::None, |old| Effect::Expires(known.id, old.id, delay));
+                let sentence = sentence + " Records past that time are deleted immediately.";
+                self.add_with(&collection.name, Safety::Breaking, sentence, effect);
+            }
+        }
+        if let Some(old) = old.filter(|old| field.fills_nulls_of(old)) {
+            let sentence = format!(
+                "Records without {} never expired. They get the default, and expire {when} that time.",
+                old.name
+            );
+            self.add_with(&collection.name, Safety::Breaking, sentence, Effect::ConcernsNulls(known.id, old.id));
+        }
+    }
+
+    /// Records that begin to expire because a record that they refer to does.
+    pub(super) fn cascaded_expiry(&mut self, known: &Collection, collection: &Collection) {
+        if collection.ttl.is_some() || self.previous.may_expire(known.id) {
+            return;
+        }
+        let next = self.next;
+        let sources = next.collections.iter().filter(|source| source.ttl.is_some());
+        for source in sources.filter(|source| next.cascades_from(collection.id, |each| each.id == source.id)) {
+            let sentence = format!("Records are deleted when their {} expires (onDelete: CASCADE).", source.name);
+            self.add(&collection.name, Safety::Safe, sentence);
+        }
     }
 }
 
