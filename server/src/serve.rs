@@ -19,6 +19,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use vivarium_admin::MailWarning;
 use vivarium_consensus::{Node, NodeOptions, found_or_join, is_replicated};
 use vivarium_http::config::Settings;
 use vivarium_http::{AppState, BindError, Handlers, HttpService, Listener, Providers, ServiceOptions, Tls};
@@ -127,7 +128,7 @@ async fn serve(
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
     let metrics = listener.metrics();
     let handlers = Handlers {
-        admin: vivarium_admin::handler(state.clone(), Arc::clone(&metrics.operations)),
+        admin: vivarium_admin::handler(state.clone(), Arc::clone(&metrics.operations), MailWarning::new(&providers)),
         upload: |file| Box::pin(upload(file)),
     };
     let service = HttpService::new(state, handlers, metrics, providers, ServiceOptions::of(&settings));
@@ -153,7 +154,7 @@ async fn serve_node(
     signals: ShutdownSignal,
 ) -> Result<(), CliError> {
     let address = listener.address();
-    let state = service.state().clone();
+    let (state, mail_warning) = (service.state().clone(), MailWarning::new(service.providers()));
     let (stop, stopping) = watch::channel(None);
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());
@@ -184,6 +185,7 @@ async fn serve_node(
     let started = if stopping.borrow().is_some() { Ok(()) } else { started };
     match (&started, state.database()) {
         (Ok(()), Some(database)) => {
+            tasks.spawn(mail_warning.log(state.clone()));
             if let (true, Some(path), Some(text)) = (settings.dev, settings.schema.clone(), text) {
                 tasks.spawn(schema_file::watch(path, settings.accept.clone(), text, database.clone()));
             }

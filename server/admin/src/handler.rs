@@ -1,5 +1,6 @@
 //! The schema as a handler of the HTTP server, which does not depend on async-graphql.
 
+use crate::MailWarning;
 use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
 use std::sync::Arc;
@@ -7,8 +8,8 @@ use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, App
 use vivarium_schema::OperationKind;
 
 /// Builds the admin API over a server's state and query statistics.
-pub fn handler(state: AppState, operations: Arc<QueryStats>) -> AdminHandler {
-    let schema = root::schema(state, operations);
+pub fn handler(state: AppState, operations: Arc<QueryStats>, mail_warning: MailWarning) -> AdminHandler {
+    let schema = root::schema(state, operations, mail_warning);
     Box::new(move |content_type, body| match decode(content_type, body) {
         Ok(request) => Ok(operation(schema.clone(), request)),
         Err(error) => Err(error.to_string()),

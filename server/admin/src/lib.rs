@@ -14,6 +14,7 @@ mod expiry;
 mod grants;
 mod handler;
 mod keys;
+mod mail_warning;
 mod member_audit;
 mod mutation;
 mod privileges;
@@ -24,4 +25,5 @@ mod status;
 mod users;
 
 pub use handler::handler;
+pub use mail_warning::MailWarning;
 pub use member_audit::audit_members;

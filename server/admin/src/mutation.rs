@@ -7,6 +7,7 @@ use super::cluster::{self, RemoveMemberResult, TransferLeadershipResult};
 use super::collections::Size;
 use super::context::database_of;
 use super::error::unexpected;
+use super::mail_warning::MailWarning;
 use async_graphql::{Context, Enum, Object, SimpleObject, Union};
 use vivarium_http::{Caller, sentence};
 use vivarium_schema::database::{self, ApplyOptions};
@@ -35,7 +36,10 @@ impl CoreMutation {
         let actor = context.data::<Caller>()?.principal.name.clone();
         let options = ApplyOptions { dry_run, force, accept, expected_version, actor, ..ApplyOptions::default() };
         match database.apply_schema(&sdl, options).await {
-            Ok(applied) => Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied))),
+            Ok(mut applied) => {
+                MailWarning::extend(context, &sdl, &mut applied.changes)?;
+                Ok(ApplySchemaResult::Applied(AppliedSchema::from(applied)))
+            }
             Err(database::Error::Schema(errors)) => Ok(ApplySchemaResult::Invalid(InvalidSchema::from(errors))),
             Err(database::Error::Refused(reason)) => {
                 Ok(ApplySchemaResult::Refused(RefusedChange { reason, changes: Vec::new() }))

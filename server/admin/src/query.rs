@@ -6,6 +6,7 @@ use super::collections::{Collection, Index};
 use super::context::{database_of, session_of};
 use super::cost::OperationCost;
 use super::error::unexpected;
+use super::mail_warning::MailWarning;
 use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
 use super::status::{Status, Verification};
 use async_graphql::{Context, Json, Object, SimpleObject, Union};
@@ -45,7 +46,8 @@ impl CoreQuery {
     /// What applying a schema would change.
     async fn diff_schema(&self, context: &Context<'_>, sdl: String) -> async_graphql::Result<DiffSchemaResult> {
         match database_of(context)?.diff_schema(&sdl).await {
-            Ok(changes) => {
+            Ok(mut changes) => {
+                MailWarning::extend(context, &sdl, &mut changes)?;
                 let changes = changes.into_iter().map(Change::from).collect();
                 Ok(DiffSchemaResult::Diff(SchemaDiff { changes }))
             }

@@ -1,6 +1,6 @@
 //! The root types of the schema, and its limits.
 
-use crate::{audit, databases, expiry, grants, keys, mutation, privileges, query, shards, users};
+use crate::{MailWarning, audit, databases, expiry, grants, keys, mutation, privileges, query, shards, users};
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
 use vivarium_http::{AppState, QueryStats};
@@ -40,11 +40,12 @@ pub struct Mutation(
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
 
 /// Builds the control plane over a server's state and query statistics.
-pub fn schema(state: AppState, operations: Arc<QueryStats>) -> AdminSchema {
+pub fn schema(state: AppState, operations: Arc<QueryStats>, mail_warning: MailWarning) -> AdminSchema {
     Schema::build(Query::default(), Mutation::default(), EmptySubscription)
         .extension(privileges::PrivilegeCheck)
         .data(state)
         .data(operations)
+        .data(mail_warning)
         .limit_depth(DEPTH_MAX)
         .limit_complexity(COMPLEXITY_MAX)
         .limit_directives(DIRECTIVES_MAX)

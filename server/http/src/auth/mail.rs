@@ -50,6 +50,11 @@ impl Mailer {
         self.printing = Some(Arc::new(Semaphore::new(PENDING_MAX)));
     }
 
+    /// The databases whose tokens reach somebody; `None` for all.
+    pub fn served_databases(&self) -> Option<Vec<String>> {
+        self.printing.is_none().then(|| self.hooks.keys().cloned().collect())
+    }
+
     /// Awaits `mail` in the background and delivers it, if there is one. Failures are logged.
     ///
     /// # Errors

@@ -156,7 +156,8 @@ impl HttpService {
     pub(super) fn request_ids(&self) -> &RequestIds {
         &self.inner.request_ids
     }
-    pub(super) fn providers(&self) -> &Providers {
+    /// The external services of the databases.
+    pub fn providers(&self) -> &Providers {
         &self.inner.providers
     }
     pub(super) fn passwords(&self) -> &PasswordPool {

@@ -121,3 +121,18 @@ fn no_secret_reaches_the_log_the_data_folder_or_a_backup() {
         }
     }
 }
+
+#[test]
+fn verification_without_a_hook_is_named_at_start_and_in_plans() {
+    let schema = SCHEMA.replace("@account(", "@account(verified: \"verifiedAt\", ");
+    let plan = |app: &App, sdl: &str| {
+        let operation =
+            format!("{{ diffSchema(sdl: {}) {{ ... on SchemaDiff {{ changes {{ description }} }} }} }}", json!(sdl));
+        app.administer("", &operation).to_string()
+    };
+    let (app, edited) = (App::start_in(TestDir::new(), &schema, ""), format!("{schema} # edited"));
+    assert!(app.await_log("auth.mail_hook").contains("WARN"));
+    assert!(plan(&app, &edited).contains("no new user can sign in: set auth.mail_hook"));
+    assert!(!plan(&app, &schema).contains("mail_hook") && !plan(&app, SCHEMA).contains("mail_hook"));
+    assert!(!plan(&start("info").0, &edited).contains("mail_hook"));
+}
