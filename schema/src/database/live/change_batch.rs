@@ -1,5 +1,6 @@
 //! One message of a change stream: the changes of whole commits after a version, as the subscriber may see them.
 
+use super::continuity::Continuity;
 use super::message::{Interruption, Message};
 use super::subscriber::Subscriber;
 use crate::catalog::{AccessOperation, Collection};
@@ -59,6 +60,8 @@ impl Batch {
         }
         // The selection's reads are not watched.
         transaction.read_only();
+        let continuity = Continuity { subscriber, caller: &ready.caller, collection, token: after };
+        Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
         let rendered = render(database, &ready, &mut transaction, &page).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;

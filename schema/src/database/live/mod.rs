@@ -4,6 +4,8 @@
 
 mod change_batch;
 mod change_stream;
+mod continuity;
+mod footprint;
 mod live_query;
 mod message;
 mod monitor;

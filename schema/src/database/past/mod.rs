@@ -151,12 +151,16 @@ impl PreparedOperation {
 
 /// Whether the request or one of the caller's rules contains this word. False positives are possible.
 fn may_use(caller: &Authorization, request: &Request, name: &str) -> bool {
-    let has_word =
-        |text: &str| text.split(|each: char| !each.is_alphanumeric() && each != '_').any(|word| word == name);
+    let has_word = |text: &str| words(text).any(|word| word == name);
     let rules = caller.schema.catalog.rules().filter(|rule| caller.policy().is_some_and(|policy| policy.applies(rule)));
     has_word(&request.query)
         || request.variables.as_deref().is_some_and(has_word)
         || rules.filter_map(|rule| rule.filter.as_ref()).any(|filter| has_word(&crate::api::literal(filter)))
+}
+
+/// The parts of a text that could be GraphQL names.
+pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|each: char| !each.is_alphanumeric() && each != '_')
 }
 
 /// Names the collection in the error for a read below its retention, if the caller's catalog has it.

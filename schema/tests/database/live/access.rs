@@ -35,6 +35,8 @@ async fn a_subscriber_loses_what_its_rights_no_longer_cover() {
     update(db, "User", "ann", r#"team: "blue""#).await;
     create(db, "File", "secret", r#"team: "red""#).await;
     assert_eq!([stayed.next().await, moved.next().await], ["secret", "sky"]);
+    assert_eq!(stream.end().await, (EndReason::Failed, Code::InvalidCursor));
+    let mut stream = subscribe_as(db, &ann, CHANGES, "").await;
     update(db, "File", "sky", r#"team: "red", name: "hidden""#).await;
     assert_eq!([moved.next().await, stream.next().await], ["", "DELETED null null"]);
     moved.poll_idle().await;
@@ -105,4 +107,16 @@ async fn a_stream_needs_subscribe_and_an_old_token_needs_history() {
     age_history(db).await;
     assert_error(&refusal(db, &ann, &resumed).await, "INVALID_CURSOR", "HISTORY");
     subscribe_as(db, &role("auditor"), &resumed, "CREATED").await;
+}
+
+#[tokio::test]
+async fn a_token_is_refused_if_the_rights_of_its_time_are_unknown() {
+    let open = FILES.replace(r#"role: "auditor""#, r#"role: "user""#);
+    let Host { main: db, .. } = &Host::open(&open).await;
+    let ann = user(db, "ann", "red").await;
+    let resumed = format!(r#"fileChanges(after: "{}") {{ kind }}"#, create(db, "File", "a", "").await);
+    update(db, "User", "ann", r#"team: "blue""#).await;
+    subscribe_as(db, &ann, &resumed, "").await;
+    age_history(db).await;
+    assert_error(&refusal(db, &ann, &resumed).await, "INVALID_CURSOR", "its rights then are unknown");
 }

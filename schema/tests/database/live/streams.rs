@@ -79,22 +79,41 @@ async fn the_tokens_of_an_idle_database_keep_up_with_the_clock() {
 #[tokio::test]
 async fn older_changes_are_shown_in_the_schema_of_today() {
     let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
-    let mut running = subscribe(db, "taskChanges(kinds: [CREATED]) { task { rank } }", "").await;
+    let mut running = subscribe(db, "taskChanges(kinds: [CREATED]) { task { name } }", "").await;
     let start = running.version;
     create(db, "Task", "a", r#"rank: 7, note: "n", project: { create: { name: "p" } }"#).await;
-    delete(db, "Task", "a").await;
+    let end = delete(db, "Task", "a").await;
     let converted = TASKS.replace("rank: Int", "rank: String");
     apply(db, &converted).await;
-    assert_eq!(running.next().await, "7");
+    assert_eq!(running.next().await, "a");
     let indexed = converted.replace("Task @collection", r#"Task @collection @index(fields: ["project", "note"])"#);
     apply(db, &indexed.replace("note:", "size: Int! @default(value: 3) note:")).await;
-    let end = create(db, "Task", "b", r#"rank: "top""#).await;
-    assert_eq!(running.next().await, "top");
+    create(db, "Task", "b", r#"rank: "top""#).await;
+    assert_eq!(running.next().await, "b");
     let field = r#"taskChanges(where: { rank: { eq: "7" } }) {
         kind previous { size } task { rank project { tasks(where: { note: { eq: "n" } }) { totalCount } } } }"#;
     assert_eq!(replay(db, admin, field, start, end).await.join(" "), "CREATED null 7 1 DELETED 3 null");
-    apply(db, &TASKS.replace("rank: Int @index", "")).await;
+    apply(db, &TASKS.replacen("name: String! @unique", "", 1)).await;
     assert_eq!(running.end().await, (EndReason::Failed, Code::GraphqlValidationFailed));
+}
+
+#[tokio::test]
+async fn a_stream_delivers_every_write_before_the_schema_change_that_ends_it() {
+    let (Host { main: db, .. }, admin) = (&Host::open(TASKS).await, &Session::admin());
+    let field = "taskChanges(kinds: [CREATED]) { task { name project { open } } }";
+    let mut running = subscribe(db, field, "").await;
+    create(db, "Task", "before", "").await;
+    // More harmless changes than one message passes.
+    for number in 0..20 {
+        apply(db, &format!("{TASKS} # {number}")).await;
+    }
+    apply(db, &TASKS.replace("open: Boolean", "open: Boolean! @default(value: true)")).await;
+    let end = create(db, "Task", "after", "").await;
+    assert_eq!(running.next().await, "before null");
+    assert_eq!(running.end().await, (EndReason::Failed, Code::InvalidCursor));
+    let ended = json(&running.subscription.next().await.err().unwrap().response);
+    let oldest = &assert_error(&ended, "INVALID_CURSOR", "changed the values of Project.open")["oldest"];
+    assert_eq!(replay(db, admin, field, Version(oldest.as_str().unwrap().parse().unwrap()), end).await, ["after null"]);
 }
 
 #[tokio::test]

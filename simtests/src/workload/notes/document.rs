@@ -7,6 +7,8 @@ use crate::rng::Rng;
 pub const SCHEMA: &str = include_str!("notes.graphql");
 /// The fields of a note that responses show.
 const NOTE: &str = "id number serial stamp topic rank scaled folder { number open }";
+/// The same for a change stream, without `scaled`: a revision of its expression would end the stream.
+const STREAMED: &str = "id number serial stamp topic rank folder { number open }";
 /// Longer than any clock is off.
 const HISTORY: &str = "@history(retain: \"P1D\")";
 /// Random words in each note, so that old versions fill memtables and get compacted.
@@ -52,7 +54,11 @@ impl Task {
             Task::Message(_, Feed::Live(query), _) => format!("subscription {{ result: {} }}", query.field()),
             Task::Message(_, Feed::Changes(filter), after) => {
                 let after = after.map_or_else(|| "null".into(), |version| format!("\"{version}\""));
-                format!("subscription {{ result: noteChanges({}after: {after}) {} }}", filter.argument(), change())
+                format!(
+                    "subscription {{ result: noteChanges({}after: {after}) {} }}",
+                    filter.argument(),
+                    change(STREAMED)
+                )
             }
             _ => String::new(),
         }
@@ -72,7 +78,7 @@ impl Query {
                 format!("folders({ALL}) {{ nodes {{ number open notes({ALL}) {{ nodes {{ stamp }} }} }} }}")
             }
             Query::Users => "users(orderBy: [{ name: ASC }], first: 20) { nodes { name topic } }".into(),
-            Query::Versions(number) => format!("noteHistory(by: {{ number: {number} }}, first: 200) {}", change()),
+            Query::Versions(number) => format!("noteHistory(by: {{ number: {number} }}, first: 200) {}", change(NOTE)),
             Query::Pair(pair) => format!("kv({}) {{ key value version }}", pair.arguments()),
             Query::Bucket(number) => format!("kvs({}) {PAGE}", bucket(number)),
             Query::Page(Pair(number, key)) => {
@@ -149,8 +155,8 @@ fn bucket(number: u64) -> String {
     format!("bucket: \"{}\"", "b".repeat(number as usize + 1))
 }
 
-fn change() -> String {
-    format!("{{ kind commit {{ version }} changedFields note {{ {NOTE} }} previous {{ {NOTE} }} }}")
+fn change(note: &str) -> String {
+    format!("{{ kind commit {{ version }} changedFields note {{ {note} }} previous {{ {note} }} }}")
 }
 
 fn upsert(collection: &str, key: &str, fields: &str) -> String {
