@@ -1,0 +1,5 @@
+//! Laws: seeded property tests, each with a planted bug. `make laws` runs them for long.
+
+mod changing_schema;
+mod refused_changes;
+mod stream_copies;

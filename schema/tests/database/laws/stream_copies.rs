@@ -1,0 +1,226 @@
+//! A copy fed by a change stream equals the database, or the stream ends and says why; a live query ends on the true
+//! state. Both hold across schema changes, rules, changes of the caller's rights, expiry and reconnections.
+
+use super::changing_schema::{NEVER, Rule, Schema, deletion, upsert};
+use crate::fixtures::rng::Rng;
+use crate::live::fixture::*;
+use crate::schema_change::cluster::answer;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
+use vivarium_storage::runtime::timeout;
+
+const LAW: &str = "laws::stream_copies::a_copy_equals_the_database_or_its_stream_ends";
+const ROUNDS: u64 = 10;
+/// Half of them are admins. Each comparison of one of them is a case.
+const FOLLOWERS: u64 = 4;
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Items by id.
+type Items = BTreeMap<String, Json>;
+
+/// One caller's copy, its stream, and a live query of the same items.
+struct Follower {
+    session: Session,
+    is_admin: bool,
+    /// The fields that it selects or filters by.
+    used: Vec<&'static str>,
+    query: String,
+    changes: String,
+    copy: Items,
+    token: Version,
+    stream: Option<Subscription>,
+    /// Something that it reads has changed without a write, since it last caught up.
+    may_end: bool,
+    live: Option<(Subscription, Items)>,
+}
+
+#[tokio::test]
+async fn a_copy_equals_the_database_or_its_stream_ends() {
+    for seed in law_seeds(2, ROUNDS * FOLLOWERS) {
+        let rng = &mut Rng::new(seed);
+        let mut schema = Schema::draw(rng);
+        if seed % 2 == 1 {
+            schema.rule = Rule::OwnTeam;
+        }
+        let host = Host::open(&schema.sdl()).await;
+        let db = &host.main;
+        let ann = user(db, "ann", "red").await;
+        for _ in 0..8 {
+            write_item(db, &schema, rng).await;
+        }
+        let mut followers =
+            Vec::from_iter((0..FOLLOWERS).map(|at| Follower::draw(&schema, (at % 2 == 1).then(|| ann.clone()), rng)));
+        let mut steps = Vec::new();
+        for round in 0..=ROUNDS {
+            for _ in 0..if round == 0 { 0 } else { rng.between(1, 3) } {
+                steps.push(step(db, &mut schema, &mut followers, rng).await);
+            }
+            db.expire().await.unwrap();
+            let marker = write_marker(db, &schema, round, rng).await;
+            for follower in &mut followers {
+                let context = format!("seed {seed}, after {steps:?}:\n{}\n{}", follower.changes, schema.sdl());
+                follower.compare(db, marker, &context).await;
+            }
+        }
+        host.node().close().await.unwrap();
+    }
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bug_of_an_ignored_schema_change_is_found() {
+    assert_killed("stream-ignores-schema-change", LAW);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bug_of_ignored_rights_is_found() {
+    assert_killed("stream-outlives-its-rights", LAW);
+}
+
+/// Does one drawn thing, and describes it.
+async fn step(db: &Database, schema: &mut Schema, followers: &mut [Follower], rng: &mut Rng) -> String {
+    match rng.below(16) {
+        0..=2 => {
+            let field = schema.flip(rng);
+            apply(db, &schema.sdl()).await;
+            let is_in_rule = matches!(schema.rule, Rule::IsNull(named, _) if named == field);
+            for follower in followers {
+                follower.may_end |= follower.used.contains(&field) || is_in_rule && !follower.is_admin;
+            }
+            format!("flip {field}")
+        }
+        3 => {
+            let rule = schema.draw_rule(rng);
+            let is_new = std::mem::replace(&mut schema.rule, rule) != rule;
+            apply(db, &schema.sdl()).await;
+            followers.iter_mut().for_each(|follower| follower.may_end |= is_new && !follower.is_admin);
+            format!("rule {rule:?}")
+        }
+        4 => {
+            schema.base = if schema.base.is_empty() { "@index" } else { "" };
+            apply(db, &schema.sdl()).await;
+            "index".to_owned()
+        }
+        5..=8 => {
+            let fields = format!("team: {:?}, role: {:?}", rng.pick(&["red", "blue"]), rng.pick(&["reader", "other"]));
+            update(db, "User", "ann", &fields).await;
+            let matters = matches!(schema.rule, Rule::OwnTeam | Rule::Readers);
+            followers.iter_mut().for_each(|follower| follower.may_end |= matters && !follower.is_admin);
+            fields
+        }
+        9 | 10 => {
+            followers.iter_mut().for_each(|follower| follower.stream = None);
+            "disconnect".to_owned()
+        }
+        _ => write_item(db, schema, rng).await,
+    }
+}
+
+/// Writes or deletes an item, or makes it expire.
+async fn write_item(db: &Database, schema: &Schema, rng: &mut Rng) -> String {
+    let name = format!("item{}", rng.below(8));
+    let mut item = schema.draw_item(&name, rng);
+    if rng.percent(15) {
+        item.insert("since".to_owned(), json!("2001-01-01T00:00:00Z"));
+    }
+    let (mutation, variables) = if rng.percent(15) { deletion(&name) } else { upsert(&item) };
+    assert_eq!(answer(db, mutation, variables).await.get("errors"), None);
+    format!("write {name}")
+}
+
+/// A commit that every subscriber sees.
+async fn write_marker(db: &Database, schema: &Schema, number: u64, rng: &mut Rng) -> Version {
+    let mut item = schema.draw_item("marker", rng);
+    item.extend([("since".to_owned(), json!(NEVER)), ("base".to_owned(), json!(number))]);
+    let (mutation, variables) = upsert(&item);
+    Version(values(&answer(db, mutation, variables).await).parse().unwrap())
+}
+
+fn by_id(response: &Json) -> Items {
+    let nodes = response["data"]["items"]["nodes"].as_array().unwrap_or_else(|| panic!("{response}"));
+    nodes.iter().map(|item| (item["id"].to_string(), item.clone())).collect()
+}
+
+/// The next message's body and version, or the response with which the subscription ends.
+async fn receive(subscription: &mut Subscription, context: &str) -> Result<(Json, Version), Json> {
+    match timeout(PATIENCE, subscription.next()).await.unwrap_or_else(|_| panic!("no message in {context}")) {
+        Ok(message) => Ok((serde_json::from_slice(&message.body).unwrap(), message.version)),
+        Err(end) => Err(json(&end.response)),
+    }
+}
+
+impl Follower {
+    fn draw(schema: &Schema, user: Option<Session>, rng: &mut Rng) -> Follower {
+        let selected = Vec::from_iter(schema.fields.iter().map(|(variant, _)| *variant).filter(|_| rng.percent(60)));
+        let mut used = Vec::from_iter(selected.iter().map(|variant| variant.name));
+        let fields = Vec::from_iter(selected.iter().map(|variant| format!("{} {}", variant.name, variant.members)));
+        let fields = format!("id name team base {}", fields.join(" "));
+        let mut filter = String::new();
+        if rng.percent(50) {
+            let (field, is_null) = (schema.draw_scalar(rng), rng.percent(50));
+            used.push(field);
+            filter = format!(
+                r#"(where: {{ or: [{{ name: {{ eq: "marker" }} }}, {{ {field}: {{ isNull: {is_null} }} }}] }})"#
+            );
+        }
+        Follower {
+            is_admin: user.is_none(),
+            session: user.unwrap_or_else(Session::admin),
+            used,
+            query: format!("items{filter} {{ nodes {{ {fields} }} }}"),
+            changes: format!("itemChanges{filter} {{ kind id item {{ {fields} }} }}"),
+            copy: Items::new(),
+            token: Version(0),
+            stream: None,
+            may_end: false,
+            live: None,
+        }
+    }
+
+    /// `marker` is the newest commit. The first call makes the copy.
+    async fn compare(&mut self, db: &Database, marker: Version, context: &str) {
+        let truth = by_id(&ask(db, &self.session, &format!("{{ {} }}", self.query)).await);
+        if self.token == Version(0) {
+            (self.copy, self.token) = (truth.clone(), marker);
+        }
+        if let Err(end) = self.catch_up(db, marker, context).await {
+            assert!(self.may_end, "the stream ended without a cause: {end} in {context}");
+            assert_error(&end, "INVALID_CURSOR", "Query the data again");
+            (self.copy, self.token, self.stream) = (truth.clone(), marker, None);
+            self.catch_up(db, marker, context).await.unwrap();
+        }
+        assert_eq!(self.copy, truth, "{context}");
+        self.may_end = false;
+        if self.live.is_none() {
+            let subscribed = db.subscribe(subscription(&self.query), &self.session).await;
+            self.live = Some((subscribed.unwrap_or_else(|refused| panic!("{}", json(&refused))), Items::new()));
+        }
+        let (live, result) = self.live.as_mut().unwrap();
+        while *result != truth {
+            *result = by_id(&receive(live, context).await.unwrap_or_else(|end| panic!("{end} in {context}")).0);
+        }
+    }
+
+    /// Applies the changes through a version, and resumes the stream first if it is disconnected.
+    async fn catch_up(&mut self, db: &Database, through: Version, context: &str) -> Result<(), Json> {
+        if self.stream.is_none() {
+            let request = Request { resume_after: Some(self.token), ..subscription(&self.changes) };
+            self.stream = Some(db.subscribe(request, &self.session).await.map_err(|refused| json(&refused))?);
+        }
+        while self.token < through {
+            let (message, version) = receive(self.stream.as_mut().unwrap(), context).await?;
+            self.token = version;
+            for change in message["data"]["itemChanges"].as_array().unwrap() {
+                let id = change["id"].to_string();
+                match change["kind"].as_str().unwrap() {
+                    "LEFT" | "DELETED" | "EXPIRED" => drop(self.copy.remove(&id)),
+                    _ => drop(self.copy.insert(id, change["item"].clone())),
+                }
+            }
+        }
+        Ok(())
+    }
+}
