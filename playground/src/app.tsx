@@ -2,6 +2,7 @@
 
 import type { ComponentType } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { isDataUnavailable } from './api/http';
 import { received } from './api/request';
 import { sampleOf } from './collection';
 import { Help } from './help';
@@ -12,7 +13,7 @@ import { AnonymousBanner, Gate } from './shell/Gate';
 import { CallerButtons, DatabaseButton, IdentityDialogs } from './shell/Identity';
 import { ViewAsBanner } from './shell/ViewAs';
 import { isKey, isWriting, SHORTCUTS, shown } from './shortcuts';
-import { collections, health, isServerUnavailable, returned, trouble, watchServer } from './state/server';
+import { collections, health, isServerUnavailable, outage, returned, trouble, watchServer } from './state/server';
 import { session } from './state/session';
 import { theme, toggleTheme } from './state/settings';
 import { openTab } from './state/tabs';
@@ -20,6 +21,7 @@ import { atOnce } from './ui/atOnce';
 import { useCommands } from './ui/commands';
 import { keepFocus } from './ui/keepFocus';
 import { Toasts } from './ui/Toast';
+import { counted } from './words';
 
 const pageOf = (id: string): Page => PAGES.find(page => page.id === id) ?? (PAGES[0] as Page);
 
@@ -206,13 +208,27 @@ function HealthMark() {
   }
   if (!session.value) return <span class="health" role="status" />;
   const nodes = found?.status ? found.status.voters.length + found.status.learners.length : 0;
+  const shards = outage.value?.unavailable.length ?? 0;
+  // Those who may not ask about shards learn of them by a request that fails.
+  if (shards > 0 || (!found?.status && !outage.value && isDataUnavailable.value)) {
+    const what = shards > 0 ? `${counted(shards, 'shard')} unavailable` : 'data unavailable';
+    return (
+      <span class="health" role="status" title={what}>
+        <span class="dot off" />
+        <span>
+          degraded<span class="wide"> · {what}</span>
+        </span>
+      </span>
+    );
+  }
+  const down = outage.value?.nodes.filter(node => !node.reachable).length ?? 0;
   return (
     <span class="health" role="status">
-      <span class="dot on" />
+      <span class={down > 0 ? 'dot partly' : 'dot on'} />
       <span>
         connected
         <span class="wide">
-          {nodes > 1 ? ` · ${nodes} nodes` : ''}
+          {down > 0 ? ` · ${counted(down, 'node')} down` : nodes > 1 ? ` · ${nodes} nodes` : ''}
           {found && ` · schema v${found.schema.version}`}
         </span>
       </span>

@@ -146,7 +146,7 @@ function creatorsOf(schema: GraphQLSchema): ReadonlyMap<string, string> {
   return found;
 }
 
-function fieldOf(field: GraphQLField<unknown, unknown>): Field {
+export function fieldOf(field: GraphQLField<unknown, unknown>): Field {
   const named = getNamedType(field.type);
   const kind = kindOf(field.type);
   const list = isListType(isNonNullType(field.type) ? field.type.ofType : field.type);

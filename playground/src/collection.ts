@@ -60,6 +60,12 @@ export interface Input {
   creates: boolean;
 }
 
+export const fieldNamed = ({ fields }: Collection, name: string): Field | undefined =>
+  fields.find(one => one.name === name);
+
+export const isNumeric = ({ type, list }: Pick<Field, 'type' | 'list'>): boolean =>
+  !list && ['Int', 'Float', 'BigInt', 'Decimal'].includes(type);
+
 /** Its scalar and enum fields, as a selection that is never empty. */
 export function plainFieldsOf(collection: Collection): string[] {
   const plain = collection.fields.filter(field => field.kind === 'scalar' || field.kind === 'enum');

@@ -32,6 +32,16 @@ export interface Health {
 export const health = ({ monitor }: { monitor: boolean }) =>
   admin<Health>(`{ ${monitor ? 'status { release node role voters learners documents }' : ''} schema { version } }`);
 
+export interface Outage {
+  /** Shards that no node serves. */
+  unavailable: number[];
+  nodes: { reachable: boolean }[];
+}
+
+/** The server asks every node for this, and waits for those that are silent. */
+export const outage = async () =>
+  (await admin<{ shards: Outage }>('{ shards { unavailable nodes { reachable } } }')).shards;
+
 export type Safety = 'SAFE' | 'NEEDS_BACKFILL' | 'BREAKING';
 
 export interface Change {

@@ -14,6 +14,8 @@ export interface ReadOptions {
   dateOrder?: 'dmy' | 'mdy';
   timeZone?: string;
   encoding?: string;
+  /** Whether the ' before a formula is the mark of an export for spreadsheets. */
+  spreadsheet?: boolean;
   skip?: number;
   null?: string[];
   /** `Title=field`, or `Title=` for a column that is left out. */

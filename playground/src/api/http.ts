@@ -1,5 +1,6 @@
 //! The data plane over HTTP. Variables travel as text, so that a number keeps all its digits.
 
+import { signal } from '@preact/signals';
 import { parseJson } from '../json';
 import { viewAs } from './connection';
 import { type GraphQLFault, StrangeAnswer } from './errors';
@@ -57,6 +58,8 @@ export interface Reply {
   status: number;
   millis: number;
   bytes: number;
+  /** What it answers. */
+  operation: Operation;
   raw: string;
   body: Body;
   version?: string;
@@ -79,6 +82,9 @@ export const bodyOf = ({ query, operationName, variables }: Operation) =>
   `{"query":${JSON.stringify(query)}${operationName ? `,"operationName":${JSON.stringify(operationName)}` : ''}${
     variables?.trim() ? `,"variables":${variables}` : ''
   }}`;
+
+/** Whether the last operation failed because its data cannot be served now. */
+export const isDataUnavailable = signal(false);
 
 /** Sends an operation. Fails with `unanswered` or `StrangeAnswer`; an answer with errors is an answer. */
 export async function execute(
@@ -106,8 +112,11 @@ export async function execute(
   } catch {
     throw new StrangeAnswer(response.status, raw);
   }
+  if (options.explain !== 'plan')
+    isDataUnavailable.value = parsed.errors?.some(fault => fault.extensions?.code === 'UNAVAILABLE') ?? false;
   return {
     status: response.status,
+    operation,
     millis,
     bytes: new Blob([raw]).size,
     raw,

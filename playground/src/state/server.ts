@@ -3,17 +3,19 @@
 import { batch, computed, signal } from '@preact/signals';
 import type { GraphQLSchema } from 'graphql';
 import { loadGrants } from '../api/access';
-import { health as askHealth, type Health } from '../api/admin';
+import { health as askHealth, outage as askOutage, type Health, type Outage } from '../api/admin';
 import { credential, viewAs } from '../api/connection';
 import { isUnavailable, messageOf, whenUnanswered } from '../api/errors';
 import { whenUnauthenticated } from '../api/request';
 import { loadSdl } from '../api/sdl';
 import type { Collection } from '../collection';
 import type { Hidden } from '../hidden';
-import { privileges, refreshSession, refusal, viewRefusal, viewRoles } from './session';
+import { isMonitor, privileges, refreshSession, refusal, viewRefusal, viewRoles } from './session';
 
 /** Known to admins only. */
 export const health = signal<Health | undefined>(undefined);
+/** Known to those who may read the state of a cluster of several nodes. */
+export const outage = signal<Outage | undefined>(undefined);
 /** Why the last attempt to reach the server failed. */
 export const trouble = signal('');
 /** The trouble is not the connection: the server answers that it cannot serve. */
@@ -66,6 +68,7 @@ export async function look(): Promise<void> {
     await refreshSession();
     const found = privileges.value && (await askHealth(privileges.value));
     health.value = found;
+    void lookAtShards();
     if (trouble.value) returned.value += 1;
     trouble.value = '';
     // Other callers do not learn the version: they revalidate the SDL by its ETag.
@@ -78,6 +81,21 @@ export async function look(): Promise<void> {
   looksInFlight -= 1;
   clearTimeout(timer);
   if (!isRejected()) timer = setTimeout(() => void look(), trouble.value ? LOOK_AGAIN_MS : LOOK_EVERY_MS);
+}
+
+let isAskingNodes = false;
+
+/** Beside the other looks, which must not wait for a silent node. */
+async function lookAtShards(): Promise<void> {
+  if (isAskingNodes) return;
+  const status = health.value?.status;
+  const isCluster = status ? status.voters.length + status.learners.length > 1 : isMonitor.value;
+  isAskingNodes = true;
+  // The next look reports a server that does not answer.
+  const found = isCluster ? await askOutage().catch(() => undefined) : undefined;
+  isAskingNodes = false;
+  if (outage.value?.unavailable.length && found?.unavailable.length === 0) returned.value += 1;
+  outage.value = found;
 }
 
 async function loadSchema(revision: string | undefined): Promise<void> {

@@ -1,42 +1,49 @@
 //! The fields in which two versions of a record differ.
 
-import { type Row, summary } from './Grid';
+import type { Field } from '../collection';
+import { type Row, summary, textOfValue } from './Grid';
 
 export interface Difference {
   name: string;
   /** Undefined where that version has no such field, or the record does not exist. */
   before: unknown;
   after: unknown;
+  field?: Field;
 }
 
-export function differencesOf(before: Row | null | undefined, after: Row | null | undefined): Difference[] {
+type Version = Row | null | undefined;
+
+/** Values whose field is not known are taken for JSON. */
+export function differencesOf(
+  before: Version,
+  after: Version,
+  fieldNamed?: (name: string) => Field | undefined,
+): Difference[] {
   return Object.keys({ ...before, ...after })
     .filter(name => !['id', '_meta', '__typename'].includes(name))
-    .map(name => ({ name, before: before?.[name], after: after?.[name] }))
-    .filter(one => identityOf(one.before) !== identityOf(one.after));
+    .map(name => ({ name, before: before?.[name], after: after?.[name], field: fieldNamed?.(name) }))
+    .filter(one => identityOf(one.before, one.field) !== identityOf(one.after, one.field));
 }
 
 /** A related record that was renamed is still the same reference. */
-const identityOf = (value: unknown): string => JSON.stringify(isRecord(value) ? { id: value.id } : (value ?? null));
+const identityOf = (value: unknown, field?: Field): string =>
+  JSON.stringify(isRecord(value, field) ? { id: value.id } : (value ?? null));
 
 const INLINE_CHARS_MAX = 120;
 
-export const textOfValue = (value: unknown): string =>
-  typeof value === 'string' && value !== '' ? value : JSON.stringify(value);
-
-/** A JSON value may have a member `id` too, but hardly one in the form of a record's. */
-const isRecord = (value: unknown): value is Row =>
-  typeof value === 'object' && value !== null && 'id' in value && /^[\w-]{27}$/.test(String(value.id));
+const isRecord = (value: unknown, field?: Field): value is Row =>
+  field?.kind === 'reference' && typeof value === 'object' && value !== null && 'id' in value;
 
 /** Like `textOfValue`, but a related record is its name. */
-export const labelOfValue = (value: unknown): string => (isRecord(value) ? summary(value) : textOfValue(value));
+export const labelOfValue = (value: unknown, field?: Field): string =>
+  isRecord(value, field) ? summary(value) : textOfValue(value, field);
 
 /** Both sides as text. Two related records of the same name are told apart by their ids. */
-export function labelsOf({ before, after }: Difference): (string | undefined)[] {
-  const areNamesakes = isRecord(before) && isRecord(after) && summary(before) === summary(after);
+export function labelsOf({ before, after, field }: Difference): (string | undefined)[] {
+  const areNamesakes = isRecord(before, field) && isRecord(after, field) && summary(before) === summary(after);
   return [before, after].map(value => {
     if (value === undefined) return undefined;
-    return areNamesakes && isRecord(value) ? `${summary(value)} (${value.id})` : labelOfValue(value);
+    return areNamesakes && isRecord(value, field) ? `${summary(value)} (${value.id})` : labelOfValue(value, field);
   });
 }
 

@@ -3,6 +3,7 @@
 
 import type { ComponentChildren, TargetedEvent, TargetedKeyboardEvent, TargetedPointerEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type Field, isNumeric } from '../collection';
 import { NAME_FIELDS } from '../words';
 
 // biome-ignore lint/suspicious/noExplicitAny: a row is what an operation selects.
@@ -194,28 +195,36 @@ function Spacer({ rows, columns }: { rows: number; columns: number }) {
   );
 }
 
-const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?$/;
-const isNumber = (value: unknown) => typeof value === 'number' || (typeof value === 'string' && NUMBER.test(value));
-
 /** More than a cell has room for, and few enough that laying them out takes no time. */
 const CELL_CHARS_MAX = 500;
 const cut = (text: string) => (text.length > CELL_CHARS_MAX ? `${text.slice(0, CELL_CHARS_MAX)}…` : text);
 
-/** Anything in one line: a to-many relation as its count, an object as its name. What is too long for a cell is cut. */
-export function Value({ value }: { value: unknown }) {
+/**
+ * A value in one line, by the type of its field: related records as a name or a count, and whatever else has a
+ * structure as JSON. What is too long for a cell is cut.
+ */
+export function Value({ value, field }: { value: unknown; field?: Field }) {
   if (value === null || value === undefined) return <span class="muted">null</span>;
-  if (typeof value === 'object') return <span class="reference">{summary(value)}</span>;
-  return <>{cut(String(value))}</>;
+  if (typeof value === 'object' && (field?.kind === 'reference' || field?.kind === 'many'))
+    return <span class="reference">{field.kind === 'many' || field.list ? countOf(value) : summary(value)}</span>;
+  return <>{cut(textOfValue(value, field))}</>;
 }
 
-export const summary = (value: object): string => cut(nameOf(value));
+/** A text stands for itself, unless it is empty or could be taken for other JSON. */
+export const textOfValue = (value: unknown, field?: Field): string =>
+  typeof value === 'string' && value !== '' && field?.type !== 'JSON' ? value : JSON.stringify(value);
 
-function nameOf(value: object): string {
-  if (Array.isArray(value)) return value.every(one => typeof one !== 'object') ? value.join(', ') : `${value.length} ›`;
-  const row = value as Row;
-  if (typeof row.totalCount === 'number') return `${row.totalCount} ›`;
-  if (Array.isArray(row.nodes)) return `${row.nodes.length} ›`;
-  if (row.id === undefined) return String(row.name ?? row.title ?? JSON.stringify(value));
+/** How many records a connection or a list has. */
+export function countOf(value: Row): string {
+  const count = value.totalCount ?? (value.nodes ?? value.edges ?? value).length;
+  return count === undefined ? cut(JSON.stringify(value)) : `${count} ›`;
+}
+
+/** What a record is called. */
+export const summary = (record: Row): string => cut(nameOf(record));
+
+function nameOf(row: Row): string {
+  if (row.id === undefined) return String([row.name, row.title].find(isPlain) ?? JSON.stringify(row));
   const others = Object.keys(row).filter(name => name !== 'id');
   // Of a related record only its name is read, whatever it is called.
   const names = others.length === 1 ? others : NAME_FIELDS;
@@ -224,12 +233,19 @@ function nameOf(value: object): string {
 
 const isPlain = (value: unknown): boolean => ['string', 'number'].includes(typeof value);
 
-/** Columns for rows of any selection: numbers stand right. */
-export function columnsOf(rows: readonly Row[]): Column[] {
+/**
+ * Columns for rows of any selection, given the fields behind their names as far as they are known. Numbers stand right.
+ */
+export function columnsOf(rows: readonly Row[], fields?: ReadonlyMap<string, Field>): Column[] {
   const names = new Set<string>();
   for (const row of rows.slice(0, 100)) for (const name of Object.keys(row)) names.add(name);
   return [...names].map(name => {
-    const filled = rows.find(row => row[name] !== null && row[name] !== undefined);
-    return { name, number: filled !== undefined && isNumber(filled[name]), class: name === 'id' ? 'mono' : undefined };
+    const field = fields?.get(name);
+    return {
+      name,
+      number: field ? isNumeric(field) : rows.some(row => typeof row[name] === 'number'),
+      class: name === 'id' ? 'mono' : undefined,
+      cell: row => <Value value={row[name]} field={field} />,
+    };
   });
 }

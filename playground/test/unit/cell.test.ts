@@ -60,7 +60,11 @@ test('nothing is sent for what nobody changed, for what is no value, or when oth
   openCell(customer, 'loyaltyPoints', row);
   type('many');
   expect(await save()).toBe(false);
-  expect(draft.value).toMatchObject({ text: 'many', fault: 'loyaltyPoints must be a number.', busy: false });
+  expect(draft.value).toMatchObject({
+    text: 'many',
+    fault: 'loyaltyPoints must be a number without a fraction or separators, like 1200.',
+    busy: false,
+  });
   type('4');
   expect(draft.value?.fault).toBe('');
   put({ kind: 'update', collection: customer, id: 'a', version: '1', before: row, data: { name: 'x' } });

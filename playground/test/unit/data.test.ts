@@ -17,9 +17,11 @@ import {
   selectionOf,
   tellScan,
 } from '../../src/pages/data/read';
-import { defaultsOf, fieldsToFill, hasUnseen, inversesOf, ruleOf } from '../../src/pages/data/rules';
+import { defaultsOf, fieldsToFill, hasUnseen, inversesOf, referrersOf, ruleOf } from '../../src/pages/data/rules';
+import { nameFilter, searchFilter } from '../../src/pages/data/search';
 import { missingIndex, withDirective, withIndex } from '../../src/pages/data/suggest-index';
-import { asInput, inWords, patchOf } from '../../src/pages/data/values';
+import { asInput, inWords, patchOf, read, write } from '../../src/pages/data/values';
+import * as server from '../../src/state/server';
 import { summary } from '../../src/ui/Grid';
 import sdl from './shop.api.graphql?raw';
 
@@ -159,11 +161,8 @@ test('a scan says what reads everything, and how much there is', () => {
     sorted: true,
     field: 'quantity',
     isIndexed: false,
-    documents: 102_000,
   };
-  expect(tellScan(scan)).toBe(
-    'Sorting by quantity has no index and reads all order lines. This database has 102,000 records.',
-  );
+  expect(tellScan(scan)).toBe('Sorting by quantity has no index and reads all order lines: more than 5,000 records.');
   expect(tellScan({ ...scan, sorted: false, isIndexed: true })).toContain('Filtering by quantity cannot use an index');
 });
 
@@ -191,6 +190,54 @@ test('records are called by the field that names them, else by their first text'
   expect(summary({ id: 'a', note: 'May' })).toBe('May');
   expect(summary({ id: 'a', note: null })).toBe('a');
   expect(summary({ street: 'Lane', number: 5 }), 'a value is no record').toBe('{"street":"Lane","number":5}');
+});
+
+test('a number is read only in its plain form, and every value as it was written', () => {
+  const input = (type: string) => ({ name: 'n', kind: 'scalar', type, list: false }) as Input;
+  for (const [type, texts] of Object.entries({
+    Int: ['1.000', '1,200', '0x10', '1e3', ''],
+    BigInt: ['1.5', '1 200'],
+    Float: ['19,99', '0x10', '1e999', 'Infinity'],
+    Decimal: ['19,99', '1.2.3'],
+  }))
+    for (const text of texts) expect(() => read(input(type), text), `${type} ${text}`).toThrow('must be a number');
+  for (const [type, values] of Object.entries({
+    Int: [-5],
+    BigInt: ['9223372036854775807'],
+    Float: [1e-7, 1e21, -0.5],
+    Decimal: ['19.50'],
+    String: ['"a"', '5'],
+    JSON: ['123', 123, 'hello', '', 'null', true, ['a']],
+  }))
+    for (const value of values) expect(read(input(type), write(input(type), value))).toEqual(value);
+});
+
+test('a word becomes a filter that the schema takes, whatever it looks like', () => {
+  server.schema.value = schema;
+  server.collections.value = collections;
+  for (const word of ['Annika', '20001', '007', '99999999999', '9999999999999999999', '-1.5', 'paid', 'a"\\ } }'])
+    for (const one of collections)
+      for (const filter of [searchFilter(one, word), nameFilter(one, word, 'eq')])
+        expect(validate(schema, parse(pageQuery(one, 'id', filter, undefined))), filter).toEqual([]);
+  const filter = searchFilter(collection('Order'), 'Annika');
+  expect(filter).toContain('{ customer: { name: { contains: "Annika", ignoreCase: true } } }');
+  expect(filter).toContain('{ shipTo: { city: { contains');
+  expect(filter).not.toContain('number');
+  expect(searchFilter(collection('Order'), '9999999999999999999')).not.toContain('number');
+});
+
+test('the side that stores a reference is found, with the rule of either side', () => {
+  const referrers = referrersOf(`
+    type User @collection { profile: Profile @relation(inverse: "user", onDelete: CASCADE)
+      boxes: [Box!]! @relation(field: "maker", onDelete: SET_NULL) }
+    type Profile @collection { user: User! @relation(inverse: "profile") }
+    type Box @collection { maker: User } extend type Box { owner: User }`);
+  expect(referrers('User').map(one => Object.values(one).join(' '))).toEqual([
+    'Profile user CASCADE',
+    'Box maker SET_NULL',
+    'Box owner RESTRICT',
+  ]);
+  expect(referrers('Profile')).toEqual([]);
 });
 
 test('an embedded value is told in words', () => {

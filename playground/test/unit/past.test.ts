@@ -1,6 +1,7 @@
 //! Moments, queries in the past, and the differences between versions.
 
 import { afterEach, expect, test, vi } from 'vitest';
+import type { Field } from '../../src/collection';
 import { localTime, parseMoment } from '../../src/moment';
 import { executeAsOf, withAsOf, withoutInvalidFields } from '../../src/pages/past/as-of';
 import { differencesOf, labelsOf } from '../../src/ui/FieldDiff';
@@ -72,10 +73,11 @@ test('versions differ by value, without their metadata', () => {
 
 test('related records differ by id and are shown by name; JSON with an id is shown whole', () => {
   const [a, b] = ['a'.repeat(27), 'b'.repeat(27)];
-  const labels = (before: object, after: object) =>
-    differencesOf({ value: before }, { value: after }).flatMap(labelsOf);
+  const labels = (before: object, after: object, kind = 'reference') =>
+    differencesOf({ value: before }, { value: after }, () => ({ kind }) as Field).flatMap(labelsOf);
   expect(labels({ id: a, name: 'home' }, { id: b, name: 'work' })).toEqual(['home', 'work']);
   expect(labels({ id: a, name: 'home' }, { id: a, name: 'house' })).toEqual([]);
   expect(labels({ id: a, name: 'home' }, { id: b, name: 'home' })).toEqual([`home (${a})`, `home (${b})`]);
-  expect(labels({ id: 1, x: 2 }, { id: 1, x: 3 })).toEqual(['{"id":1,"x":2}', '{"id":1,"x":3}']);
+  expect(labels({ id: 1, x: 2 }, { id: 1, x: 3 }, 'scalar')).toEqual(['{"id":1,"x":2}', '{"id":1,"x":3}']);
+  expect(labels({ id: a, x: 2 }, { id: a, x: 3 }, 'scalar')).toHaveLength(2);
 });

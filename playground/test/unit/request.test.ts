@@ -44,7 +44,8 @@ test('a snippet survives a shell', () => {
 });
 
 test('lists of an answer are found, connections as their nodes', () => {
-  const lists = listsOf({
+  const tablesOf = (data: unknown) => listsOf(data, () => new Map()).map(({ path, rows }) => ({ path, rows }));
+  const lists = tablesOf({
     a: { nodes: [{ id: 1, many: { nodes: [{ x: 1 }] } }] },
     b: { edges: [{ cursor: 'c', node: { id: 2 } }] },
   });
@@ -52,8 +53,15 @@ test('lists of an answer are found, connections as their nodes', () => {
     { path: 'a.nodes', rows: [{ id: 1, many: { nodes: [{ x: 1 }] } }] },
     { path: 'b.edges', rows: [{ cursor: 'c', id: 2 }] },
   ]);
-  expect(listsOf({ one: { id: 1 } })).toEqual([{ path: 'one', rows: [{ id: 1 }] }]);
-  expect(listsOf(null)).toEqual([]);
+  expect(tablesOf({ one: { id: 1 } })).toEqual([{ path: 'one', rows: [{ id: 1 }] }]);
+  expect(tablesOf(null)).toEqual([]);
+  const mixed = { one: { total: 1, lines: { nodes: [{ x: 1 }] } }, empty: { nodes: [] }, some: [null, { x: 1 }] };
+  expect(tablesOf(mixed).map(one => `${one.path} ${one.rows.length}`)).toEqual([
+    'one.lines.nodes 1',
+    'empty.nodes 0',
+    'some 2',
+    'one 1',
+  ]);
 });
 
 test('a plan is walked depth first, with shares of the time', () => {

@@ -90,7 +90,7 @@ function RelationInput({ open }: { open: Draft }) {
           target={target}
           of={{ collection, id: row.id }}
           value={text ? parseJson(text) : undefined}
-          onChange={value => type(write(value))}
+          onChange={value => type(write(input, value))}
         />
         {fault && <Fault text={fault} />}
         <Buttons busy={busy} isSame={!isTouched(open)} />

@@ -1,13 +1,13 @@
 //! The Data page: collections at the left, a grid with filter and order in the middle, one record at the right.
 
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { type Dispatch, type StateUpdater, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { indexes as askIndexes, type Index } from '../../api/admin';
 import { messageOf } from '../../api/errors';
-import type { Collection } from '../../collection';
+import { type Collection, isNumeric } from '../../collection';
 import { go, href, replace, route } from '../../router';
 import { isKey, isWriting, SHORTCUTS } from '../../shortcuts';
 import { asOf, READ_ONLY } from '../../state/past';
-import { collections, health, hidden, isEmpty, returned, schema, schemaTrouble } from '../../state/server';
+import { collections, hidden, isEmpty, returned, schema, schemaTrouble } from '../../state/server';
 import { isAdmin, isUnrestricted } from '../../state/session';
 import { type Column, Grid, type Row, Value } from '../../ui/Grid';
 import { Split } from '../../ui/Split';
@@ -15,11 +15,11 @@ import { toast } from '../../ui/Toast';
 import { count, counted, recordsOf } from '../../words';
 import { FirstSteps } from '../FirstSteps';
 import { HiddenCollections, HiddenMark, hiddenColumns, NothingReadable } from '../Hidden';
-import { askAsOf } from '../past/as-of';
 import { TimeTravelBar, TimeTravelButton } from '../past/TimeTravel';
 import {
   again,
   browse,
+  countAll,
   found,
   inverses,
   loadDeclared,
@@ -36,11 +36,12 @@ import { draft, fixed, isOpen } from './draft';
 import { Export } from './Export';
 import { type Edit, edits } from './edits';
 import { Filter } from './Filter';
+import { loadCurrent } from './history';
 import { Import } from './Import';
-import { condition } from './linking';
 import { commitAndTell, Pending } from './Pending';
 import { type Chosen, RecordView } from './Record';
-import { filterBack, firstFieldOf, nameFieldOf, type Sort, tellScan } from './read';
+import { filterBack, firstFieldOf, type Sort, tellScan } from './read';
+import { searchFilter } from './search';
 import { suggestIndex } from './suggest-index';
 import { undoLast } from './undo';
 import { takeUp } from './unsaved';
@@ -83,6 +84,7 @@ export default function Data() {
     if (schema.value) takeUp();
   }, [schema.value]);
   useKeys();
+  useNewestRow(chosen, setChosen);
 
   if (isEmpty.value) return <FirstSteps />;
   if (!schema.value) return <p class="pad muted">{schemaTrouble.value || 'Loading'}</p>;
@@ -184,6 +186,28 @@ export default function Data() {
   );
 }
 
+/**
+ * Keeps the open record as new as the grid, also when it is not among its rows: a form must not begin at an old
+ * version.
+ */
+function useNewestRow(chosen: Chosen | undefined, setChosen: Dispatch<StateUpdater<Chosen | undefined>>): void {
+  const id = chosen?.moment || asOf.value ? undefined : chosen?.row?.id;
+  const { version, rows, moment } = found.value;
+  const listed = rows.find(one => one.id === id);
+  useEffect(() => {
+    if (!chosen || !id || !version || moment) return;
+    let isCurrent = true;
+    const take = (row: Row | null) => {
+      if (row && isCurrent) setChosen(open => (open && open.row?.id === id ? { ...open, row } : open));
+    };
+    if (listed) take(listed);
+    else loadCurrent(chosen.collection, id).then(take, error => toast(messageOf(error)));
+    return () => {
+      isCurrent = false;
+    };
+  }, [id, listed ?? version]);
+}
+
 function useKeys(): void {
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent) => {
@@ -192,7 +216,7 @@ function useKeys(): void {
       event.preventDefault();
       if (asOf.value) toast(READ_ONLY);
       else if (isUndo) undoLast();
-      else if (edits.value.length > 0) void commitAndTell();
+      else void commitAndTell();
     };
     addEventListener('keydown', onKeyDown);
     return () => removeEventListener('keydown', onKeyDown);
@@ -240,12 +264,11 @@ function Bar({ view, to, open, create }: BarProps) {
   const [text, setText] = useState(view.filter);
   useEffect(() => setText(view.filter), [view.filter, view.collection]);
   const collection = collections.value.find(one => one.name === view.collection) as Collection;
-  // A word is looked for in names; the filter that does it is shown, and can be changed.
+  // The filter that a word stands for is shown, and can be changed.
   const apply = () => {
     const wanted = text.trim();
-    const name = nameFieldOf(collection);
-    const isWord = wanted !== '' && !wanted.startsWith('{') && name !== undefined;
-    to({ ...view, filter: isWord ? condition(collection, name, wanted) : text });
+    const isWord = wanted !== '' && !wanted.startsWith('{');
+    to({ ...view, filter: isWord ? searchFilter(collection, wanted) : text });
   };
   return (
     <div class="bar wraps">
@@ -292,15 +315,13 @@ function Bar({ view, to, open, create }: BarProps) {
 function Notes({ view, indexes, to }: { view: View; indexes: Index[]; to(view: View): void }) {
   const { warning } = served.value;
   const sorted = view.sort && !serves(indexes, view.collection, view.sort.field) ? view.sort.field : undefined;
-  const field = sorted ?? firstFieldOf(view.filter);
+  const first = sorted ?? firstFieldOf(view.filter);
+  const field = first && !['and', 'or', 'not'].includes(first) ? first : undefined;
   // What is looked for within a text, for instance, no index leads to.
   const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
   const suggest =
-    isAdmin.value && !asOf.value && field && !isIndexed && !['and', 'or', 'not'].includes(field)
-      ? () => void suggestIndex(view.collection, field)
-      : undefined;
+    isAdmin.value && !asOf.value && field && !isIndexed ? () => void suggestIndex(view.collection, field) : undefined;
   const collection = collections.value.find(one => one.name === view.collection);
-  const documents = Number(health.value?.status?.documents ?? 0);
   return (
     <>
       {trouble.value && (
@@ -313,7 +334,7 @@ function Notes({ view, indexes, to }: { view: View; indexes: Index[]; to(view: V
           <span class="grow">
             <b class="warn">⚠</b>{' '}
             {waiting.value && collection
-              ? tellScan({ collection, sorted: sorted !== undefined, field, isIndexed, documents })
+              ? tellScan({ collection, sorted: sorted !== undefined, field, isIndexed })
               : warning}
           </span>
           {waiting.value && (
@@ -369,8 +390,6 @@ function Nothing({ view, open, create }: Omit<BarProps, 'to'>) {
 const serves = (indexes: readonly Index[], collection: string, field: string): Index | undefined =>
   indexes.find(one => one.collection === collection && one.ready && one.fields[0] === field);
 
-const NUMBERS = new Set(['Int', 'Float', 'BigInt', 'Decimal']);
-
 function columnsOf(
   collection: Collection,
   indexes: readonly Index[],
@@ -404,7 +423,7 @@ function columnsOf(
       name: field.name,
       head,
       sorted,
-      number: NUMBERS.has(field.type) && !field.list,
+      number: isNumeric(field),
       class: field.name === 'id' ? 'mono' : undefined,
       readOnly: fixed(collection, field.name) !== undefined,
       cell: row => {
@@ -464,10 +483,11 @@ function RelationOrValue({
     return <span class="muted">not in the schema then</span>;
   const masked = value === null && hidden.value.nulls.get(`${collection.name}.${field.name}`);
   if (masked) return <HiddenMark text={masked} />;
-  if (value && field.kind === 'value') return <Value value={inWords(value)} />;
+  if (value && field.kind === 'value') return <Value value={inWords(value) || value} />;
   // Of many relations only the first ones are counted.
-  const shown = value === undefined && field.kind === 'many' ? <span class="muted">›</span> : <Value value={value} />;
-  if (value || field.kind === 'many') {
+  const shown =
+    value === undefined && field.kind === 'many' ? <span class="muted">›</span> : <Value value={value} field={field} />;
+  if ((value && field.kind === 'reference') || field.kind === 'many') {
     const target = collections.value.find(one => one.name === field.type);
     const filter =
       field.kind === 'reference'
@@ -485,34 +505,21 @@ function RelationOrValue({
 }
 
 function Status({ collection }: { collection: Collection }) {
-  const [total, setTotal] = useState('');
-  const shown = found.value.rows.length;
-  const isRead = found.value.of === collection.name && !waiting.value;
-  const { rest, parameters } = route.value;
-  useEffect(() => setTotal(''), [rest, parameters.get('where'), asOf.value]);
-  const countAll = async () => {
-    const filter = parameters.get('where');
-    try {
-      const data = await askAsOf(`{ ${collection.plural}${filter ? `(where: ${filter})` : ''} { totalCount } }`);
-      setTotal(count(data[collection.plural].totalCount));
-    } catch (error) {
-      toast(messageOf(error));
-    }
-  };
+  const { of, rows, more, version, total } = found.value;
+  const isRead = of === collection.name && (rows.length > 0 || !more);
   return (
     <div class="status" role="status">
-      <span>{!isRead ? 'Not read yet' : found.value.more ? `First ${count(shown)}` : counted(shown, 'record')}</span>
+      <span>{!isRead ? 'Not read' : more ? `First ${count(rows.length)}` : counted(rows.length, 'record')}</span>
       {served.value.index && <span>index {served.value.index}</span>}
       {reading.value && <span>reading</span>}
-      {total ? (
-        <span>{total} in total</span>
-      ) : (
-        <button type="button" class="link" onClick={() => void countAll()}>
+      {isRead && total !== undefined && <span>{count(total)} in total</span>}
+      {isRead && total === undefined && (
+        <button type="button" class="link" onClick={() => countAll().catch(error => toast(messageOf(error)))}>
           Count all
         </button>
       )}
       <span class="grow" />
-      {found.value.version && <span>version {found.value.version}</span>}
+      {version && <span>version {version}</span>}
     </div>
   );
 }

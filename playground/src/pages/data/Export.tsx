@@ -11,7 +11,7 @@ import { Dialog } from '../../ui/Dialog';
 import { saveFile, saveRoute } from '../../ui/download';
 import { counted, recordsOf } from '../../words';
 import type { View } from './browse';
-import { toCsv } from './lines';
+import { type Table, toCsv } from './lines';
 import { pageQuery } from './read';
 import { columnsOf } from './rules';
 
@@ -19,16 +19,28 @@ const PAGE = 500;
 /** A browser tab holds this much without trouble; lines of JSON go to the file as they come. */
 const CHARS_MAX = 100_000_000;
 
-type Format = 'jsonl' | 'csv';
+type Format = Table | 'jsonl';
+
+const FORMATS: Record<Format, { name: string; hint: string }> = {
+  spreadsheet: {
+    name: 'CSV for spreadsheets',
+    hint: "A text that a spreadsheet would take for a formula gets a ' before it.",
+  },
+  csv: {
+    name: 'CSV for programs',
+    hint: 'Every text is exact. A spreadsheet evaluates those that look like formulas.',
+  },
+  jsonl: { name: 'JSON, one record on a line', hint: 'Every value is exact.' },
+};
 
 export function Export({ view, collection, onClose }: { view: View; collection: Collection; onClose(): void }) {
-  const [format, setFormat] = useState<Format>('jsonl');
+  const [format, setFormat] = useState<Format>('spreadsheet');
   const [withIds, setWithIds] = useState(false);
   const [written, setWritten] = useState<number>();
   const [fault, setFault] = useState('');
   const [busy, setBusy] = useState(false);
   const stopped = useRef(false);
-  const name = `${collection.name}.${format}`;
+  const name = `${collection.name}.${format === 'jsonl' ? 'jsonl' : 'csv'}`;
   const run = async () => {
     setFault('');
     stopped.current = false;
@@ -40,8 +52,8 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
       const lines = await chosen(view, collection, withIds, setWritten, () => stopped.current);
       if (stopped.current) return;
       const parts =
-        format === 'csv'
-          ? [toCsv(lines, columnsOf((await declaredSchema()).sdl, collection.name))]
+        format !== 'jsonl'
+          ? [toCsv(lines, columnsOf((await declaredSchema()).sdl, collection.name), format)]
           : lines.map(line => `${line}\n`);
       saveFile(name, parts);
     } catch (error) {
@@ -65,8 +77,11 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
           <label>
             Format{' '}
             <select value={format} onChange={event => setFormat(event.currentTarget.value as Format)}>
-              <option value="jsonl">JSON, one record on a line</option>
-              <option value="csv">CSV</option>
+              {Object.entries(FORMATS).map(([value, { name }]) => (
+                <option key={value} value={value}>
+                  {name}
+                </option>
+              ))}
             </select>
           </label>
         </p>
@@ -76,7 +91,7 @@ export function Export({ view, collection, onClose }: { view: View; collection: 
             ids
           </label>
         </p>
-        <p class="muted">Hidden fields are included.</p>
+        <p class="muted">{FORMATS[format].hint} Hidden fields are included.</p>
         <p role="status">{written === undefined ? busy && 'Exporting' : counted(written, 'record')}</p>
         {fault && (
           <p class="bad" role="alert">

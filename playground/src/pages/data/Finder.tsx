@@ -1,11 +1,13 @@
-//! A search for one record by its name, in the field of a relation. What is typed and not chosen is looked for as well.
+//! A search for one record by its name, in the field of a relation. Without a choice, only a whole name or a key links
+//! one.
 
 import type { TargetedKeyboardEvent } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isCancelled, messageOf } from '../../api/errors';
 import type { Collection, Input } from '../../collection';
-import { recordsOf } from '../../words';
-import { findByName, type Linked, linkOf, newRecord, resolve } from './linking';
+import { count, recordsOf } from '../../words';
+import { findByName, linkOf, type Matches, newRecord, resolve, scannable } from './linking';
+import { SCAN_RECORDS_MAX } from './read';
 
 type Key = Record<string, unknown>;
 
@@ -23,12 +25,17 @@ interface Props {
   onValue(value: unknown): void;
 }
 
-/** Names that were typed and not chosen, by their fields, and whether each leads to a record. */
-const typedNames = new Map<string, Promise<boolean>>();
+/**
+ * What links the name that is typed into a field and not chosen, by field. It answers whether the name leads to a
+ * record.
+ */
+const settlers = new Map<string, () => Promise<boolean>>();
 
-/** Waits until all that is typed into fields of relations is linked, or into one of them. Answers whether it is. */
-export const areLinked = async (id?: string): Promise<boolean> =>
-  (await Promise.all(id ? [typedNames.get(id) ?? true] : typedNames.values())).every(Boolean);
+/** Links all that is typed into fields of relations, or into one of them. Answers whether it is linked. */
+export async function areLinked(id?: string): Promise<boolean> {
+  const wanted = [...settlers].filter(([field]) => id === undefined || field === id);
+  return (await Promise.all(wanted.map(([, settle]) => settle()))).every(Boolean);
+}
 
 /** Enough to gather the letters that are typed together. */
 const SEARCH_AFTER_MS = 120;
@@ -36,33 +43,43 @@ const SEARCH_AFTER_MS = 120;
 export function Finder({ id, input, target, placeholder, connect, create, onValue }: Props) {
   const [text, setText] = useState('');
   const [fault, setFault] = useState('');
-  const { found, of, at, setAt, isOpen, setOpen } = useSearch(target, text, setFault);
+  const { matches, of, at, setAt, isOpen, setOpen, searchAll } = useSearch({ target, input }, text, setFault);
   const isGone = useRef(false);
-  /** The name that is being looked for, until there is an answer. */
-  const lookedFor = useRef('');
+  /** The text as it is, drawn or not, and the search for it until there is an answer. */
+  const latest = useRef<{ typed: string; search?: Promise<boolean> }>({ typed: '' });
   useEffect(
     () => () => {
       isGone.current = true;
-      typedNames.delete(id);
     },
     [],
   );
   const done = (act: () => void) => {
-    typedNames.delete(id);
+    latest.current = { typed: '' };
     setText('');
+    setFault('');
     setOpen(false);
     act();
   };
 
-  const typed = text.trim();
-  const isKnown = found.some(one => one.name.toLowerCase() === typed.toLowerCase());
-  /** What is typed may be the name of a record that is to be. */
-  const fresh = typed && typed === of && !isKnown ? newRecord(target, input, typed) : undefined;
+  const { found, unsearched } = matches;
+  const isCurrent = text.trim() === of;
+  const fresh = isCurrent && creatable(matches, { target, input }, of);
   const options = [
-    ...found.map(({ id, name }) => ({ id, name, choose: () => done(() => connect({ id })) })),
-    ...(fresh ? [{ id: 'new', name: `Create ${typed}`, choose: () => done(() => create(fresh)) }] : []),
+    ...found.map(one => ({ ...one, choose: () => done(() => connect({ id: one.id })) })),
+    ...(fresh ? [{ id: 'new', name: `Create ${of}`, detail: '', choose: () => done(() => create(fresh)) }] : []),
+    ...(unsearched
+      ? [
+          {
+            id: 'all',
+            name: `Search all ${recordsOf(target)}`,
+            detail: `more than ${count(SCAN_RECORDS_MAX)}`,
+            choose: searchAll,
+          },
+        ]
+      : []),
   ];
-  const link = async (): Promise<boolean> => {
+  const link = async (mine: typeof latest.current): Promise<boolean> => {
+    const { typed } = mine;
     try {
       if (/^[[{]/.test(typed)) {
         const value = linkOf(input, typed);
@@ -70,32 +87,37 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
       } else {
         const key = await resolve(target, input, typed);
         // The form may be closed meanwhile, or another name be typed.
-        if (isGone.current || lookedFor.current !== typed) return false;
+        if (isGone.current || latest.current !== mine) return false;
         done(() => connect(key));
       }
       return true;
     } catch (error) {
-      if (lookedFor.current === typed) setFault(messageOf(error));
+      if (latest.current === mine) setFault(messageOf(error));
       return false;
-    } finally {
-      if (lookedFor.current === typed) lookedFor.current = '';
     }
   };
-  const settle = () => {
-    if (!typed || lookedFor.current === typed) return;
-    lookedFor.current = typed;
-    typedNames.set(id, link());
+  const settle = async () => {
+    const mine = latest.current;
+    if (!mine.typed) return true;
+    mine.search ??= link(mine).finally(() => {
+      mine.search = undefined;
+    });
+    return mine.search;
   };
+  useLayoutEffect(() => {
+    settlers.set(id, settle);
+    return () => void (settlers.get(id) === settle && settlers.delete(id));
+  });
   const onKeyDown = (event: TargetedKeyboardEvent<HTMLInputElement>) => {
     // While a name is looked for, the next Enter belongs to what is around the field, and waits there.
-    if (event.key === 'Enter' && lookedFor.current) return;
+    if (event.key === 'Enter' && latest.current.search) return;
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     const chosen = options[at];
     if (step && options.length > 0) {
       setOpen(true);
-      setAt((at + step + options.length) % options.length);
+      setAt(at < 0 && step < 0 ? options.length - 1 : (at + step + options.length) % options.length);
     } else if (event.key === 'Enter' && isOpen && chosen) chosen.choose();
-    else if (event.key === 'Enter' && typed) settle();
+    else if (event.key === 'Enter' && latest.current.typed) void settle();
     else if (event.key === 'Escape' && isOpen) setOpen(false);
     else return;
     event.preventDefault();
@@ -109,12 +131,12 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
         aria-expanded={isShown}
         aria-controls={isShown ? `${id}-found` : undefined}
         aria-activedescendant={isShown && at >= 0 ? `${id}-found-${at}` : undefined}
+        aria-invalid={fault ? 'true' : undefined}
         autocomplete="off"
         placeholder={placeholder}
         value={text}
         onInput={event => {
-          typedNames.delete(id);
-          lookedFor.current = '';
+          latest.current = { typed: event.currentTarget.value.trim() };
           setFault('');
           // What is found for fewer letters is not what is meant.
           setAt(-1);
@@ -124,7 +146,7 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
         onFocus={() => setOpen(true)}
         onBlur={() => {
           setOpen(false);
-          settle();
+          void settle();
         }}
         onKeyDown={onKeyDown}
       />
@@ -142,7 +164,7 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
                 one.choose();
               }}
             >
-              {one.name}
+              {one.name} {one.detail && <span class="muted ellipsis">{one.detail}</span>}
             </li>
           ))}
         </ul>
@@ -156,9 +178,22 @@ export function Finder({ id, input, target, placeholder, connect, create, onValu
   );
 }
 
+type Searched = Pick<Props, 'target' | 'input'>;
+
+/** The record that a name could create: one that is known not to exist. */
+const creatable = ({ exact, unsearched }: Matches, { target, input }: Searched, name: string): Key | undefined =>
+  name && exact.length === 0 && !unsearched ? newRecord(target, input, name) : undefined;
+
 /** What is found for a text while its list is open. */
-function useSearch(target: Collection, text: string, fail: (message: string) => void) {
-  const [{ found, of }, setFound] = useState<{ found: Linked[]; of: string }>({ found: [], of: '' });
+function useSearch({ target, input }: Searched, text: string, fail: (message: string) => void) {
+  const [{ matches, of }, setFound] = useState({ matches: { found: [], exact: [] } as Matches, of: '' });
+  const [isAgreed, setAgreed] = useState(false);
+  const searchAll = () => {
+    scannable.add(target.name);
+    setAgreed(true);
+    setAt(-1);
+    fail('');
+  };
   const [at, setAt] = useState(-1);
   const [isOpen, setOpen] = useState(false);
   const latest = useRef(fail);
@@ -167,11 +202,12 @@ function useSearch(target: Collection, text: string, fail: (message: string) => 
     if (!isOpen) return;
     const controller = new AbortController();
     const timer = setTimeout(() => {
-      findByName(target, text.trim(), controller.signal).then(
+      findByName(target, input, text.trim(), controller.signal).then(
         next => {
-          setFound({ found: next, of: text.trim() });
-          // A name that is typed means the first that has it; an empty field means no record.
-          setAt(text.trim() ? 0 : -1);
+          setFound({ matches: next, of: text.trim() });
+          // Enter takes the one record of that name, or creates one where nothing is like it. All else needs a choice.
+          const isNew = next.found.length === 0 && creatable(next, { target, input }, text.trim());
+          setAt(text.trim() && (next.exact.length === 1 || isNew) ? 0 : -1);
         },
         error => !isCancelled(error) && latest.current(messageOf(error)),
       );
@@ -180,8 +216,8 @@ function useSearch(target: Collection, text: string, fail: (message: string) => 
       clearTimeout(timer);
       controller.abort();
     };
-  }, [isOpen, text, target.name]);
-  return { found, of, at, setAt, isOpen, setOpen };
+  }, [isOpen, text, target.name, isAgreed]);
+  return { matches, of, at, setAt, isOpen, setOpen, searchAll };
 }
 
 const intoSight = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });

@@ -1,23 +1,42 @@
 //! What is changed and not committed: every change as a diff, the mutation that it becomes, and the commit.
 
-import { useState } from 'preact/hooks';
+import type { Input } from '../../collection';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { openTab } from '../../state/tabs';
+import { labelOfValue } from '../../ui/FieldDiff';
 import { summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { again } from './browse';
-import { commit, drop, type Edit, edits, mutationOf, type Refusal, refused, returner, textOf } from './edits';
+import {
+  checkEdits,
+  commit,
+  drop,
+  type Edit,
+  edits,
+  isCommitting,
+  mutationOf,
+  type Refusal,
+  refused,
+  returner,
+  textOf,
+} from './edits';
+import { areLinked } from './Finder';
 import { type Linked, linksOf, nameOfKey } from './linking';
-import { write } from './values';
+
+/** Whether all that is typed is part of the edits. If not, `refused` says so. */
+async function isAllTaken(): Promise<boolean> {
+  if (await areLinked()) return checkEdits();
+  refused.value = [{ message: 'Nothing was saved. Choose the related record, or clear its search.' }];
+  return false;
+}
 
 /** Commits, and says what came of it. */
 export async function commitAndTell(): Promise<void> {
+  if (!(await isAllTaken()) || edits.value.length === 0) return;
   const count = edits.value.length;
-  if (!(await commit())) return;
-  toast(`Committed ${counted(count, 'change')}.`);
-  again();
+  if (await commit(again)) toast(`Committed ${counted(count, 'change')}.`);
 }
 
 /** Discards a change, or all, and offers them back. */
@@ -30,16 +49,11 @@ function discard(id?: string): void {
 }
 
 export function Pending({ open }: { open(edit: Edit): void }) {
-  const [busy, setBusy] = useState(false);
   const list = edits.value;
   if (list.length === 0) return null;
-  const run = async () => {
-    setBusy(true);
-    await commitAndTell();
-    setBusy(false);
-  };
-  const show = () => {
-    const { query, variables } = mutationOf(list);
+  const show = async () => {
+    if (!(await isAllTaken())) return;
+    const { query, variables } = mutationOf(edits.value);
     void openTab({ query, variables: textOf(variables) });
     go('query');
   };
@@ -77,7 +91,7 @@ export function Pending({ open }: { open(edit: Edit): void }) {
             class="plain"
             onClick={() => {
               if (changed.at !== undefined) drop(list[changed.at]?.id);
-              again();
+              void again();
             }}
           >
             Keep their changes
@@ -86,13 +100,13 @@ export function Pending({ open }: { open(edit: Edit): void }) {
       )}
       <div class="bar wraps foot">
         <span class="grow muted">{counted(list.length, 'pending change')}</span>
-        <button type="button" class="ghost" onClick={show}>
+        <button type="button" class="ghost" onClick={() => void show()}>
           Show mutation
         </button>
         <button type="button" class="ghost" onClick={() => discard()}>
           Discard all
         </button>
-        <button type="button" class="run" disabled={busy} onClick={() => void run()}>
+        <button type="button" class="run" disabled={isCommitting.value} onClick={() => void commitAndTell()}>
           Commit <kbd class="optional">{shown(SHORTCUTS.commit.key)}</kbd>
         </button>
       </div>
@@ -108,11 +122,6 @@ function Refused({ refusal: { fields = [], message } }: { refusal: Refusal }) {
     </p>
   );
 }
-
-const shownValue = (value: unknown) => (value === null || value === undefined ? 'null' : write(value));
-
-const isRelation = ({ collection }: Edit, name: string): boolean =>
-  collection.update.some(input => input.name === name && input.kind === 'relation');
 
 /** What is linked and what is let go of, by name. */
 function LinksDiff({ name, value, before }: { name: string; value: unknown; before: unknown }) {
@@ -135,26 +144,31 @@ function Diff({ edit }: { edit: Edit }) {
       </>
     );
   }
-  if (edit.kind === 'create') {
+  const { collection } = edit;
+  const before = edit.kind === 'update' ? edit.before : undefined;
+  const diffOf = ({ name, kind }: Input) => {
+    const field = collection.fields.find(one => one.name === name);
+    const isInvalid = edit.faults?.[name] !== undefined;
+    if (!isInvalid && !(name in edit.data)) return null;
+    if (!isInvalid && kind === 'relation')
+      return <LinksDiff key={name} name={name} value={edit.data[name]} before={before?.[name]} />;
     return (
-      <>
-        <b class="ok">create</b> {edit.collection.name} <code class="mono">{JSON.stringify(edit.data)}</code>
-      </>
+      <code key={name} class="mono diff">
+        <span class="field">{name}</span>{' '}
+        {before && (
+          <>
+            <del>{labelOfValue(before[name] ?? null, field)}</del> →{' '}
+          </>
+        )}
+        {isInvalid ? <b class="bad">✗ invalid</b> : <ins>{labelOfValue(edit.data[name], field)}</ins>}{' '}
+      </code>
     );
-  }
+  };
   return (
     <>
-      {edit.collection.name} {summary(edit.before)}:{' '}
-      {Object.entries(edit.data).map(([name, value]) =>
-        isRelation(edit, name) ? (
-          <LinksDiff key={name} name={name} value={value} before={edit.before[name]} />
-        ) : (
-          <code key={name} class="mono diff">
-            <span class="field">{name}</span> <del>{shownValue(edit.before[name])}</del> →{' '}
-            <ins>{shownValue(value)}</ins>
-          </code>
-        ),
-      )}
+      {!before && <b class="ok">create </b>}
+      {collection.name}
+      {before && ` ${summary(before)}`}: {(before ? collection.update : collection.create).map(diffOf)}
     </>
   );
 }

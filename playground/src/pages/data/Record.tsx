@@ -1,33 +1,24 @@
 //! One record: its fields to edit, its JSON, its relations in both directions.
 
-import type { TargetedKeyboardEvent } from 'preact';
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
-import type { Collection, Input } from '../../collection';
-import { parseJson } from '../../json';
+import type { Collection } from '../../collection';
 import { go } from '../../router';
 import { asOf } from '../../state/past';
-import { collections, schema } from '../../state/server';
+import { collections } from '../../state/server';
 import { isAdmin } from '../../state/session';
-import { newId } from '../../state/store';
 import { labelOfValue } from '../../ui/FieldDiff';
-import { type Row, summary } from '../../ui/Grid';
+import { countOf, type Row, summary } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
-import { TextArea } from '../../ui/TextArea';
 import { toast } from '../../ui/Toast';
-import { recordsOf } from '../../words';
 import { askAsOf } from '../past/as-of';
-import { declared, found, inverses } from './browse';
-import { type Edit, edits, put } from './edits';
-import { areLinked } from './Finder';
+import { found, inverses } from './browse';
+import type { Edit } from './edits';
+import { Form } from './Form';
 import type { RestoreTarget } from './history';
-import { RelationField } from './RelationField';
 import { RestoreDialog } from './Restore';
 import { filterBack, nameFieldOf } from './read';
-import { defaultsOf, hasUnseen } from './rules';
-import { type Cell, unfinished } from './unsaved';
 import { Versions } from './Versions';
-import { asInput, choicesOf, isJson, patchOf, read, write } from './values';
 
 /** What is open beside the grid. */
 export interface Chosen {
@@ -94,7 +85,7 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
       <div class="grow scroll pad" role="region" aria-label="Record" tabIndex={0}>
         {view === 'Fields' && row && asOf.value && <PastFields collection={collection} row={row} />}
         {(view === 'Fields' || !row) && !asOf.value && (
-          <Form collection={collection} row={row} edit={edit} onDone={row ? undefined : onClose} />
+          <Form collection={collection} row={row} pendingId={edit?.id} onDone={row ? undefined : onClose} />
         )}
         {view === 'Relations' && row && <Relations collection={collection} row={row} />}
         {view === 'Versions' && row && <Versions collection={collection} row={row} onRestore={setRestoring} />}
@@ -108,7 +99,10 @@ export function RecordView({ chosen, takesFocus, onClose, onDelete }: Props) {
 }
 
 function PastFields({ collection, row: { _meta, ...fields } }: { collection: Collection; row: Row }) {
-  const isMany = (name: string) => collection.fields.some(field => field.name === name && field.kind === 'many');
+  const label = (name: string, value: unknown) => {
+    const field = collection.fields.find(one => one.name === name);
+    return field?.kind === 'many' && value ? countOf(value) : labelOfValue(value, field);
+  };
   return (
     <table class="values mono">
       <tbody>
@@ -117,7 +111,7 @@ function PastFields({ collection, row: { _meta, ...fields } }: { collection: Col
             <th scope="row" class="field">
               {name}
             </th>
-            <td>{isMany(name) && value ? summary(value) : labelOfValue(value)}</td>
+            <td>{label(name, value)}</td>
           </tr>
         ))}
       </tbody>
@@ -128,244 +122,6 @@ function PastFields({ collection, row: { _meta, ...fields } }: { collection: Col
 /** The id stands below it: a record without a name needs it only once. */
 const titleOf = (collection: Collection, row: Row): string =>
   summary(row) === row.id ? collection.name : summary(row);
-
-/** A value of a record as its form shows it. */
-const shownOf = (input: Input, value: unknown): unknown =>
-  input.kind === 'value' ? asInput(schema.value?.getType(input.type), value) : value;
-
-const cellOf = (value: unknown): Cell => ({ text: write(value), empty: value === null || value === undefined });
-
-/** What must be given comes first; the id last, for the server gives one. */
-const inOrder = (inputs: readonly Input[]): Input[] => {
-  const rank = ({ name, required }: Input) => (name === 'id' ? 2 : required ? 0 : 1);
-  return inputs.toSorted((one, other) => rank(one) - rank(other));
-};
-
-function Form({ collection, row, edit, onDone }: Chosen & { onDone?(): void }) {
-  const inputs = row ? collection.update : inOrder(collection.create);
-  const pending = edits.value.find(one => one.id === row?.id);
-  const start = () => {
-    const kept = row || edit ? undefined : unfinished.get(collection.name);
-    const data = pending?.kind === 'update' ? { ...row, ...pending.data } : (edit?.data ?? row ?? {});
-    return Object.fromEntries(
-      inputs.map(input => {
-        // What a record is linked to is no change: the field of the relation looks for it.
-        const from = input.kind === 'relation' && row ? (pending?.kind === 'update' ? pending.data : {}) : data;
-        return [input.name, kept?.[input.name] ?? cellOf(shownOf(input, (from as Row)[input.name]))];
-      }),
-    );
-  };
-  const [cells, setCells] = useState<Record<string, Cell>>(start);
-  const [fault, setFault] = useState('');
-  const defaults = useMemo(() => defaultsOf(declared.value, collection.name), [declared.value, collection.name]);
-  useEffect(() => {
-    if (row && !pending) setCells(start());
-  }, [row, pending === undefined]);
-
-  /** As they are, drawn or not. */
-  const latest = useRef(cells);
-  latest.current = cells;
-
-  /** Whether the page sees only a part of what an embedded value holds. */
-  const isPartly = ({ name, kind }: Input) =>
-    kind === 'value' && hasUnseen(declared.value, collection.fields.find(one => one.name === name)?.type ?? '');
-
-  const change = (input: Input, cell: Cell) => {
-    const next = { ...latest.current, [input.name]: cell };
-    latest.current = next;
-    setCells(next);
-    setFault('');
-    if (!row && !edit) unfinished.set(collection.name, next);
-    if (!row) return;
-    try {
-      const data: Record<string, unknown> = {};
-      const merge: Record<string, unknown> = {};
-      for (const one of inputs) {
-        const now = next[one.name] as Cell;
-        const before = one.kind === 'relation' ? undefined : shownOf(one, row[one.name]);
-        const was = cellOf(before);
-        if (now.text === was.text && now.empty === was.empty) continue;
-        data[one.name] = now.empty ? null : read(one, now.text);
-        if (!now.empty && !was.empty && isPartly(one)) merge[one.name] = patchOf(before, data[one.name]);
-      }
-      const { id, _meta } = row;
-      const why = put({ kind: 'update', collection, id, version: _meta.version, before: row, data, merge });
-      if (why) setFault(why);
-    } catch (error) {
-      setFault(messageOf(error));
-    }
-  };
-  const add = async (event: SubmitEvent) => {
-    event.preventDefault();
-    // What is changed in a record is pending already.
-    if (row || !(await areLinked())) return;
-    try {
-      const data: Record<string, unknown> = {};
-      for (const one of inputs) {
-        const now = latest.current[one.name] as Cell;
-        if (!now.empty) data[one.name] = read(one, now.text);
-        else if (one.required) throw new Error(`${one.name} is required.`);
-      }
-      const why = put({ kind: 'create', collection, id: edit?.id ?? `new-${newId()}`, data });
-      if (why) throw new Error(why);
-      if (!edit) unfinished.delete(collection.name);
-      onDone?.();
-    } catch (error) {
-      setFault(messageOf(error));
-    }
-  };
-  if (inputs.length === 0)
-    return (
-      <p class="muted">
-        The API does not allow {row ? 'changing' : 'creating'} {recordsOf(collection)}.
-      </p>
-    );
-  return (
-    <form class="form" onSubmit={event => void add(event)}>
-      {row && (
-        <p class="mono muted">
-          id {row.id} · version {row._meta?.version}
-        </p>
-      )}
-      {inputs.map(input => (
-        <FieldInput
-          key={input.name}
-          input={input}
-          cell={cells[input.name] as Cell}
-          of={row && { collection, id: row.id }}
-          target={targetOf(collection, input)}
-          isNew={!row}
-          hint={
-            row
-              ? 'null'
-              : input.required
-                ? 'required'
-                : (defaults.get(input.name) ?? (isAdmin.value ? 'null' : 'optional'))
-          }
-          nullable={!collection.fields.find(one => one.name === input.name)?.required}
-          isFixed={row !== undefined && input.list && isPartly(input)}
-          onChange={cell => change(input, cell)}
-        />
-      ))}
-      {fault && (
-        <p class="bad" role="alert">
-          {fault}
-        </p>
-      )}
-      {!row && (
-        <button type="submit" class="run">
-          {edit ? 'Update pending change' : 'Add to pending changes'}
-        </button>
-      )}
-    </form>
-  );
-}
-
-/** Enter does what it does in a field of one line. */
-function submit(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
-  if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
-  event.preventDefault();
-  event.currentTarget.form?.requestSubmit();
-}
-
-interface FieldInputProps {
-  input: Input;
-  cell: Cell;
-  /** The record that is changed. */
-  of?: { collection: Collection; id: string };
-  /** What a relation leads to. */
-  target?: Collection;
-  isNew: boolean;
-  /** What stands where nothing is given. */
-  hint: string;
-  nullable: boolean;
-  /** A list whose values hold more than the page sees: writing it would lose that. */
-  isFixed: boolean;
-  onChange(cell: Cell): void;
-}
-
-const targetOf = ({ fields }: Collection, { name, kind }: Input): Collection | undefined =>
-  kind === 'relation'
-    ? collections.value.find(one => one.name === fields.find(field => field.name === name)?.type)
-    : undefined;
-
-function FieldInput({ input, cell, of, target, isNew, hint, nullable, isFixed, onChange }: FieldInputProps) {
-  const id = `field-${input.name}`;
-  // As in a cell, no text is null where there can be one; a new record is given nothing then.
-  const set = (text: string) => onChange({ text, empty: text === '' && (isNew || nullable) });
-  const shared = { id, class: 'grow mono', value: cell.text, placeholder: hint };
-  const choices = choicesOf(input);
-  if (target) {
-    return (
-      <div class="form-row">
-        <label htmlFor={id}>
-          <span class="field">{input.name}</span>{' '}
-          <small class="type">
-            {input.many ? `[${target.name}]` : target.name}
-            {input.required ? '!' : ''}
-          </small>
-        </label>
-        <RelationField
-          id={id}
-          input={input}
-          target={target}
-          of={of}
-          value={cell.empty ? undefined : parseJson(cell.text)}
-          onChange={value => onChange(cellOf(value))}
-        />
-      </div>
-    );
-  }
-  return (
-    <div class="form-row">
-      <label htmlFor={id}>
-        <span class="field">{input.name}</span>{' '}
-        <small class="type">
-          {input.list ? `[${input.type}]` : input.type}
-          {input.required ? '!' : ''}
-        </small>
-      </label>
-      {choices.length > 0 ? (
-        <select
-          id={id}
-          class="grow"
-          value={cell.empty ? '' : cell.text}
-          onChange={event =>
-            event.currentTarget.value ? set(event.currentTarget.value) : onChange({ text: '', empty: true })
-          }
-        >
-          <option value="">{hint}</option>
-          {choices.map(value => (
-            <option key={value} value={value}>
-              {value}
-            </option>
-          ))}
-        </select>
-      ) : isJson(input) ? (
-        <textarea
-          {...shared}
-          rows={2}
-          readOnly={isFixed}
-          title={isFixed ? 'These values have hidden or read-only fields. An edit here would remove them.' : undefined}
-          onInput={event => set(event.currentTarget.value)}
-        />
-      ) : input.type === 'String' ? (
-        <TextArea {...shared} onText={set} onKeyDown={submit} />
-      ) : (
-        <input {...shared} onInput={event => set(event.currentTarget.value)} />
-      )}
-      <button
-        type="button"
-        class="ghost"
-        aria-label={isNew ? `Clear ${input.name}` : `Set ${input.name} to null`}
-        disabled={cell.empty || isFixed || (!isNew && !nullable)}
-        onClick={() => onChange({ text: '', empty: true })}
-      >
-        {isNew ? 'clear' : 'null'}
-      </button>
-    </div>
-  );
-}
 
 const SHOWN = 20;
 

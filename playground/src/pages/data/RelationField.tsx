@@ -15,12 +15,13 @@ interface Props {
   target: Collection;
   /** The record that is changed; nothing for a new one. */
   of?: { collection: Collection; id: string };
+  isLocked?: boolean;
   /** As the API takes it. */
   value: unknown;
   onChange(value: unknown): void;
 }
 
-export function RelationField({ id, input, target, of, value, onChange }: Props) {
+export function RelationField({ id, input, target, of, isLocked, value, onChange }: Props) {
   const [present, setPresent] = useState<{ linked: Linked[]; total: number }>({ linked: [], total: 0 });
   const [fault, setFault] = useState('');
   useEffect(() => {
@@ -41,7 +42,7 @@ export function RelationField({ id, input, target, of, value, onChange }: Props)
   const isKept = of !== undefined && isRequired(of.collection, input, target);
   const isFull = isReplaced || (!input.many && stays.length > 0);
   return (
-    <div class="related grow">
+    <div class="related grow" inert={isLocked}>
       {stays.map(one => (
         <Chip
           key={one.id}

@@ -10,7 +10,9 @@ import { FormDialog } from '../../ui/FormDialog';
 import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
+import { countedRecords } from '../../words';
 import { again, declared } from './browse';
+import { type Dependents, type Records, restorableOf } from './dependents';
 import { isPending, PENDING } from './draft';
 import {
   canProlong,
@@ -34,7 +36,9 @@ interface Props {
 
 export function RestoreDialog({ collection, target, onClose }: Props) {
   const { row, version } = target;
-  const { value: present, error, reload } = useLoaded(() => loadPresent(collection, row));
+  const load = () => loadPresent(collection, target, declared.value);
+  const { value: present, error, reload } = useLoaded(load, [declared.value]);
+  const [takesAlong, setTakesAlong] = useState(false);
   const rules = useMemo(() => restoreRulesOf(declared.value, collection.name), [declared.value, collection.name]);
   const [refusedTtl, setRefusedTtl] = useState<Ttl>();
   const [edited, setEdited] = useState<ExpiryChoice>();
@@ -48,23 +52,32 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
     if (!present) throw new Error('The comparison has not loaded. Nothing was restored.');
     if (ttl && !choice) throw new Error('Nothing was restored: the record would expire at once.');
     // The dialog may have been open for minutes.
-    const { current, now } = await loadPresent(collection, row);
-    const hasChanged = current?._meta.version !== present.current?._meta.version;
+    const { current, now, dependents } = await load();
+    const hasChanged =
+      current?._meta.version !== present.current?._meta.version || idsOf(dependents) !== idsOf(present.dependents);
     if (hasChanged || (!ttl && passedTtlOf(rules, row, now))) {
       reload();
       const what = hasChanged ? 'The record changed' : 'This version expired';
       throw new Error(`${what} in the meantime. Nothing was restored: check the new comparison.`);
     }
     try {
-      const hasWritten = await restore(collection, target, ttl && choice && checkedProlongationOf(ttl, choice, now));
-      toast(hasWritten ? `Restored ${summary(row)}.` : `${summary(row)} is already as it was then.`);
+      const along = takesAlong && dependents ? restorableOf(dependents) : [];
+      const left = dependents?.deleted.filter(one => !along.includes(one)) ?? [];
+      const checked = ttl && choice && checkedProlongationOf(ttl, choice, now);
+      const hasWritten = await restore(collection, target, checked, along);
+      const restored = `Restored ${summary(row)}${along.length > 0 ? ` with ${listed(along)}` : ''}.`;
+      toast(
+        hasWritten
+          ? `${restored}${left.length > 0 ? ` Still deleted: ${listed(left)}.` : ''}`
+          : `${summary(row)} is already as it was then.`,
+      );
     } catch (failure) {
       // The page cannot see the expiry of a hidden field, nor any without the declared schema.
       if (failure instanceof ExpiredVersion) setRefusedTtl(refusedTtl ?? rules?.ttl ?? possibleTtls[0]);
       throw failure;
     }
     if (asOf.value) travelTo(undefined);
-    else again();
+    else void again();
   };
   return (
     <FormDialog title={`Restore ${summary(row)}?`} action="Restore" destructive onSubmit={submit} onClose={onClose}>
@@ -74,6 +87,9 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
           : 'This writes a new version of the record'}
         , as it was at {localTime(version)}.
       </p>
+      {present?.current === null && (
+        <TakenAlong dependents={present.dependents} isChosen={takesAlong} onChange={setTakesAlong} />
+      )}
       {ttl && <NewExpiry ttl={ttl} row={row} choice={choice} onChange={setEdited} />}
       {ttl && possibleTtls.length > 1 && (
         <label>
@@ -98,6 +114,49 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
       )}
       <p class="muted">Not compared: hidden fields, and many-to-many links (old ones return, newer ones stay).</p>
     </FormDialog>
+  );
+}
+
+const idsOf = (dependents?: Dependents): string => String(dependents?.deleted.map(one => one.ids));
+
+/** "2 comments, 1 like". */
+const listed = (all: readonly Records[]): string =>
+  all.map(({ ids, collection }) => countedRecords(ids.length, collection)).join(', ');
+
+interface TakenAlongProps {
+  dependents?: Dependents;
+  isChosen: boolean;
+  onChange(isChosen: boolean): void;
+}
+
+/** What the deletion did to other records, and the offer to restore those that it deleted. */
+function TakenAlong({ dependents, isChosen, onChange }: TakenAlongProps) {
+  if (!dependents)
+    return <p class="warn">Records that were deleted with it stay deleted, and cleared references to it stay null.</p>;
+  const { deleted, unlinked, gaps } = dependents;
+  const restorable = restorableOf(dependents);
+  const left = deleted.filter(one => !(isChosen && restorable.includes(one)));
+  return (
+    <>
+      {restorable.length > 0 && (
+        <label class="check">
+          <input type="checkbox" checked={isChosen} onChange={event => onChange(event.currentTarget.checked)} />
+          Also restore what belonged to it: {listed(restorable)}
+        </label>
+      )}
+      {left.map(one => (
+        <p key={one.collection.name} class="warn">
+          {listed([one])} {one.ids.length === 1 ? 'stays' : 'stay'} deleted
+          {!one.collection.writes.restore && `: ${one.collection.name} has no @history`}.
+        </p>
+      ))}
+      {unlinked.map((one, at) => (
+        <p key={at} class="warn">
+          {one.field} stays null in {listed([one])}.
+        </p>
+      ))}
+      {gaps.length > 0 && <p class="warn">Other related records may stay deleted. {gaps.join(' ')}</p>}
+    </>
   );
 }
 

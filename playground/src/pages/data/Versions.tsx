@@ -1,7 +1,7 @@
 //! The versions of a record, newest first, each with what its commit changed.
 
 import { useEffect, useState } from 'preact/hooks';
-import type { ChangeList, Collection } from '../../collection';
+import { type ChangeList, type Collection, fieldNamed } from '../../collection';
 import { localTime } from '../../moment';
 import { travelTo } from '../../state/past';
 import { isUnrestricted } from '../../state/session';
@@ -105,7 +105,7 @@ function List(props: Props & { history: ChangeList; current: string | null; befo
           <div title={`Version ${commit.version}`}>
             <ChangeKind kind={kind} /> <span class="mono muted">{localTime(commit.time)}</span>
           </div>
-          {record && <FieldDiff differences={differencesOf(previous, record)} />}
+          {record && <FieldDiff differences={differencesOf(previous, record, name => fieldNamed(collection, name))} />}
           {record && actions(record, commit.version, index === 0 && !before && current !== null)}
         </article>
       ))}

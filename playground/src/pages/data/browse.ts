@@ -7,15 +7,13 @@ import { ask, type Body, type Extensions, warningsOf } from '../../api/http';
 import type { Collection } from '../../collection';
 import { rowsOf } from '../../plan';
 import { asOf } from '../../state/past';
-import { collections, health, schema } from '../../state/server';
+import { collections, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import type { Row } from '../../ui/Grid';
-import { readAsOf } from '../past/as-of';
+import { askAsOf, readAsOf } from '../past/as-of';
 import { filterFault, pageQuery, type Sort, selectionOf } from './read';
 import { inversesOf } from './rules';
-
-/** Databases with fewer documents than this are scanned without a question, and the page says that it happened. */
-export const SCAN_DOCUMENTS_MAX = 5_000;
+import { isLargeScan } from './scan';
 
 export interface View {
   collection: string;
@@ -32,9 +30,13 @@ export interface Found {
   version?: string;
   /** Set if the rows are from the past. */
   moment?: string;
+  /** How many records match, if somebody asked since these rows were read. */
+  total?: number;
 }
 
-export const found = signal<Found>({ of: '', rows: [], more: false });
+const UNREAD: Found = { of: '', rows: [], more: false };
+
+export const found = signal(UNREAD);
 export const reading = signal(false);
 export const trouble = signal('');
 /** What the server says of how this is read: its warning, and the index that serves it. */
@@ -72,9 +74,12 @@ export async function browse(view: View, agreed = false): Promise<void> {
   waiting.value = undefined;
   const moment = asOf.value;
   // Rows of another moment must not stay on screen if this one cannot be read.
-  if (found.value.moment !== moment) found.value = { of: '', rows: [], more: false };
-  trouble.value = filterFault(view.filter) ?? '';
-  if (trouble.value) return;
+  if (found.value.moment !== moment) found.value = UNREAD;
+  reading.value = false;
+  trouble.value = '';
+  current = undefined;
+  const fault = filterFault(view.filter);
+  if (fault) return refuse(fault);
   const selection = selectionOf(schema.value, collection, collections.value);
   const query = pageQuery(collection, selection, view.filter, view.sort);
   current = { view, query, collection, moment };
@@ -84,21 +89,27 @@ export async function browse(view: View, agreed = false): Promise<void> {
       ? (await readAsOf({ query }, moment, { explain: 'plan', signal: controller.signal })).body
       : {};
     if (mine !== turn) return;
-    if (body.errors) {
-      trouble.value = body.errors.map(error => error.message).join(' ');
-      return;
-    }
+    if (body.errors) return refuse(body.errors.map(error => error.message).join(' '));
+    const asks = !agreed && (await isLargeScan(body.extensions?.plan, collection));
+    if (mine !== turn) return;
     served.value = readPlan(body.extensions?.plan);
-    if (served.value.warning && !agreed && Number(health.value?.status?.documents ?? 0) > SCAN_DOCUMENTS_MAX) {
+    if (asks) {
       waiting.value = view;
-      found.value = { of: view.collection, rows: [], more: false };
+      found.value = UNREAD;
       return;
     }
     found.value = { of: view.collection, rows: [], more: true };
     await next(mine);
   } catch (error) {
-    if (mine === turn) trouble.value = messageOf(error);
+    if (mine === turn) refuse(messageOf(error));
   }
+}
+
+/** The rows of another view must not stay under the reason for which this one is not shown. */
+function refuse(reason: string): void {
+  trouble.value = reason;
+  found.value = UNREAD;
+  served.value = {};
 }
 
 /** The warning of a plan, and the index that its list is read by. */
@@ -123,25 +134,25 @@ async function next(mine: number): Promise<void> {
     const fault = reply.body.errors?.[0];
     if (!page) {
       trouble.value = fault?.message ?? 'The answer is empty.';
-      found.value = { ...found.value, more: false };
       return;
     }
     const warning = warningsOf(reply.body.extensions)[0];
     if (warning) served.value = { ...served.value, warning };
+    // A row of before may have been renewed meanwhile.
+    const rows = [...found.value.rows, ...page.nodes];
+    const { total = -1 } = found.value;
     found.value = {
       of: collection.name,
-      // A row of before may have been renewed meanwhile.
-      rows: [...found.value.rows, ...page.nodes],
+      rows,
+      // A later page may prove that the count is out of date.
+      total: (page.pageInfo.hasNextPage ? total > rows.length : total === rows.length) ? total : undefined,
       cursor: page.pageInfo.endCursor ?? undefined,
       more: page.pageInfo.hasNextPage,
       version: reply.version,
       moment,
     };
   } catch (error) {
-    if (mine === turn && !isCancelled(error)) {
-      trouble.value = messageOf(error);
-      found.value = { ...found.value, more: false };
-    }
+    if (mine === turn && !isCancelled(error)) trouble.value = messageOf(error);
   } finally {
     if (mine === turn) reading.value = false;
   }
@@ -149,13 +160,26 @@ async function next(mine: number): Promise<void> {
 
 /** Reads the next page, if there is one. */
 export function more(): void {
-  if (found.value.more && !reading.value && found.value.cursor) void next(turn);
+  if (found.value.more && !reading.value && !trouble.value && found.value.cursor) void next(turn);
+}
+
+/** Counts the records of the view. */
+export async function countAll(): Promise<void> {
+  if (!current) return;
+  const { collection, view } = current;
+  const mine = turn;
+  const data = await askAsOf(
+    `{ all: ${collection.plural}${view.filter.trim() && `(where: ${view.filter})`} { totalCount } }`,
+  );
+  if (mine === turn) found.value = { ...found.value, total: data.all.totalCount };
 }
 
 /** Shows a record as it is now, where it stands. */
 export function renew(of: string, row: Row): void {
   if (found.value.of !== of || found.value.moment) return;
-  found.value = { ...found.value, rows: found.value.rows.map(one => (one.id === row.id ? row : one)) };
+  // The record may have left the filter, so the count goes.
+  const rows = found.value.rows.map(one => (one.id === row.id ? row : one));
+  found.value = { ...found.value, rows, total: undefined };
 }
 
 /** Records of one page, at most. */
@@ -178,6 +202,6 @@ export async function renewAll(): Promise<void> {
 }
 
 /** Reads the view anew. */
-export const again = (): void => {
-  if (current) void browse(current.view, true);
-};
+export async function again(): Promise<void> {
+  if (current) await browse(current.view, !waiting.value);
+}

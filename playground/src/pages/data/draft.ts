@@ -9,7 +9,7 @@ import { asOf, READ_ONLY } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { isUnrestricted, session } from '../../state/session';
 import { atOnce } from '../../ui/atOnce';
-import { type Row, summary } from '../../ui/Grid';
+import { countOf, type Row, summary } from '../../ui/Grid';
 import { recordsOf } from '../../words';
 import { renew } from './browse';
 import { edits, send } from './edits';
@@ -50,7 +50,7 @@ export const isOpen = (collection: Collection, name: string, row: Row): boolean 
   draft.value.collection.name === collection.name;
 
 /** What a cell begins with: its value. Of a relation it is nothing, for its text is what changes. */
-const textOf = (input: Input, row: Row): string => (input.kind === 'relation' ? '' : write(row[input.name]));
+const textOf = (input: Input, row: Row): string => (input.kind === 'relation' ? '' : write(input, row[input.name]));
 
 /** Whether its text is another than the value that was seen. */
 export const isTouched = ({ text, row, input }: Draft): boolean => text !== textOf(input, row);
@@ -129,7 +129,7 @@ export async function save(closing?: () => void, saved?: (open: Draft, now: Row)
       seen = await readAgain(collection, row);
       renew(collection.name, seen);
       // It is what was wanted: an earlier save arrived, and its answer did not.
-      if (input.kind !== 'relation' && write(seen[input.name]) === text) return close();
+      if (input.kind !== 'relation' && write(input, seen[input.name]) === text) return close();
       fault = conflict(input, seen);
     }
   } catch (error) {
@@ -158,5 +158,9 @@ const conflict = (input: Input, row: Row): string =>
   } now: save again (Enter) to overwrite it, or discard (Escape) to keep it.`;
 
 /** A value in a sentence; of a relation the related record, or how many there are. */
-export const shownValue = (input: Input, value: unknown): string =>
-  input.kind === 'relation' && typeof value === 'object' && value ? summary(value) : write(value);
+const shownValue = (input: Input, value: unknown): string =>
+  input.kind === 'relation' && typeof value === 'object' && value
+    ? input.many
+      ? countOf(value)
+      : summary(value)
+    : write(input, value);

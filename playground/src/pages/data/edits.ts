@@ -8,9 +8,20 @@ import { parseJson } from '../../json';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
 
+/** What a field of a form holds. */
+export interface Cell {
+  text: string;
+  /** Nothing is given: null when it is changed, the default when it is created. */
+  empty: boolean;
+}
+
 interface Of {
   collection: Collection;
   id: string;
+  /** The fields that were touched in a form, as they were typed. */
+  typed?: Record<string, Cell>;
+  /** Why some of these are no values. They are not in `data`, and nothing is committed while there is one. */
+  faults?: Record<string, string>;
 }
 
 export type Edit = Of &
@@ -42,17 +53,33 @@ export interface Refusal {
 export const refused = signal<readonly Refusal[]>([]);
 
 const FULL = `Commit first: there are already ${EDITS_MAX} pending changes.`;
+const BUSY = 'Wait for the commit to end.';
 const UNKNOWN = 'Commit again first: the last commit got no answer.';
 
 /** Whether the answer to a commit was lost. Until it is known, the edits stay as they were sent. */
-let isUnknown = false;
+const isUnknown = signal(false);
+export const isCommitting = signal(false);
+
+/** Why the record with this id cannot get a pending change now, as a sentence. */
+export function obstacleTo(id: string): string | undefined {
+  if (isCommitting.value) return BUSY;
+  if (isUnknown.value) return UNKNOWN;
+  return edits.value.length >= EDITS_MAX && !edits.value.some(one => one.id === id) ? FULL : undefined;
+}
+
+/** Whether all edits can be sent. If not, `refused` says so. */
+export function checkEdits(): boolean {
+  const names = edits.value.flatMap(edit => Object.keys(edit.faults ?? {}));
+  if (names.length > 0) refused.value = [{ message: `Nothing was saved. Correct ${names.join(', ')} first.` }];
+  return names.length === 0;
+}
 
 /** Takes over an edit; one of the same record is replaced. Answers why it cannot, as a sentence. */
 export function put(edit: Edit): string | undefined {
-  if (isUnknown) return UNKNOWN;
+  const why = obstacleTo(edit.id);
+  if (why) return why;
   const at = edits.value.findIndex(one => one.id === edit.id);
-  const isNothing = edit.kind === 'update' && Object.keys(edit.data).length === 0;
-  if (at < 0 && !isNothing && edits.value.length >= EDITS_MAX) return FULL;
+  const isNothing = edit.kind === 'update' && Object.keys({ ...edit.data, ...edit.faults }).length === 0;
   if (isNothing) edits.value = edits.value.filter(one => one.id !== edit.id);
   else edits.value = at < 0 ? [...edits.value, edit] : edits.value.with(at, edit);
   refused.value = [];
@@ -61,23 +88,23 @@ export function put(edit: Edit): string | undefined {
 
 /** Discards an edit, or all. One alone stays while it is not known what became of them together. */
 export function drop(id?: string): void {
-  if (id !== undefined && isUnknown) {
+  if (id !== undefined && isUnknown.value) {
     refused.value = [{ message: UNKNOWN }];
     return;
   }
   edits.value = id === undefined ? [] : edits.value.filter(one => one.id !== id);
   refused.value = [];
-  isUnknown = false;
+  isUnknown.value = false;
 }
 
 /** What brings the present edits back after some of them were discarded. */
 export function returner(): () => void {
   const list = edits.value;
-  const wasUnknown = isUnknown;
+  const wasUnknown = isUnknown.value;
   return () => {
     const added = edits.value.filter(edit => !list.some(one => one.id === edit.id));
     edits.value = added.length > 0 ? [...list, ...added] : list;
-    isUnknown = wasUnknown;
+    isUnknown.value = wasUnknown;
     refused.value = [];
   };
 }
@@ -153,7 +180,7 @@ export function settle(query: string): number {
   if (count > 0) {
     edits.value = left;
     refused.value = [];
-    isUnknown = false;
+    isUnknown.value = false;
   }
   return count;
 }
@@ -187,7 +214,7 @@ export function pack(): string | undefined {
   const list = edits.value;
   if (list.length === 0) return undefined;
   const plain = list.map(edit => ({ ...edit, collection: edit.collection.name }));
-  return JSON.stringify({ key: keyOf(list), isUnknown, list: plain });
+  return JSON.stringify({ key: keyOf(list), isUnknown: isUnknown.value, list: plain });
 }
 
 /** Takes up what another page packed. Answers how many changes are of collections that are gone. */
@@ -200,28 +227,29 @@ export function unpack(text: string, collections: readonly Collection[]): number
   edits.value = list;
   if (list.length === packed.list.length) {
     keys.set(packed.key, list);
-    isUnknown = packed.isUnknown;
+    isUnknown.value = packed.isUnknown;
   }
   return packed.list.length - list.length;
 }
 
-let committing = false;
-
-/** Commits all edits. Those that were refused stay, with the reason. */
-export async function commit(): Promise<boolean> {
-  if (committing) return false;
-  committing = true;
+/** Commits all edits. Those that were refused stay, with the reason. No edit is taken until `reread` has ended. */
+export async function commit(reread?: () => Promise<void>): Promise<boolean> {
+  if (isCommitting.value || !checkEdits()) return false;
+  isCommitting.value = true;
   try {
     const { refusals } = await send(edits.value);
-    isUnknown = refusals.some(one => one.code === 'UNAVAILABLE');
+    isUnknown.value = refusals.some(one => one.code === 'UNAVAILABLE');
     if (refusals.length > 0) refused.value = refusals;
-    else drop();
+    else {
+      drop();
+      await reread?.();
+    }
     return refusals.length === 0;
   } catch (error) {
-    isUnknown = true;
+    isUnknown.value = true;
     refused.value = [{ message: `${messageOf(error)} Committing again does not repeat anything.` }];
     return false;
   } finally {
-    committing = false;
+    isCommitting.value = false;
   }
 }

@@ -4,6 +4,7 @@ import { ask, dataOf, execute } from '../../api/http';
 import type { ChangeList, Collection } from '../../collection';
 import { collections, schema } from '../../state/server';
 import type { Row } from '../../ui/Grid';
+import type { Records } from './dependents';
 import { selectionOf } from './read';
 
 export const VERSIONS_PAGE = 20;
@@ -63,19 +64,29 @@ export async function loadCurrentVersion(collection: Collection, id: string): Pr
   return (await ask(query, { id })).found.nodes[0]?._meta.version ?? null;
 }
 
-/** Restores and prolongs in one transaction, so that the record cannot expire in between. Returns whether it wrote. */
+/**
+ * Restores, prolongs and restores `along` in one transaction, so that nothing happens in between. Returns whether it
+ * wrote.
+ */
 export async function restore(
   { name, writes }: Collection,
   { row, version }: RestoreTarget,
   prolongation?: Prolongation,
+  along: readonly Records[] = [],
 ): Promise<boolean> {
   const data = prolongation && { [prolongation.field]: prolongation.value };
+  const others = along.map(
+    ({ collection, ids }, at) =>
+      `along${at}: ${collection.writes.restore}(ids: ${JSON.stringify(ids)}, version: $version) { affectedCount }`,
+  );
   const query = `mutation Restore($id: ID!, $version: CommitVersion!${data ? `, $data: ${name}Update!` : ''}) {
     restored: ${writes.restore}(ids: [$id], version: $version) { affectedCount }
     ${data ? `${writes.update}(by: { id: $id }, data: $data) { __typename }` : ''}
+    ${others.join('\n')}
   }`;
   const reply = await execute({ query, variables: JSON.stringify({ id: row.id, version, data }) });
   const fault = reply.body.errors?.[0];
-  if (fault?.extensions?.code === 'PRECONDITION_FAILED') throw new ExpiredVersion(fault.message);
+  const isOwn = !String(fault?.path?.[0]).startsWith('along');
+  if (isOwn && fault?.extensions?.code === 'PRECONDITION_FAILED') throw new ExpiredVersion(fault.message);
   return dataOf(reply).restored.affectedCount > 0 || data !== undefined;
 }

@@ -2,42 +2,62 @@
 
 import { membersOf } from '../../json';
 
-/**
- * What the cells of a column hold, where that is not to be seen: the key of one record, JSON of any form, or values that have
- * a default, which an empty cell would take.
- */
-export type Holds = 'key' | 'json' | 'defaulted';
+/** What the cells of a column hold, where that is not to be seen. */
+export interface Holds {
+  /** The field by which it names one related record. */
+  key?: string;
+  /** JSON of any form. */
+  isJson?: boolean;
+  /** An empty cell would take the field's default. */
+  hasDefault?: boolean;
+  isNumber?: boolean;
+  /** A file without records has this column too. */
+  isStored?: boolean;
+}
+
+/** `csv` is exact. `spreadsheet` keeps a spreadsheet from evaluating a text, and tells it the encoding. */
+export type Table = 'csv' | 'spreadsheet';
 
 /** Null where an empty cell is none, as databases write it. */
 const NULL = '\\N';
+const BYTE_ORDER_MARK = '\ufeff';
+/** A text that has apostrophes before such a sign gets one more, so that an import can always take one away. */
+const FORMULA = /^'*[=+\-@\t\r]/;
 
-const quoted = (text: string) =>
-  text === '' || text === NULL || /[",\r\n]/.test(text) || text.trim() !== text
-    ? `"${text.replaceAll('"', '""')}"`
-    : text;
-
-/** A value of JSON in a cell: nothing is null as a rule, `""` an empty text. Where any JSON can stand, a text has quotes of its own. */
-function cell(json: string | undefined, holds?: Holds): string {
-  if (json === undefined || json === 'null') return holds === 'defaulted' ? NULL : '';
-  return quoted(json.startsWith('"') && holds !== 'json' ? JSON.parse(json) : json);
+/** Unquoted, a title or a byte order mark could be taken for the beginning of another file. */
+function quoted(text: string, titles: ReadonlySet<string>): string {
+  const isSpecial = text === '' || text === NULL || /[",\r\n]|^[\p{White_Space}\ufeff]|\p{White_Space}$/u.test(text);
+  return isSpecial || titles.has(text.toLowerCase()) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
-/** The name and the value of the one key that names a related record; a bare id where it has no other key. */
-const keyOf = (json: string): [string, string] | undefined =>
-  json === 'null' ? undefined : json.startsWith('{') ? membersOf(json)[0] : ['id', json];
+interface Sheet {
+  table: Table;
+  /** In lower case. */
+  titles: ReadonlySet<string>;
+}
+
+/** A value of JSON in a cell: nothing is null as a rule, `""` an empty text. Where any JSON can stand, a text has quotes of its own. */
+function cell(json: string | undefined, { key, isJson, hasDefault, isNumber }: Holds, sheet: Sheet): string {
+  const value = key && json?.startsWith('{') ? membersOf(json)[0]?.[1] : json;
+  if (value === undefined || value === 'null') return hasDefault ? NULL : '';
+  const text = value.startsWith('"') && !isJson ? JSON.parse(value) : value;
+  return quoted(sheet.table === 'spreadsheet' && !isNumber && FORMULA.test(text) ? `'${text}` : text, sheet.titles);
+}
 
 /** Lines of JSON as CSV (RFC 4180), as the command line writes it: an import reads it back. */
-export function toCsv(lines: readonly string[], columns: ReadonlyMap<string, Holds>): string {
+export function toCsv(lines: readonly string[], columns: ReadonlyMap<string, Holds>, table: Table): string {
   const rows = lines.map(line => new Map(membersOf(line)));
-  const names = [...new Set(rows.flatMap(row => [...row.keys()]))];
-  // A column of keys is called as `team.slug`. Where no record has one, there is no column.
-  const written = names.flatMap(name => {
-    const holds = columns.get(name);
-    if (holds !== 'key') return [[name, ...rows.map(row => cell(row.get(name), holds))]];
-    const found = rows.map(row => keyOf(row.get(name) ?? 'null'));
-    const key = found.find(one => one !== undefined)?.[0];
-    return key ? [[`${name}.${key}`, ...found.map(one => cell(one?.[1]))]] : [];
+  const stored = [...columns].filter(([, holds]) => holds.isStored).map(([name]) => name);
+  const names = rows.length > 0 ? [...new Set(rows.flatMap(row => [...row.keys()]))] : stored;
+  // A column of keys is called as `team.slug`. No title begins like a formula: all are made of GraphQL names.
+  const titles = names.map(name => {
+    const declared = columns.get(name)?.key;
+    // The lines know best which key the server took.
+    const sample = declared && rows.map(row => row.get(name)).find(json => json && json !== 'null');
+    const key = sample ? (sample.startsWith('{') ? membersOf(sample)[0]?.[0] : 'id') : declared;
+    return key ? `${name}.${key}` : name;
   });
-  const texts = ['', ...rows].map((_, at) => written.map(column => column[at] as string));
-  return texts.map(cells => `${cells.join(',')}\r\n`).join('');
+  const sheet = { table, titles: new Set(titles.map(title => title.toLowerCase())) };
+  const cells = rows.map(row => names.map(name => cell(row.get(name), columns.get(name) ?? {}, sheet)));
+  return (table === 'spreadsheet' ? BYTE_ORDER_MARK : '') + [titles, ...cells].map(row => `${row}\r\n`).join('');
 }

@@ -1,18 +1,20 @@
 //! Related records as a form links them: found by their names, and written as the API takes a relation.
 
-import { getNamedType, isInputObjectType } from 'graphql';
-import { ask } from '../../api/http';
-import type { Collection, Input } from '../../collection';
-import { health, schema } from '../../state/server';
+import { ask, execute } from '../../api/http';
+import { type Collection, type Input, isNumeric } from '../../collection';
+import { isAdmin } from '../../state/session';
 import { recordsOf } from '../../words';
-import { SCAN_DOCUMENTS_MAX } from './browse';
 import { nameFieldOf } from './read';
+import { isLargeScan } from './scan';
+import { nameFilter } from './search';
 import { read } from './values';
 
 /** A related record. */
 export interface Linked {
   id: string;
   name: string;
+  /** What tells it from others of that name. */
+  detail?: string;
 }
 
 type Key = Record<string, unknown>;
@@ -25,7 +27,7 @@ export interface Links {
 }
 
 /** Names of records that were met, so that an id can be told by them. */
-const names = new Map<string, string>();
+export const names = new Map<string, string>();
 
 export const nameOfKey = (key: Key): string =>
   typeof key.id === 'string' ? (names.get(key.id) ?? key.id.slice(-10)) : Object.values(key).join(' ');
@@ -72,28 +74,69 @@ const take = (rows: Record<string, unknown>[], field: string): Linked[] =>
 /** More are found than anybody reads: a longer name finds fewer. */
 const FOUND_MAX = 8;
 
-/** The condition that a name fulfils, in the words of its filter. */
-export function condition(target: Collection, field: string, text: string): string {
-  const where = schema.value?.getType(`${target.name}Where`);
-  const filter = isInputObjectType(where) ? getNamedType(where.getFields()[field]?.type) : undefined;
-  const takes = isInputObjectType(filter) ? filter.getFields() : {};
-  const value = JSON.stringify(text);
-  if (!takes.contains) return `{ ${field}: { eq: ${value} } }`;
-  // An index leads to what a name begins with; anywhere else all names are read.
-  const isSmall = Number(health.value?.status?.documents ?? 0) <= SCAN_DOCUMENTS_MAX;
-  return `{ ${field}: ${isSmall ? `{ contains: ${value}, ignoreCase: true }` : `{ startsWith: ${value} }`} }`;
+/** What a search for a name found. */
+export interface Matches {
+  /** Those that have the very name come first. */
+  found: Linked[];
+  /** Those that have the name: letter by letter if any does, else in another case. */
+  exact: Linked[];
+  /** There may be more: nobody has agreed to the scan that would find them. */
+  unsearched?: boolean;
 }
 
+/** Collections in which somebody agreed to a scan for each search. */
+export const scannable = new Set<string>();
+
+/** The field that best tells records of one name apart: another key, else another text. */
+function detailFieldOf(target: Collection, { keys }: Input): string | undefined {
+  const name = nameFieldOf(target);
+  const others = target.fields.filter(one => one.kind === 'scalar' && !one.list && ![name, 'id'].includes(one.name));
+  return (others.find(one => keys.some(key => key.name === one.name)) ?? others.find(one => one.type === 'String'))
+    ?.name;
+}
+
+/** More tells no more, and an option has one line. */
+const DETAIL_CHARS_MAX = 40;
+
 /** Records of a collection whose names hold a text; the first ones without it. */
-export async function findByName(target: Collection, text: string, signal: AbortSignal): Promise<Linked[]> {
+export async function findByName(
+  target: Collection,
+  input: Input,
+  text: string,
+  signal?: AbortSignal,
+): Promise<Matches> {
   const field = nameFieldOf(target) ?? 'id';
-  const where = text ? `, where: ${condition(target, field, text)}` : '';
-  const data = await ask(
-    `{ ${target.plural}(first: ${FOUND_MAX}${where}) { nodes { id ${field} } } }`,
-    undefined,
-    signal,
-  );
-  return take(data[target.plural].nodes, field);
+  const detail = detailFieldOf(target, input);
+  const nodes = `nodes { id ${field} ${detail ?? ''} }`;
+  const listOf = (where: string | undefined, at: number) =>
+    `list${at}: ${target.plural}(first: ${FOUND_MAX}${where ? `, where: ${where}` : ''}) { ${nodes} }`;
+  const queryOf = (filters: (string | undefined)[]) => `{ ${filters.map(listOf).join(' ')} }`;
+  // Only admins get plans.
+  const asks = async (filter: string) => {
+    if (!isAdmin.value || scannable.has(target.name)) return false;
+    const { body } = await execute({ query: queryOf([filter]) }, { explain: 'plan', signal });
+    return isLargeScan(body.extensions?.plan, target);
+  };
+  const holding = nameFilter(target, text, 'contains');
+  const same = nameFilter(target, text, 'eq');
+  const identical = same.replace(/, ignoreCase: true(?= } }$)/, '');
+  const unsearched = text !== '' && (await asks(holding));
+  let filters = text ? [...new Set([identical, same, holding])] : [undefined];
+  // An index may lead to the very name.
+  if (unsearched) filters = (await asks(identical)) ? [] : [identical];
+  const lists: Record<string, { nodes: Key[] }> =
+    filters.length > 0 ? await ask(queryOf(filters), undefined, signal) : {};
+  const all = Object.values(lists).flatMap(list => list.nodes);
+  const rows = [...new Map(all.map(row => [row.id, row])).values()].slice(0, FOUND_MAX);
+  const detailOf = (row?: Key) => String((detail && row?.[detail]) ?? '').slice(0, DETAIL_CHARS_MAX);
+  const found = take(rows, field).map((one, at) => {
+    const told = detailOf(rows[at]);
+    const hasTwin = rows.some(row => row.id !== one.id && String(row[field]) === one.name && detailOf(row) === told);
+    return { ...one, detail: hasTwin ? `${told} ${one.id.slice(-10)}`.trim() : told };
+  });
+  const exact = found.filter(one => one.name === text);
+  const alike = found.filter(one => one.name.toLowerCase() === text.toLowerCase());
+  return { found, exact: exact.length > 0 ? exact : alike, unsearched };
 }
 
 /** Linked records that a form shows. */
@@ -143,21 +186,20 @@ function keyOf(input: Input, value: unknown): unknown {
   return { [key.name]: typeof value === 'string' ? read(key, value) : value };
 }
 
-const NUMBERS = new Set(['Int', 'Float', 'BigInt', 'Decimal']);
-
 const canBe = (key: Input, value: unknown): boolean =>
-  NUMBERS.has(key.type) ? Number.isFinite(Number(value)) : typeof value === 'string';
+  isNumeric(key) ? Number.isFinite(Number(value)) : typeof value === 'string';
 
-/** The record that somebody means by a text: by its name, else by one of its keys. Fails with a sentence. */
+/**
+ * The one record that has a text as its name, else as one of its keys. A part of a name is no choice. Fails with a
+ * sentence.
+ */
 export async function resolve(target: Collection, input: Input, text: string): Promise<Key> {
-  const { signal } = new AbortController();
-  const found = await findByName(target, text, signal);
-  const same = found.filter(one => one.name.toLowerCase() === text.toLowerCase());
-  const [only] = same.length > 0 ? same : found;
-  if (only && (same.length || found.length) === 1) return { id: only.id };
-  const known = found.length === 0 ? await byKey(target, input, text) : undefined;
+  const { found, exact, unsearched } = await findByName(target, input, text);
+  if (exact.length > 1) throw new Error(`Several ${recordsOf(target)} are called ${text}. Choose one.`);
+  const known = exact[0] ?? (await byKey(target, input, text));
   if (known) return { id: known.id };
-  const example = found[0] ?? (await findByName(target, '', signal))[0];
+  if (unsearched) throw new Error(`Search all ${recordsOf(target)} for ${text}, and choose one.`);
+  const example = found[0] ?? (await findByName(target, input, '')).found[0];
   if (!example) throw new Error(`There are no ${recordsOf(target)} yet.`);
   throw new Error(`Choose from existing ${recordsOf(target)}, for example ${example.name}.`);
 }

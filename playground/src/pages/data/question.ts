@@ -30,6 +30,10 @@ const CHOICES: Partial<Record<keyof ReadOptions, Choice[]>> = {
     { name: 'Tab', options: { delimiter: 'tab' } },
     { name: 'Bar', options: { delimiter: '|' } },
   ],
+  spreadsheet: [
+    { name: "Remove the '", options: { spreadsheet: true } },
+    { name: "Keep the '", options: { spreadsheet: false } },
+  ],
   format: [
     { name: 'CSV', options: { format: 'csv' } },
     { name: 'JSON', options: { format: 'jsonl' } },

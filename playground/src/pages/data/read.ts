@@ -2,9 +2,11 @@
 
 import { type GraphQLSchema, getNamedType, isObjectType, parse } from 'graphql';
 import type { Collection, Field } from '../../collection';
-import { counted, NAME_FIELDS, recordsOf } from '../../words';
+import { count, NAME_FIELDS, recordsOf } from '../../words';
 
 export const PAGE = 50;
+/** Up to so many records are scanned without a question, and the page says that it happened. */
+export const SCAN_RECORDS_MAX = 5_000;
 /** Relations that a row shows as a count each: more would read too much for a look. */
 const COUNTS_MAX = 4;
 /** Embedded values nest so deep at most. */
@@ -106,12 +108,11 @@ interface Scan {
   field?: string;
   /** The field has an index that does not lead there: to what stands within a text, for instance. */
   isIndexed: boolean;
-  documents: number;
 }
 
 /** Why somebody is asked before a view is read. */
-export function tellScan({ collection, sorted, field, isIndexed, documents }: Scan): string {
+export function tellScan({ collection, sorted, field, isIndexed }: Scan): string {
   const what = `${sorted ? 'Sorting' : 'Filtering'}${field ? ` by ${field}` : ''}`;
-  const why = isIndexed ? 'cannot use an index' : 'has no index';
-  return `${what} ${why} and reads all ${recordsOf(collection)}. This database has ${counted(documents, 'record')}.`;
+  const why = isIndexed || !field ? 'cannot use an index' : 'has no index';
+  return `${what} ${why} and reads all ${recordsOf(collection)}: more than ${count(SCAN_RECORDS_MAX)} records.`;
 }

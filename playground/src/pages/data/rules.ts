@@ -10,12 +10,21 @@ import {
   print,
   type TypeNode,
 } from 'graphql';
+import { isNumeric } from '../../collection';
 import type { Holds } from './lines';
 
-const typesOf = (sdl: string): ObjectTypeDefinitionNode[] =>
-  sdl.trim() === ''
-    ? []
-    : parse(sdl, { noLocation: true }).definitions.filter(one => one.kind === Kind.OBJECT_TYPE_DEFINITION);
+/** The declared types, each with what its extensions add. */
+function typesOf(sdl: string): ObjectTypeDefinitionNode[] {
+  const definitions = sdl.trim() === '' ? [] : parse(sdl, { noLocation: true }).definitions;
+  const extensions = definitions.filter(one => one.kind === Kind.OBJECT_TYPE_EXTENSION);
+  return definitions
+    .filter(one => one.kind === Kind.OBJECT_TYPE_DEFINITION)
+    .map(type => {
+      const parts = [type, ...extensions.filter(one => one.name.value === type.name.value)];
+      const fields = parts.flatMap(one => one.fields ?? []);
+      return { ...type, fields, directives: parts.flatMap(one => one.directives ?? []) };
+    });
+}
 
 const isList = (type: TypeNode): boolean =>
   type.kind === Kind.NON_NULL_TYPE ? isList(type.type) : type.kind === Kind.LIST_TYPE;
@@ -61,6 +70,36 @@ export function inversesOf(sdl: string): ReadonlyMap<string, string> {
   return found;
 }
 
+/** A field that stores references, and what becomes of its record when the target is deleted. */
+export interface Referrer {
+  type: string;
+  field: string;
+  rule: string;
+}
+
+/** The fields that refer to a collection, by its name. They need no other side. */
+export function referrersOf(sdl: string): (target: string) => Referrer[] {
+  const fields = typesOf(sdl)
+    .filter(isCollection)
+    .flatMap(({ name, fields = [] }) => fields.map(field => ({ type: name.value, field })));
+  const isRequired = (field: FieldDefinitionNode) => field.type.kind === Kind.NON_NULL_TYPE;
+  return target =>
+    fields.flatMap(({ type, field }, at) => {
+      if (isList(field.type) || nameOf(field.type) !== target) return [];
+      const back = fields.findIndex(
+        other =>
+          other.type === target &&
+          nameOf(other.field.type) === type &&
+          (argument(relation(other.field), 'inverse') ?? argument(relation(other.field), 'field')) === field.name.value,
+      );
+      const there = fields[back]?.field;
+      // Of one to one, the required side stores the reference, else the one that is declared first.
+      if (there && !isList(there.type) && !isRequired(field) && (isRequired(there) || back < at)) return [];
+      const rule = argument(relation(field), 'onDelete') ?? argument(relation(there), 'onDelete') ?? 'RESTRICT';
+      return [{ type, field: field.name.value, rule }];
+    });
+}
+
 /** Everything that a column of a file can fill: fields, hidden ones too, and members of embedded values as `place.city`. */
 export function fieldsToFill(sdl: string, type: string): string[] {
   const types = typesOf(sdl);
@@ -90,17 +129,27 @@ export function hasUnseen(sdl: string, type: string): boolean {
 export function columnsOf(sdl: string, type: string): ReadonlyMap<string, Holds> {
   const types = typesOf(sdl);
   const found = (name: string) => types.find(one => one.name.value === name);
-  const holds = ({ type, directives = [] }: FieldDefinitionNode): Holds | undefined => {
-    if (!isList(type) && isCollection(found(nameOf(type)))) return 'key';
-    if (!isList(type) && nameOf(type) === 'JSON') return 'json';
-    return directives.some(one => one.name.value === 'default') ? 'defaulted' : undefined;
+  const has = ({ directives }: FieldDefinitionNode, name: string) => directives?.some(one => one.name.value === name);
+  const isKey = (field: FieldDefinitionNode) =>
+    has(field, 'unique') &&
+    !has(field, 'computed') &&
+    field.type.kind === Kind.NON_NULL_TYPE &&
+    !isList(field.type) &&
+    !found(nameOf(field.type));
+  const holds = (field: FieldDefinitionNode): Holds => {
+    const target = found(nameOf(field.type));
+    const list = isList(field.type);
+    const isRelation = isCollection(target);
+    const key = isRelation && !list ? target?.fields?.find(isKey) : undefined;
+    return {
+      key: isRelation && !list ? (key?.name.value ?? 'id') : undefined,
+      isJson: !list && nameOf(field.type) === 'JSON',
+      hasDefault: has(field, 'default'),
+      isNumber: isNumeric({ type: nameOf((key ?? field).type), list }),
+      isStored: field.name.value !== 'id' && !(isRelation && list) && !has(field, 'computed'),
+    };
   };
-  const columns = new Map<string, Holds>();
-  for (const field of found(type)?.fields ?? []) {
-    const held = holds(field);
-    if (held) columns.set(field.name.value, held);
-  }
-  return columns;
+  return new Map(found(type)?.fields?.map(field => [field.name.value, holds(field)]));
 }
 
 /** A collection's `@ttl`. */

@@ -60,7 +60,7 @@ async function takeBack({ collection, input, row }: Draft, saved: Row, before: u
   const { name } = input;
   try {
     if (isPending(row)) throw new Error(PENDING);
-    if (write(now[name]) !== write(saved[name])) throw new Error(CHANGED);
+    if (write(input, now[name]) !== write(input, saved[name])) throw new Error(CHANGED);
     const update = { kind: 'update', collection, id: row.id, version: now._meta.version, before: now } as const;
     const answer = `${collection.payload} { ${selectionFor(collection)} }`;
     const { data, refusals } = await send([{ ...update, data: { [name]: before } }], answer);

@@ -11,7 +11,8 @@ import { type Row, summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { counted } from '../../words';
 import { discard, draft, fixed, isTouched } from './draft';
-import { edits, pack, unpack } from './edits';
+import { type Cell, edits, pack, unpack } from './edits';
+import { names } from './linking';
 
 /** Changes made as one user or in one view are never offered to another. */
 function ofCaller(kind: string): string {
@@ -26,13 +27,6 @@ interface Unsaved extends Stored {
   text: string;
 }
 
-/** The fields of a form. */
-export interface Cell {
-  text: string;
-  /** Nothing is given: null when it is changed, the default when it is created. */
-  empty: boolean;
-}
-
 /** What was typed for new records and not added, by collection: it is there when the form is opened again. */
 export const unfinished = new Map<string, Record<string, Cell>>();
 
@@ -43,6 +37,8 @@ const forms = new Leavings<Form>('sessionStorage', ofCaller('forms'));
 
 interface Packed extends Stored {
   text: string;
+  /** Of the records that the changes link, by id. */
+  names?: [string, string][];
 }
 const PENDING = 'pending';
 const pending = new Leavings<Packed>('sessionStorage', ofCaller('edits'));
@@ -68,6 +64,7 @@ export function takeUp(): void {
   }
   const packed = pending.left()[0];
   if (packed && edits.value.length === 0) {
+    for (const [id, name] of packed.names ?? []) names.set(id, name);
     const gone = unpack(packed.text, collections.value);
     if (gone > 0) toast(`${counted(gone, 'pending change')} discarded: the collection does not exist any more.`);
   }
@@ -78,7 +75,7 @@ export function takeUp(): void {
     leaveOpen();
     for (const [id, cells] of unfinished) forms.leave({ id, cells });
     const text = pack();
-    if (text) pending.leave({ id: PENDING, text });
+    if (text) pending.leave({ id: PENDING, text, names: [...names].filter(([id]) => text.includes(id)) });
   });
 }
 

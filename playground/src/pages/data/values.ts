@@ -4,24 +4,27 @@ import { type GraphQLType, getNamedType, isInputObjectType } from 'graphql';
 import type { Input } from '../../collection';
 import { parseJson } from '../../json';
 
-const NUMBERS = new Set(['Int', 'Float']);
+const WHOLE = { form: /^[+-]?\d+$/, wanted: 'a number without a fraction or separators, like 1200' };
+const FRACTION = { form: /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i, wanted: 'a number, like 1200.5' };
+/** `Number` alone would read `1.000` as the Int 1, and `0x10` as 16. */
+export const NUMBERS: Record<string, typeof WHOLE> = { Int: WHOLE, BigInt: WHOLE, Float: FRACTION, Decimal: FRACTION };
 
 /** A value as a text that `read` reads back. */
-export function write(value: unknown): string {
+export function write(input: Input, value: unknown): string {
   if (value === null || value === undefined) return '';
-  return typeof value === 'object' ? JSON.stringify(value) : String(value);
+  return isJson(input) || typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
 /** An embedded value in a few words: texts speak for themselves, other values stand behind their names. */
 export function inWords(value: unknown, name = ''): string {
   if (value === null || value === undefined) return '';
   if (Array.isArray(value)) return value.map(one => inWords(one, name)).join('; ');
-  if (typeof value === 'object')
+  if (isObject(value))
     return Object.entries(value)
       .map(([inner, one]) => inWords(one, inner))
       .filter(Boolean)
       .join(', ');
-  return typeof value === 'string' ? value : `${name} ${value}`.trim();
+  return typeof value === 'string' ? value : `${name} ${JSON.stringify(value)}`.trim();
 }
 
 /** Whether a field is typed as JSON: objects, lists, and JSON itself. */
@@ -72,10 +75,13 @@ export function read(input: Input, text: string): unknown {
       throw new Error(`${input.name} is written as JSON, for example ${input.list ? '["a", "b"]' : '{ "key": 1 }'}.`);
     }
   }
-  if (NUMBERS.has(input.type)) {
-    const number = Number(text);
-    if (text.trim() === '' || !Number.isFinite(number)) throw new Error(`${input.name} must be a number.`);
-    return number;
+  const number = NUMBERS[input.type];
+  if (number) {
+    const digits = text.trim();
+    const isText = input.type === 'BigInt' || input.type === 'Decimal';
+    if (!number.form.test(digits) || !Number.isFinite(Number(digits)))
+      throw new Error(`${input.name} must be ${number.wanted}.`);
+    return isText ? digits : Number(digits);
   }
   if (input.type === 'Boolean') {
     const lower = text.trim().toLowerCase();

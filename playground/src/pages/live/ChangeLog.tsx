@@ -1,11 +1,13 @@
 //! A change stream as a log, newest first. Its columns follow what the subscription selects.
 
 import { useMemo, useState } from 'preact/hooks';
+import type { Field } from '../../collection';
 import { indent } from '../../json';
 import { localTime, millisOf } from '../../moment';
 import { Dialog } from '../../ui/Dialog';
 import { type Difference, differencesOf, FieldDiff } from '../../ui/FieldDiff';
 import { type Column, Grid, type Row, summary } from '../../ui/Grid';
+import type { FieldsAt } from '../query/selected';
 import type { LogEntry } from './feed';
 
 const KIND_CLASSES: Record<string, string> = {
@@ -23,7 +25,15 @@ export function ChangeKind({ kind }: { kind: string }) {
   return <b class={`mono ${KIND_CLASSES[kind] ?? 'field'}`}>{kind}</b>;
 }
 
-export function ChangeLog({ log, filter }: { log: readonly LogEntry[]; filter: string }) {
+type RecordFields = ReadonlyMap<string, Field>;
+
+/** The fields that a stream selects of its records, before and after a change. */
+export function recordFieldsOf(fieldsAt: FieldsAt, root: string): RecordFields {
+  const records = [...fieldsAt([root])].filter(([, field]) => field.kind === 'reference');
+  return new Map(records.flatMap(([name]) => [...fieldsAt([root, name])]));
+}
+
+export function ChangeLog({ log, filter, fields }: { log: readonly LogEntry[]; filter: string; fields: RecordFields }) {
   const [opened, setOpened] = useState<Row>();
   const rows = useMemo(
     () => (filter ? log.filter(entry => entry.json.toLowerCase().includes(filter.toLowerCase())) : log),
@@ -58,7 +68,7 @@ export function ChangeLog({ log, filter }: { log: readonly LogEntry[]; filter: s
       class: 'ellipsis',
       cell: ({ change }: Row) => summary({ id: change.id, ...(recordOf(change) ?? change.previous) }),
     },
-    { name: 'change', class: 'wide', cell: ({ change }) => <Fields change={change} /> },
+    { name: 'change', class: 'wide', cell: ({ change }) => <Fields change={change} fields={fields} /> },
   ];
   return (
     <>
@@ -67,7 +77,7 @@ export function ChangeLog({ log, filter }: { log: readonly LogEntry[]; filter: s
         <Dialog label={`Change ${opened.sequence}`} onClose={() => setOpened(undefined)}>
           <div class="body" tabIndex={0}>
             <div class="version">
-              <Fields change={opened.change} />
+              <Fields change={opened.change} fields={fields} />
             </div>
             <pre>{indent(opened.json)}</pre>
           </div>
@@ -95,9 +105,9 @@ function isStamp({ after }: Difference, { commit }: Row): boolean {
 }
 
 /** Stamps come last: every write changes them, and the column cuts off what does not fit. */
-function Fields({ change }: { change: Row }) {
+function Fields({ change, fields }: { change: Row; fields: RecordFields }) {
   const record = recordOf(change);
-  const differences = differencesOf(change.previous, record);
+  const differences = differencesOf(change.previous, record, name => fields.get(name));
   const changed: string[] = Array.isArray(change.changedFields) ? change.changedFields : [];
   const unselected = changed.filter(name => !(name in { id: null, ...change.previous, ...record }));
   return (

@@ -1,13 +1,15 @@
 //! What a subscription delivers, and the state of its connection. The Live and Query pages share it.
 
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { warningsOf } from '../../api/http';
+import { schema } from '../../state/server';
 import { saveFile } from '../../ui/download';
 import { columnsOf, Grid } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
 import { count, counted } from '../../words';
 import { Faults } from '../query/Faults';
-import { ChangeLog } from './ChangeLog';
+import type { List } from '../query/lists';
+import { ChangeLog, recordFieldsOf } from './ChangeLog';
 import type { Feed, LiveRow } from './feed';
 
 /** As long as the animation: a row that scrolls into view later does not flash. */
@@ -19,6 +21,8 @@ export function FeedView({ feed, onPlace }: { feed: Feed; onPlace(line: number, 
   const [filter, setFilter] = useState('');
   const log = feed.log.value;
   const latest = feed.latest.value;
+  const [root = ''] = Object.keys(latest?.data ?? {});
+  const fields = useMemo(() => recordFieldsOf(feed.fieldsAt, root), [feed, root, schema.value]);
   const download = () =>
     log
       ? saveFile('changes.jsonl', log.map(entry => `${entry.json}\n`).reverse())
@@ -61,8 +65,8 @@ export function FeedView({ feed, onPlace }: { feed: Feed; onPlace(line: number, 
         </p>
       ))}
       {!latest && <div class="grow" />}
-      {log && <ChangeLog log={log} filter={filter} />}
-      {latest && !log && view === 'Table' && <LiveTable rows={feed.rows.value} />}
+      {log && <ChangeLog log={log} filter={filter} fields={fields} />}
+      {latest && !log && view === 'Table' && <LiveTable rows={feed.rows.value} lists={feed.lists} />}
       {latest && !log && view === 'JSON' && (
         <pre class="grow scroll pad" tabIndex={0}>
           {JSON.stringify(latest.data, null, 2)}
@@ -73,20 +77,23 @@ export function FeedView({ feed, onPlace }: { feed: Feed; onPlace(line: number, 
   );
 }
 
-function LiveTable({ rows }: { rows: readonly LiveRow[] }) {
+function LiveTable({ rows, lists: [list, other] }: { rows: readonly LiveRow[]; lists: readonly List[] }) {
   if (rows.length === 0) return <p class="grow pad muted">The result contains no records.</p>;
   const values = rows.map(row => row.values);
   const newest = rows.reduce((time, row) => Math.max(time, row.changedAt ?? 0), 0);
   const classOf = (changedAt = -1) =>
     `${changedAt === newest ? 'changed' : ''} ${Date.now() - changedAt < FLASH_MS ? 'flash' : ''}`;
   return (
-    <Grid
-      label="Live result"
-      rows={values}
-      columns={columnsOf(values)}
-      rowKey={(_, at) => rows[at]?.key ?? at}
-      rowClass={(_, at) => classOf(rows[at]?.changedAt)}
-    />
+    <>
+      {other && <p class="note muted">This table is {list?.path}. JSON shows the whole result.</p>}
+      <Grid
+        label="Live result"
+        rows={values}
+        columns={columnsOf(values, list?.fields)}
+        rowKey={(_, at) => rows[at]?.key ?? at}
+        rowClass={(_, at) => classOf(rows[at]?.changedAt)}
+      />
+    </>
   );
 }
 

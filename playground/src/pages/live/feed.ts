@@ -4,9 +4,11 @@ import { batch, signal } from '@preact/signals';
 import { type GraphQLFault, messageOf } from '../../api/errors';
 import type { Body, Operation } from '../../api/http';
 import { subscribe } from '../../api/subscribe';
+import { schema } from '../../state/server';
 import type { Row } from '../../ui/Grid';
-import { listsOf } from '../query/lists';
+import { type List, listsOf } from '../query/lists';
 import { rootFieldOf } from '../query/operation';
+import { type FieldsAt, selectedBy } from '../query/selected';
 
 export const LOG_ENTRIES_MAX = 1_000;
 const LOG_CHARS_MAX = 20_000_000;
@@ -35,11 +37,17 @@ export class Feed {
   /** Changes of a stream, or results of a live query. */
   readonly received = signal(0);
   readonly resumedAfter = signal<string | undefined>(undefined);
+  /** The tables of the latest result. `rows` are those of the first. */
+  lists: List[] = [];
   readonly #rootField: string;
   #controller: AbortController | undefined;
 
   constructor(readonly operation: Operation) {
     this.#rootField = rootFieldOf(operation.query, operation.operationName) ?? '';
+  }
+
+  get fieldsAt(): FieldsAt {
+    return selectedBy(schema.peek(), this.operation);
   }
 
   get isActive(): boolean {
@@ -85,7 +93,7 @@ export class Feed {
     const [root] = Object.values(body.data ?? {});
     // A collection named PriceChange also has a field `priceChanges`, but that is a connection, not a list.
     if (Array.isArray(root) && this.#rootField.endsWith('Changes')) this.#append(root);
-    else if (!this.log.value) this.#replace(listsOf(body.data)[0]?.rows ?? []);
+    else if (!this.log.value) this.#replace(listsOf(body.data, this.fieldsAt));
     // A stream's empty heartbeat must not hide the errors of the message before it.
     const isHeartbeat = this.status.value === 'connected' && this.log.value && Array.isArray(root) && root.length === 0;
     if (!isHeartbeat) this.faults.value = body.errors ?? [];
@@ -106,14 +114,13 @@ export class Feed {
     });
   }
 
-  #replace(rows: Row[]): void {
+  #replace(lists: List[]): void {
+    this.lists = lists;
     const known = new Map(this.rows.value.map(row => [row.key, row]));
     const copies = new Map<string, number>();
     const changedAt = this.latest.value && Date.now();
     this.received.value += 1;
-    // `listsOf` presents an empty connection as a single record.
-    const isEmpty = rows.length === 1 && !rows[0]?.id && (rows[0]?.nodes ?? rows[0]?.edges)?.length === 0;
-    this.rows.value = (isEmpty ? [] : rows).map(values => {
+    this.rows.value = (lists[0]?.rows ?? []).map(values => {
       const json = JSON.stringify(values);
       copies.set(json, (copies.get(json) ?? 0) + 1);
       const key = `${copies.get(json)} ${json}`;

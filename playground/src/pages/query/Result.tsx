@@ -6,6 +6,7 @@ import { replaceDocument, reveal } from '../../editor/create';
 import { resultLanguage } from '../../editor/result';
 import { indent, placeOf, type Room } from '../../json';
 import { SHORTCUTS, shown } from '../../shortcuts';
+import { schema } from '../../state/server';
 import { saveFile } from '../../ui/download';
 import { Editor, useEditor } from '../../ui/Editor';
 import { columnsOf, Grid } from '../../ui/Grid';
@@ -17,6 +18,7 @@ import { Faults } from './Faults';
 import { listsOf } from './lists';
 import { PlanView, Warnings } from './Plan';
 import { type Outcome, running } from './run';
+import { selectedBy } from './selected';
 
 /** Of a larger answer the beginning is shown; the whole can be copied and downloaded. */
 const SHOWN_BYTES_MAX = 5_000_000;
@@ -84,7 +86,7 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
           />
         </div>
       )}
-      {view === 'Table' && <Table data={reply?.body.data} />}
+      {view === 'Table' && <Table reply={reply} />}
       {view === 'Plan' && <PlanView outcome={outcome} writes={writes} explain={explain} quicken={quicken} />}
       <Status outcome={outcome} />
     </>
@@ -125,11 +127,14 @@ function Notes({ outcome, quicken }: { outcome?: Outcome; quicken(): void }) {
   );
 }
 
-function Table({ data }: { data: unknown }) {
-  const lists = useMemo(() => listsOf(data), [data]);
+function Table({ reply }: { reply?: Reply }) {
+  const lists = useMemo(
+    () => listsOf(reply?.body.data, selectedBy(schema.value, reply?.operation)),
+    [reply, schema.value],
+  );
   const [path, setPath] = useState('');
   const list = lists.find(one => one.path === path) ?? lists[0];
-  const columns = useMemo(() => columnsOf(list?.rows ?? []), [list]);
+  const columns = useMemo(() => columnsOf(list?.rows ?? [], list?.fields), [list]);
   if (!list) return <p class="grow pad muted">The result contains no list of records.</p>;
   return (
     <>
@@ -138,7 +143,11 @@ function Table({ data }: { data: unknown }) {
           <Tabs small label="Lists" tabs={named(...lists.map(one => one.path))} value={list.path} onChange={setPath} />
         </div>
       )}
-      <Grid label={list.path} rows={list.rows} columns={columns} />
+      {list.rows.length > 0 ? (
+        <Grid label={list.path} rows={list.rows} columns={columns} />
+      ) : (
+        <p class="grow pad muted">{list.path} is empty.</p>
+      )}
     </>
   );
 }
