@@ -1,7 +1,7 @@
 //! Takes the pictures that the README shows of the page, with the shop that `vivarium demo` serves.
 
 import { fileURLToPath } from 'node:url';
-import { browser, open, Server, shows, write } from './e2e/stage.mjs';
+import { launch, open, Server, shows, write } from './e2e/stage.mjs';
 
 const FOLDER = fileURLToPath(new URL('../../docs/pictures/', import.meta.url));
 const SIZE = { width: 1440, height: 800 };
@@ -62,7 +62,7 @@ async function data(chrome, server) {
 }
 
 const server = await new Server(undefined, 'demo').start();
-const chrome = await browser();
+const chrome = await launch();
 try {
   await plan(chrome, server);
   await data(chrome, server);

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, afterEach, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const BLOG = `
 type User @collection @account(login: "email")
@@ -47,9 +48,8 @@ describe('access', () => {
     }
     chrome = await browser();
   });
-  afterEach(() => Promise.all(chrome.contexts().map(context => context.close())));
+  afterEach(closePages);
   after(async () => {
-    await chrome?.close();
     await server?.remove();
   });
 
@@ -122,6 +122,20 @@ describe('access', () => {
     await watched.clean();
   });
 
+  test('a search reads only what the rules show', async () => {
+    const { token } = await (await authenticate('sign-in', 'ada')).json();
+    const watched = await open(chrome, server, { hash: `#key=${token}` });
+    const { page } = watched;
+    await page.getByRole('link', { name: 'Data' }).click();
+    await cell(page, 'Draft by ada').waitFor();
+    for (const [word, found] of Object.entries({ 'bob@example': '0 records', draft: '1 record' })) {
+      await write(page, 'Filter', word);
+      await button(page, 'Filter').click();
+      await page.getByText(found, { exact: true }).waitFor();
+    }
+    await watched.clean();
+  });
+
   test('the key of a link goes with uploads and downloads, and into no address, command or lasting storage', async () => {
     const watched = await asAdmin();
     const { page } = watched;
@@ -148,6 +162,7 @@ describe('access', () => {
     await cell(page, '417').waitFor();
     await page.keyboard.press('Escape');
     await button(page, 'Export').click();
+    await page.getByLabel('Format').selectOption('jsonl');
     const [download] = await Promise.all([page.waitForEvent('download'), confirm(page, 'Export')]);
     assert.equal(JSON.parse(readFileSync(await download.path(), 'utf8')).number, 417);
     await watched.clean();

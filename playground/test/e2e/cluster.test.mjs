@@ -2,16 +2,11 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { browser, closePages } from './browser.mjs';
 import { Cluster, until } from './nodes.mjs';
-import { browser, open, Server, shot } from './stage.mjs';
+import { open, Server, shot } from './stage.mjs';
 
 const NOTES = 'type Note @collection { id: ID! text: String! }';
-
-let chrome;
-before(async () => {
-  chrome = await browser();
-});
-after(() => chrome?.close());
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
 const finding = (page, text) => page.getByRole('status', { name: 'Findings' }).getByText(text).waitFor();
@@ -19,7 +14,7 @@ const row = (page, node) => page.getByRole('row', { name: new RegExp(`^(node )?$
 const cells = (page, node, cell) => page.getByRole('img', { name: `Node ${node}.` }).locator(`[data-cell=${cell}]`);
 
 async function signIn(server, key, options) {
-  const watched = await open(chrome, server, { hash: `#key=${key}`, ...options });
+  const watched = await open(await browser(), server, { hash: `#key=${key}`, ...options });
   await watched.page.getByRole('link', { name: 'Cluster' }).click();
   return watched;
 }
@@ -27,7 +22,7 @@ async function signIn(server, key, options) {
 test('a single node is shown without actions, and only to callers that may see it', async context => {
   const server = await new Server(NOTES).start();
   context.after(() => server.remove());
-  const watched = await open(chrome, server, { hash: '#/cluster' });
+  const watched = await open(await browser(), server, { hash: '#/cluster' });
   const { page } = watched;
   await finding(page, 'One node holds all data.');
   await row(page, 1).getByText('leader').waitFor();
@@ -76,7 +71,10 @@ describe('a cluster', () => {
     page = watched.page;
     dialog = page.getByRole('dialog');
   });
-  after(() => cluster.remove());
+  after(async () => {
+    await closePages();
+    await cluster.remove();
+  });
 
   test('shows its nodes, and a refusal in the dialog that asked', async () => {
     await finding(page, 'All 3 nodes answer.');
@@ -129,6 +127,7 @@ describe('a cluster', () => {
     const monitor = await signIn(first, createKey.token, { scheme: 'light', width: 360 });
     await finding(monitor.page, /32 shards.* lack replicas/);
     await monitor.page.getByText('Read only').waitFor();
+    await page.getByRole('banner').getByText('connected · 1 node down').waitFor();
     assert.equal(await monitor.page.getByRole('main').getByRole('button').count(), 0);
     await cells(monitor.page, 3, 'unreachable').first().click();
     await monitor.page.getByText('Lacks replicas. Held: nodes 1 and 2. Held, but unreachable: node 3.').waitFor();
@@ -175,6 +174,24 @@ describe('a cluster', () => {
     await shot(page, 'cluster-refused');
     await button(dialog, 'Cancel').click();
     await watched.clean();
+  });
+
+  test('the header is not green while shards are unavailable, and Data counts no records', async () => {
+    const { createKey } = await first.admin('mutation { createKey(name: "owner", roles: ["admin"]) { token } }');
+    const owner = await open(await browser(), first, { hash: `#key=${createKey.token}`, width: 390 });
+    await page
+      .getByRole('banner')
+      .getByText(/^degraded · 2[12] shards unavailable$/)
+      .waitFor();
+    await shot(page, 'cluster-degraded');
+    // The admin of one database cannot ask about shards.
+    await owner.page.getByRole('link', { name: 'Data' }).click();
+    await owner.page.getByRole('alert').waitFor({ timeout: 60_000 });
+    await owner.page.getByRole('banner').getByText('degraded').waitFor();
+    assert.match(await owner.page.locator('.status').innerText(), /^Not read\s*$/);
+    await shot(owner.page, 'cluster-degraded-narrow');
+    await owner.clean('status of 503');
+    await owner.context.close();
   });
 
   test('an admin signs in without a majority, and the page says so when its own node is gone', async () => {

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, SHOP, shot, shows } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 130 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -19,7 +20,7 @@ describe('data', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 
@@ -434,8 +435,10 @@ describe('data', () => {
     await page.locator('.cell .chip', { hasText: 'Wild' }).waitFor();
     await page.keyboard.type('tam');
     await page.getByRole('option', { name: 'Tame' }).waitFor();
+    await page.getByRole('option', { name: 'Wild' }).waitFor({ state: 'detached' });
     await watched.accessible('a relation in a cell');
     await shot(page, 'data-cell-relation-dark');
+    await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Enter');
     await page.locator('.cell .chip.new', { hasText: 'Tame' }).waitFor();
     await page.keyboard.press('Enter');

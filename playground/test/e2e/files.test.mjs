@@ -5,7 +5,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { BINARY, browser, open, Server, shot } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { BINARY, open, Server, shot } from './stage.mjs';
 
 const PEOPLE = `
 type Person @collection {
@@ -23,6 +24,14 @@ type Person @collection {
   friends: [Tag!]! @relation(inverse: "people")
 }
 type Place { city: String zip: String code: String @hidden }
+type Formula @collection {
+  id: ID!
+  slug: String! @unique
+  text: String
+  amount: Decimal
+  count: Int
+  data: JSON @default(value: 1)
+}
 type Word @collection { id: ID! text: String! }
 type Fee @collection { id: ID! amount: Int! note: String paid: Boolean @default(value: true) }
 type Tag @collection { id: ID! slug: String! @unique people: [Person!]! @relation(inverse: "friends") }
@@ -37,7 +46,7 @@ describe('files', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 
@@ -188,6 +197,35 @@ describe('files', () => {
       await watched.context.close();
     });
   }
+
+  test('a download is for spreadsheets, where texts stay texts; the exact form is a second choice', async () => {
+    const texts = ['=1+1', '@SUM(A1:A2)', '-5', "''+a", '\tb', "'plain", 'a=b'];
+    const data = texts.map((text, at) => ({ slug: `é${at}`, text, amount: '-1.5', count: -2, data: null }));
+    await server.data('mutation ($data: [FormulaCreate!]!) { createFormulas(data: $data) { affectedCount } }', {
+      data,
+    });
+    const watched = await open(chrome, server, { hash: '#/data/Formula' });
+    const { page } = watched;
+    await page.getByRole('button', { name: 'Export', exact: true }).click();
+    const save = async () => {
+      const [download] = await Promise.all([
+        page.waitForEvent('download'),
+        page.getByRole('dialog').getByRole('button', { name: 'Export', exact: true }).click(),
+      ]);
+      assert.equal(download.suggestedFilename(), 'Formula.csv');
+      const [head, ...rows] = readFileSync(await download.path(), 'utf8').split('\r\n');
+      return [head, ...rows.sort()];
+    };
+    const head = 'slug,text,amount,count,data';
+    const rowsOf = cells => ['', ...cells.map((text, at) => `é${at},${text},-1.5,-2,\\N`)];
+    const safe = ["'=1+1", "'@SUM(A1:A2)", "'-5", "'''+a", "'\tb", "'plain", 'a=b'];
+    assert.deepEqual(await save(), [`\ufeff${head}`, ...rowsOf(safe)]);
+    await shot(page, 'data-export');
+    await page.getByLabel('Format').selectOption('CSV for programs');
+    assert.deepEqual(await save(), [head, ...rowsOf(texts.with(4, '"\tb"'))]);
+    await watched.clean();
+    await watched.context.close();
+  });
 
   test('an embedded value keeps its hidden members when the others are changed', async () => {
     await server.data(`mutation { deletePeople(where: { email: { isNull: false } }) { affectedCount }

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, SHOP, shot, shows, write } from './stage.mjs';
 
 describe('indexes', () => {
   let chrome;
@@ -16,7 +17,7 @@ describe('indexes', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 

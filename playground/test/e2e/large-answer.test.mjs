@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, shot, shows, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
 
 /** A build for tests on a machine that does other things sends 18 MB in ten seconds. */
 const SERVER_MS_MAX = 60_000;
@@ -27,7 +28,7 @@ describe('an answer of 18 MB', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 

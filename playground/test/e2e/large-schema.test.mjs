@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, shot, shows, TASK_MS_MAX, watchTasks, write } from './stage.mjs';
 
 /** A build for tests on a machine that does other things takes long to print the API of 500 collections. */
 const SERVER_MS_MAX = 180_000;
@@ -78,7 +79,7 @@ describe('a schema of 500 collections', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 

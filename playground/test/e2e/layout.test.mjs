@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shows, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, SHOP, shows, write } from './stage.mjs';
 
 const WIDTHS = Array.from({ length: 57 }, (_, at) => 320 + 40 * at);
 /** Around the widths where the page changes its shape. Zoom makes a window narrower: 1280 pixels at 125 % are 1024. */
@@ -22,6 +23,26 @@ const unreachable = () =>
     })
     .map(control => control.getAttribute('aria-label') ?? control.textContent);
 
+/**
+ * Presses the middle of an element with the mouse. Callers check that it took the press: Playwright's own checks take
+ * several frames, and there are hundreds of presses.
+ */
+async function press(page, element) {
+  const { x, y, width, height } = await element.boundingBox();
+  await page.mouse.click(x + width / 2, y + height / 2);
+}
+
+/** The tabs of the panes by their names. They are in sight only while the panes do not fit beside each other. */
+async function paneTabs(page) {
+  const tabs = await page.locator('[role=tablist][aria-label=Panes] [role=tab]').elementHandles();
+  return new Map(await Promise.all(tabs.map(async tab => [await tab.textContent(), tab])));
+}
+
+async function showPane(page, tab) {
+  await press(page, tab);
+  assert.equal(await tab.getAttribute('aria-selected'), 'true');
+}
+
 describe('layout', () => {
   let chrome;
   let server;
@@ -31,14 +52,22 @@ describe('layout', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 
   const overWidths = async (page, look) => {
+    // `setViewportSize` would also resize and draw the browser's own window.
+    const session = await page.context().newCDPSession(page);
     for (const width of WIDTHS) {
-      await page.setViewportSize({ width, height: 720 });
-      const wide = await page.evaluate(() => document.documentElement.scrollWidth);
+      await session.send('Emulation.setDeviceMetricsOverride', {
+        width,
+        height: 720,
+        deviceScaleFactor: 1,
+        mobile: false,
+      });
+      const [inner, wide] = await page.evaluate(() => [innerWidth, document.documentElement.scrollWidth]);
+      assert.equal(inner, width);
       assert.ok(wide <= width, `the page is ${wide} pixels wide at ${width}`);
       await look(width);
     }
@@ -58,25 +87,25 @@ describe('layout', () => {
       'Operation',
       'mutation Nobody { deleteCustomers(where: { name: { eq: "?" } }) { affectedCount } }',
     );
+    const run = page.locator('button.run', { hasText: 'Run mutation' });
     await page.getByRole('button', { name: 'Run mutation' }).waitFor();
-    const operations = page.getByRole('tablist', { name: 'Open operations' });
+    const operations = await page.getByRole('tablist', { name: 'Open operations' }).elementHandle();
+    const back = (await paneTabs(page)).get('Operation');
     await overWidths(page, async width => {
-      const back = page.getByRole('tab', { name: 'Operation', exact: true });
-      if (await back.isVisible()) await back.click();
+      if (await back.isVisible()) await showPane(page, back);
       assert.deepEqual(await page.evaluate(unreachable), [], `at ${width}`);
-      await page.waitForFunction(
-        list => {
-          const [tab, row] = [list.querySelector('[aria-selected=true]'), list].map(one => one.getBoundingClientRect());
-          return tab.left >= row.left - 1 && tab.right <= row.right + 1;
-        },
-        await operations.elementHandle(),
-      );
+      await page.waitForFunction(list => {
+        const [tab, row] = [list.querySelector('[aria-selected=true]'), list].map(one => one.getBoundingClientRect());
+        return tab.left >= row.left - 1 && tab.right <= row.right + 1;
+      }, operations);
       await Promise.all([
         page.waitForResponse(
           response => response.url().endsWith('/graphql') && response.request().postData().includes('Nobody'),
         ),
-        page.getByRole('button', { name: 'Run mutation' }).click(),
+        press(page, run),
       ]);
+      // The answer moves a narrow page to the result.
+      await page.locator('.status .ok').waitFor({ state: 'attached' });
     });
     await watched.clean();
     await watched.context.close();
@@ -114,12 +143,16 @@ describe('layout', () => {
       const watched = await open(chrome, server, { hash });
       const { page } = watched;
       await page.locator(ready).first().waitFor();
-      if (hash.startsWith('#/data')) await page.locator('td button').first().click();
+      if (hash.startsWith('#/data')) {
+        await page.locator('td button').first().click();
+        await page.locator('.record').waitFor();
+      }
+      const tabs = await paneTabs(page);
+      const [first] = tabs.values();
       await overWidths(page, async width => {
-        const panes = page.getByRole('tablist', { name: 'Panes' });
-        const names = (await panes.isVisible()) ? await panes.getByRole('tab').allInnerTexts() : [];
+        const names = (await first?.isVisible()) ? [...tabs.keys()] : [];
         for (const name of names.length ? names : [undefined]) {
-          if (name) await panes.getByRole('tab', { name, exact: true }).click();
+          if (name) await showPane(page, tabs.get(name));
           assert.deepEqual(await page.evaluate(unreachable), [], `${name ?? 'all panes'} at ${width}`);
         }
       });

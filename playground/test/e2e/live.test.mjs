@@ -1,8 +1,9 @@
 //! Subscriptions, time travel and restores, against a real server.
 
 import assert from 'node:assert/strict';
-import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { afterEach, before, beforeEach, describe, test } from 'node:test';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const PLANTS = `
 type Plant @collection @history(retain: "P30D")
@@ -52,10 +53,9 @@ describe('live data and the past', () => {
     server = await new Server(PLANTS).start();
   });
   afterEach(async () => {
-    await Promise.all(chrome.contexts().map(context => context.close()));
+    await closePages();
     await server.remove();
   });
-  after(() => chrome?.close());
 
   async function post(path, query, variables) {
     const { data, errors } = await (await server.send(path, { query, variables }, server.key)).json();

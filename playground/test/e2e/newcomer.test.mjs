@@ -3,7 +3,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, SHOP, shot, shows } from './stage.mjs';
 
 const MUSIC = `
 type Album @collection {
@@ -42,7 +43,7 @@ describe('a newcomer', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 

@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 12 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -19,7 +20,7 @@ describe('query', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 

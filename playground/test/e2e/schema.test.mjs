@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { browser, open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { browser, closePages } from './browser.mjs';
+import { open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const NOTE = 'type Note @collection {\n  id: ID!\n  text: String!\n}\n';
 
@@ -14,7 +15,7 @@ describe('schema', () => {
     chrome = await browser();
   });
   after(async () => {
-    await chrome?.close();
+    await closePages();
     await server?.remove();
   });
 

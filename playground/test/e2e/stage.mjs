@@ -107,9 +107,28 @@ export class Server {
   }
 }
 
-/** Starts a browser for a file of tests. */
-export const browser = () =>
-  chromium.launch({ executablePath: CHROMIUM, args: process.getuid?.() === 0 ? ['--no-sandbox'] : [] });
+/**
+ * Chromium opens a window for each context, and loads two pages of its own into the address bar of each: that costs as
+ * much as loading the playground. Only the last `--disable-features` counts, so Playwright's own follow.
+ */
+const DISABLED_FEATURES = [
+  'WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess',
+  'AvoidUnnecessaryBeforeUnloadCheckSync,DestroyProfileOnBrowserClose,HttpsUpgrades,HttpsFirstBalancedModeAutoEnable',
+  'LensOverlay,MediaRouter,PaintHolding,ThirdPartyStoragePartitioning,AvoidCorsURLLoaderRestartOnRedirect',
+  'OptimizationHints,NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch',
+];
+
+export const launch = () =>
+  chromium.launch({
+    executablePath: CHROMIUM,
+    args: [
+      `--disable-features=${DISABLED_FEATURES}`,
+      // Without a screen, the GPU is emulated.
+      '--disable-gpu',
+      '--disable-software-rasterizer',
+      ...(process.getuid?.() === 0 ? ['--no-sandbox'] : []),
+    ],
+  });
 
 /** What a page did that it must not. `allowed` are pieces of console messages that the test provokes. */
 export class Watched {
@@ -138,10 +157,12 @@ export class Watched {
 
   /** axe finds nothing, up to WCAG 2.2 AA. */
   async accessible(what) {
-    await this.page.evaluate(AXE);
+    if (!(await this.page.evaluate(() => 'axe' in window))) await this.page.evaluate(AXE);
     const found = await this.page.evaluate(async () => {
       const result = await window.axe.run(document, {
         runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'],
+        // Every rule still runs on every element, but those that pass are not described.
+        resultTypes: ['violations'],
       });
       return result.violations.map(one => `${one.id}: ${one.nodes.map(node => node.html.slice(0, 120)).join(' | ')}`);
     });
