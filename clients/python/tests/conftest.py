@@ -4,9 +4,11 @@ from itertools import count
 from pathlib import Path
 
 import pytest
+from laws import Clients, open_clients
+from proxy import Proxy, open_proxy
 
 import vivarium_db
-from vivarium_db import Vivarium
+from vivarium_db import Vivarium, _retry
 
 SCHEMA = Path(__file__).with_name("schema.graphql")
 numbers = count()
@@ -30,3 +32,25 @@ def db(server: Vivarium) -> Vivarium:
     db = server.database(name)
     db.apply_schema(SCHEMA.read_text())
     return db
+
+
+@pytest.fixture(scope="session")
+def law_server() -> Iterator[Vivarium]:
+    """A server that requires keys."""
+    with vivarium_db.start() as db:
+        db.create_key("root", "admin", cluster=True)
+        yield db
+
+
+@pytest.fixture
+def proxy(law_server: Vivarium, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:
+    """Clients retry almost without a backoff while it runs."""
+    monkeypatch.setattr(_retry, "BACKOFF_SECONDS_MAX", 0.001)
+    with open_proxy(law_server.url) as proxy:
+        yield proxy
+
+
+@pytest.fixture
+def clients() -> Iterator[Clients]:
+    with open_clients() as clients:
+        yield clients

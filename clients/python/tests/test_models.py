@@ -236,8 +236,8 @@ def test_save_does_not_take_a_default_for_the_removal_of_links(db: Vivarium) -> 
     assert tags.save(replace(tag, name="b")).name == "b"
     db.collection("icons").create({"tag": tag.id})
     with pytest.raises(ValueError, match="'icon' is empty here"):
-        tags.save(tag)
-    assert tags.save(tags.get(tag)).icon is not None
+        tags.save(replace(tag))
+    assert tags.save(tag).icon is not None
     orders = db.collection("orders", Order, include=["tags"])
     order = orders.create(Order(Decimal(1), ann, tags=[Tag("b", tag.id)]))
     with pytest.raises(ValueError, match="'tags' is empty here"):

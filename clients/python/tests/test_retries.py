@@ -52,6 +52,20 @@ def test_the_key_settles_an_unknown_outcome(db: Vivarium, last: Fault) -> None:
     assert tags(db) == 1
 
 
+def test_a_violation_resolves_an_earlier_attempt(db: Vivarium) -> None:
+    db.collection("customers").create({"name": "Ann", "email": "ann@example.com"})
+    with pytest.raises(errors.UniqueViolationError):
+        Faulty("lose").client(db).collection("customers").create({"name": "Bob", "email": "ann@example.com"})
+
+
+def test_a_timeout_of_the_control_plane_leaves_the_outcome_unknown(db: Vivarium) -> None:
+    timeout = refusal(200, "DEADLINE_EXCEEDED")
+    timeout.headers["x-request-id"] = "1"
+    with pytest.raises(errors.OutcomeUnknownError) as raised:
+        Faulty(timeout).client(db).create_key("late", "admin")
+    assert isinstance(raised.value.__cause__, errors.DeadlineExceededError)
+
+
 def test_a_write_without_a_key_is_not_repeated_in_doubt(db: Vivarium) -> None:
     network = Faulty(refusal(503, "UNAVAILABLE", retryable=True), "lose")
     with pytest.raises(errors.OutcomeUnknownError) as raised:
@@ -80,6 +94,8 @@ def test_a_wait_beyond_the_retry_window_is_not_begun(db: Vivarium) -> None:
 def test_the_page_of_another_server_is_a_network_error(db: Vivarium) -> None:
     with pytest.raises(errors.NetworkError, match="<html>"):
         Faulty(httpx.Response(200, html="<html>")).client(db).graphql("{ __typename }")
+    with pytest.raises(errors.NetworkError, match="maintenance"):
+        Faulty(httpx.Response(200, json={"status": "maintenance"})).client(db).collection("tags").get("any")
 
 
 def test_a_node_that_is_down_is_left_for_the_next(db: Vivarium) -> None:

@@ -1,4 +1,4 @@
-"""One request as the client sends it, and the errors in its answer."""
+"""One request as the client sends it, and the errors in its response."""
 
 import json
 import re
@@ -14,7 +14,7 @@ from ._scalars import dumps
 from .errors import BY_CODE, NetworkError, ResponseError
 
 Effect = Literal["read", "keyed write", "plain write"]
-"""The server honours an idempotency key on a keyed write, so only that one can be repeated while it is in doubt."""
+"""Only a keyed write has an idempotency key, so only it can be retried when its outcome is unknown."""
 
 
 @dataclass
@@ -40,7 +40,7 @@ class Call:
 def graphql_call(
     path: str, query: str, variables: Mapping[str, Any] | None, name: str | None = None, key: str | None = None
 ) -> Call:
-    # A query that merely contains the word gets a key too, which does no harm.
+    # A query that contains the word also gets a key, which the server ignores.
     effect: Effect = "keyed write" if re.search(r"\bmutation\b", query) else "read"
     body = json_body({"query": query, "variables": variables, "operationName": name})
     return Call("POST", path, effect, body, idempotency_key=key, is_graphql=True)
@@ -51,16 +51,16 @@ def json_body(value: object) -> bytes:
 
 
 def segment(text: str) -> str:
-    """A name as one segment of a path. An empty one, or dots, would make it the path of something else."""
+    """Encodes a name as one path segment. An empty or dot segment would address another resource."""
     if not text:
         raise ValueError("a name, an id or a key cannot be empty")
     return quote(text, safe="") if text.strip(".") else text.replace(".", "%2E")
 
 
 def header_value(what: str, text: str) -> str:
-    """Checked here, because httpx would put a secret into its error."""
+    """Validated here, because the error of httpx would include the secret."""
     if not re.fullmatch(r"[!-~]+", text):
-        raise ValueError(f"{what} consists of visible ASCII characters")
+        raise ValueError(f"{what} must consist of visible ASCII characters")
     return text
 
 
@@ -69,18 +69,42 @@ def if_match(version: str | None) -> dict[str, str]:
 
 
 def error_in(call: Call, response: httpx.Response) -> ResponseError | NetworkError | None:
-    # A record or a value may have a member `errors`; the search spares GraphQL's answers a second parse.
-    may_have_errors = call.is_graphql and b'"errors"' in response.content
+    """None for the server's success. Any response that is not recognizably the server's is a `NetworkError`."""
     is_json = "json" in response.headers.get("content-type", "")
-    if response.is_success and not may_have_errors and (is_json or not response.content):
+    may_be_success = response.is_success and (is_json or not response.content)
+    # This avoids parsing the response to a read twice.
+    has_data = not call.is_graphql or (response.content.startswith(b'{"data":') and b'"errors"' not in response.content)
+    if may_be_success and call.effect == "read" and has_data and _has_server_headers(call, response):
         return None
     try:
-        error = parse_error(json.loads(response.content), response.status_code)
+        body = json.loads(response.content) if response.content else None
     except ValueError:
-        error = None
-    if error is None and not (response.is_success and is_json):
-        return NetworkError(f"{response.url} answered with status {response.status_code}: {response.text[:200]}")
-    return error
+        return _foreign(response)
+    # A record or a value may have a member `errors`.
+    if call.is_graphql or not response.is_success:
+        error = parse_error(body, response.status_code)
+        # The control plane's errors are the only ones without `retryable`.
+        is_admin = call.path.endswith("/admin/graphql") and response.is_success and _has_server_headers(call, response)
+        if error and (isinstance(error.details.get("retryable"), bool) or is_admin):
+            return error
+        if not (isinstance(body, dict) and isinstance(body.get("data"), dict)) or "errors" in body:
+            return _foreign(response)
+        # The cost identifies the server even if a gateway drops its headers.
+        if may_be_success and isinstance(body.get("extensions"), dict) and "cost" in body["extensions"]:
+            return None
+    return None if may_be_success and _has_server_headers(call, response) else _foreign(response)
+
+
+def _has_server_headers(call: Call, response: httpx.Response) -> bool:
+    """Some proxies set `X-Request-Id` too, so it counts only where a response may have no version."""
+    headers = response.headers
+    if call.path.endswith("/schema.graphql") and call.method == "HEAD":
+        return bool(headers.get("content-type", "").startswith("application/graphql"))
+    return "vivarium-version" in headers or (call.effect != "keyed write" and "x-request-id" in headers)
+
+
+def _foreign(response: httpx.Response) -> NetworkError:
+    return NetworkError(f"{response.url} responded with status {response.status_code}: {response.text[:200]}")
 
 
 def parse_error(body: Any, status: int) -> ResponseError | None:

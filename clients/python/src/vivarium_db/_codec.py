@@ -1,9 +1,10 @@
-"""Records as a program holds them, dicts or models, to the JSON of the REST API and back."""
+"""Converts records between dicts or models and the JSON of the REST API."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Generic, TypeVar, cast
 
 from . import _scalars
+from ._json import plain
 from ._model import Attribute, attributes, build, camel_case, is_frozen, is_meta, is_model, stub
 from ._relations import Ref, Related, Unread, held, id_of
 from ._results import Meta
@@ -11,7 +12,7 @@ from ._results import Meta
 T = TypeVar("T")
 
 RELATIONS_DEEP_MAX = 2
-"""How many relations to one are read in a row without `include`."""
+"""How many levels of to-one relations are loaded without `include`."""
 QUANTIFIERS = ("some", "every", "none")
 
 
@@ -25,7 +26,7 @@ class Codec(Generic[T]):
         self.model = model
         self._camel_case = camel_case
         self.fields = list(selected)
-        """The paths that a read asks for. Empty: the usual ones."""
+        """The paths that a read selects. Empty: the default fields."""
         if model is not None:
             self.fields = list(self._paths(model, [path.split(".") for path in selected], (model,)))
         self.params = {"fields": ",".join(self.fields)} if self.fields else {}
@@ -46,25 +47,26 @@ class Codec(Generic[T]):
         return names
 
     def fields_below(self, name: str) -> list[str]:
-        """The paths that a read asks for within one field."""
+        """The paths that a read selects within one field."""
         split = (path.partition(".") for path in self.fields)
         return [rest or "*" for first, _, rest in split if first == name]
 
     def may_be_page(self, name: str, value: object) -> bool:
-        """Whether a member of an answer can be a relation to many. Its form does not tell: JSON may have it too."""
-        if not _has_page_form(value):
+        """Whether a member of a response can be a to-many relation. A JSON value may have the same form."""
+        if not is_page(value):
             return False
-        return bool(self.fields_below(name)) if self.model is None else name in self._relations()
+        return bool(self.fields_below(name)) if self.model is None else name in self.relations()
 
-    def empty_relations(self, values: Mapping[str, Any]) -> list[str]:
-        """The relations of a model to which these encoded values give no record."""
-        return [name for name in self._relations() if name in values and values[name] in (None, [])]
+    def relations(self) -> list[str]:
+        """The fields that the model declares as relations."""
+        declared = attributes(self.model).values() if self.model else ()
+        return [self._name(attribute) for attribute in declared if attribute.is_relation]
 
     def decode(self, record: dict[str, Any]) -> T:
         return cast(T, record if self.model is None else self._decode_model(self.model, record))
 
     def encode(self, record: T | Mapping[str, Any], *, is_new: bool) -> dict[str, Any]:
-        """A whole record. None in a new model is left out, so that the server's defaults apply."""
+        """A whole record. None in a new model is omitted, so that the server's defaults apply."""
         if isinstance(record, Mapping):
             return self.encode_changes({name: value for name, value in record.items() if name != "_meta"})
         if not is_model(type(record)):
@@ -86,13 +88,16 @@ class Codec(Generic[T]):
             return [self.encode_value(element, kind, is_new=is_new) for element in value]
         return value
 
-    def overlay(self, stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
-        """The stored record with these values. An embedded value that is read in part keeps its other fields."""
-        # A page of a relation is no input. `stored` has every JSON field, and no relation to many.
-        values = {name: value for name, value in values.items() if name in stored or not _has_page_form(value)}
-        if self.model is not None:
-            return self._overlay_model(self.model, stored, values)
-        return _overlay_paths([path.split(".") for path in self.fields], stored, values)
+    def encode_saved(self, record: T) -> dict[str, Any]:
+        """An existing record as plain JSON, with related records reduced to their ids."""
+        values: dict[str, Any] = plain(self.encode(record, is_new=False))
+        return values if self.model else _with_references(self._steps(), values)
+
+    def view(self, record: T, values: dict[str, Any], stored: dict[str, Any]) -> dict[str, Any]:
+        """What `encode_saved` would return if `record`, whose encoding is `values`, had just been read as `stored`."""
+        model = type(record) if is_model(type(record)) else self.model
+        seen = self._view_model(model, stored, values) if model else _project(self._steps(), stored)
+        return stored | {name: value for name, value in seen.items() if name in stored}
 
     def version(self, record: object) -> str | None:
         """The version at which a record was read, if it has its `Meta`."""
@@ -102,7 +107,7 @@ class Codec(Generic[T]):
         return next((value.version for value in values if isinstance(value, Meta)), None)
 
     def refresh(self, record: T, stored: T) -> T:
-        """Gives a record the values that the server answered, so that a second `save` does not create it again."""
+        """Copies the server's values into a record, so that a second `save` does not create it again."""
         if isinstance(record, dict) and isinstance(stored, dict):
             record.clear()
             record.update(stored)
@@ -118,15 +123,13 @@ class Codec(Generic[T]):
             return "_meta"
         return attribute.alias or (camel_case(attribute.name) if self._camel_case else attribute.name)
 
-    def _relations(self) -> list[str]:
-        declared = attributes(self.model).values() if self.model else ()
-        return [self._name(attribute) for attribute in declared if attribute.is_relation]
-
     def _paths(self, model: type, included: list[list[str]], above: tuple[type, ...]) -> Iterator[str]:
         declared = attributes(model)
         if "id" in declared and declared["id"].kind not in (str, Any):
             advice = "The key of a table is a field of its own, such as `item_id`"
-            raise TypeError(f"{model.__name__}.id must be `str | None`: ids are texts of the server. {advice}")
+            raise TypeError(
+                f"{model.__name__}.id must be `str | None`: ids are strings that the server generates. {advice}"
+            )
         for first, *_ in included:
             if first not in declared or not is_model(declared[first].kind):
                 raise ValueError(f"{model.__name__} has no relation {first!r} to include")
@@ -135,7 +138,7 @@ class Codec(Generic[T]):
             below = [steps[1:] for steps in included if steps[0] == attribute.name]
             if kind is Ref or not _leads_to_records(kind):
                 yield name
-            elif below or not attribute.is_relation or _is_read_unasked(attribute, above):
+            elif below or not attribute.is_relation or _is_loaded_by_default(attribute, above):
                 inner = (*above, kind) if attribute.is_relation else above
                 yield from (f"{name}.{path}" for path in self._paths(kind, [steps for steps in below if steps], inner))
             elif attribute.container is None:
@@ -185,14 +188,31 @@ class Codec(Generic[T]):
                 encoded[self._name(attribute)] = links
         return encoded
 
-    def _overlay_model(self, model: type, stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
-        result = stored | values
+    def _view_model(self, model: type, stored: dict[str, Any], given: Any) -> dict[str, Any]:
+        """Does not validate, because `save` may be the write that makes a stored record valid."""
+        view = {}
         for attribute in attributes(model).values():
             name = self._name(attribute)
-            is_embedded = is_model(attribute.kind) and not attribute.is_relation
-            if is_embedded and isinstance(stored.get(name), dict) and isinstance(values.get(name), dict):
-                result[name] = self._overlay_model(attribute.kind, stored[name], values[name])
-        return result
+            if is_meta(attribute) or (isinstance(given, dict) and name not in given):
+                continue
+            value = stored.get(name)
+            if attribute.container and isinstance(value, list):
+                view[name] = [self._view_element(attribute, element, None) for element in value]
+            else:
+                view[name] = self._view_element(attribute, value, given.get(name) if isinstance(given, dict) else None)
+        return view
+
+    def _view_element(self, attribute: Attribute, value: Any, given: Any) -> Any:
+        if is_model(attribute.kind):
+            is_embedded = not attribute.is_relation and isinstance(value, dict)
+            return self._view_model(attribute.kind, value, given) if is_embedded else value
+        try:
+            return plain(self._decode_element(attribute, value))
+        except (ArithmeticError, ValueError):
+            return value
+
+    def _steps(self) -> list[list[str]]:
+        return [path.split(".") for path in self.fields]
 
     def _encode_mapping(self, model: Any, values: Mapping[str, Any]) -> dict[str, Any]:
         declared = attributes(model) if is_model(model) else {}
@@ -205,36 +225,52 @@ class Codec(Generic[T]):
         return encoded
 
 
-def _has_page_form(value: object) -> bool:
+def is_page(value: object) -> bool:
     return isinstance(value, Mapping) and value.keys() == {"nodes", "pageInfo"}
 
 
-def _overlay_paths(paths: list[list[str]], stored: dict[str, Any], values: dict[str, Any]) -> dict[str, Any]:
-    result = stored | values
-    for name, value in values.items():
-        below = [rest for first, *rest in paths if first == name and rest]
+def _with_references(paths: list[list[str]], values: dict[str, Any]) -> dict[str, Any]:
+    """Reduces the related records that `fields` has expanded to their ids, which is what a write accepts."""
+
+    def reduce(below: list[list[str]], value: Any) -> Any:
+        if below and isinstance(value, list):
+            return [reduce(below, element) for element in value]
         if below and isinstance(value, dict):
-            # A write takes a related record by its id alone.
-            result[name] = (
-                {"id": value["id"]} if "id" in value else _overlay_paths(below, stored.get(name) or {}, value)
-            )
-    return result
+            return {"id": value["id"]} if "id" in value else _with_references(below, value)
+        return value
+
+    return {name: reduce([rest for rest in _below(paths, name) if rest], value) for name, value in values.items()}
+
+
+def _project(paths: list[list[str]], value: Any) -> Any:
+    """The part of a stored value that these paths select. A reference stays whole."""
+    if not paths or [] in paths or ["*"] in paths:
+        return value
+    if isinstance(value, list):
+        return [_project(paths, element) for element in value]
+    if not isinstance(value, dict) or value.keys() == {"id"}:
+        return value
+    return {name: _project(below, member) for name, member in value.items() if (below := _below(paths, name))}
+
+
+def _below(paths: list[list[str]], name: str) -> list[list[str]]:
+    return [rest for first, *rest in paths if first == name]
 
 
 def _leads_to_records(kind: Any, above: tuple[type, ...] = ()) -> bool:
-    """Other models are read whole, because their field may be `JSON`, which has no parts to select."""
+    """Other models are selected whole, because their field may be `JSON`, which has no subfields."""
     if not is_model(kind) or kind in above:
         return False
     declared = attributes(kind)
     return "id" in declared or any(_leads_to_records(inner.kind, (*above, kind)) for inner in declared.values())
 
 
-def _is_read_unasked(relation: Attribute, above: tuple[type, ...]) -> bool:
+def _is_loaded_by_default(relation: Attribute, above: tuple[type, ...]) -> bool:
     return relation.container is None and relation.kind not in above and len(above) <= RELATIONS_DEEP_MAX
 
 
 def _links(records: Any, *, is_new: bool) -> Any:
-    """The write of a relation to many, or None. Of a list that was read, only the difference is written."""
+    """The write of a to-many relation, or None. For a loaded list only the difference is written."""
     ids = dict.fromkeys(id_of(record) for record in held(records))
     if is_new:
         return list(ids) or None

@@ -24,14 +24,14 @@ def filter_params(codec: Codec[Any], where: Mapping[str, Any] | None, filters: M
         if value is None:
             # Ignoring the filter would widen a bulk write.
             if operator not in (None, "eq", "ne"):
-                raise ValueError(f"{keyword} is None: leave the filter out, or use is_null")
+                raise ValueError(f"{keyword} is None: omit the filter, or use is_null")
             operator, value = "is_null", operator != "ne"
         names = codec.path(steps)
         if _names_records(value) and names[-1] != "id":
             names.append("id")
         path = ".".join([*names, camel_case(operator)] if operator else names)
         if path in conditions:
-            raise ValueError(f"two filters are {path}")
+            raise ValueError(f"the filter {path} is given twice")
         conditions[path] = _operand(value)
     params = {"filter": dumps(conditions)} if conditions else {}
     return params if where is None else params | {"where": dumps(where)}

@@ -20,7 +20,7 @@ class Attribute:
     alias: str | None
     """The field's name in the schema, if the model gives one."""
     kind: Any
-    """The type without `| None`; of a list, that of its elements."""
+    """The type without `| None`; for a list, that of its elements."""
     container: type | None
 
     @property
@@ -33,7 +33,7 @@ def is_model(kind: object) -> bool:
 
 
 def attributes(model: Any) -> dict[str, Attribute]:
-    """By name. This wraps the cache because mypy does not take a class for `Hashable`."""
+    """By name. This wraps the cache because mypy does not accept a class as `Hashable`."""
     return _attributes(model)
 
 
@@ -48,12 +48,12 @@ def _attributes(model: Any) -> dict[str, Attribute]:
 
 
 def build(model: Any, values: dict[str, Any]) -> Any:
-    """An instance with these attributes, which the model validates as it does its own."""
+    """An instance with these attributes, validated by the model."""
     if not _is_pydantic(model):
         late = {field.name for field in dataclasses.fields(model) if not field.init}
         instance = model(**{name: value for name, value in values.items() if name not in late})
     else:
-        # Validation copies a list, which would lose what a `Related` knows.
+        # Validation copies a list, which would lose the `read_ids` of a `Related`.
         late = {name for name, value in values.items() if isinstance(value, Related)}
         given = {name: value.copy() if name in late else value for name, value in values.items()}
         instance = model.model_validate({attributes(model)[name].alias or name: given[name] for name in given})

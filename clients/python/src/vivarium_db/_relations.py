@@ -1,4 +1,4 @@
-"""Related records of a model. What was not read raises when it is used, so that it is never taken for empty."""
+"""Related records of a model. Using an unloaded relation raises, so that it is never mistaken for an empty one."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ class Ref:
 
 
 class Related(list[T]):
-    """The records of a relation to many. `save` writes what was added and removed since they were read."""
+    """The records of a to-many relation. `save` writes what was added and removed since they were read."""
 
     def __init__(self, records: Iterable[T] = ()) -> None:
         super().__init__(records)
@@ -28,7 +28,7 @@ class Related(list[T]):
 
 
 class Unread(Related[T]):
-    """A relation to many that was not read. Records can be appended to it."""
+    """A to-many relation that was not loaded. Records can be appended to it."""
 
     def __init__(self, name: str) -> None:
         super().__init__()
@@ -54,12 +54,12 @@ class Unread(Related[T]):
 
 
 def held(records: Iterable[T]) -> Iterator[T]:
-    """The records in a list, also of one that is `Unread`."""
+    """The records in a list, even if it is `Unread`."""
     return list.__iter__(records) if isinstance(records, Unread) else iter(records)
 
 
 def id_of(record: object) -> str:
-    """The id of a model, a dict or a `Ref`. A string is an id itself."""
+    """The id of a model, a dict or a `Ref`. A string is returned as is."""
     if isinstance(record, str):
         return record
     found = record.get("id") if isinstance(record, Mapping) else getattr(record, "id", None)

@@ -12,7 +12,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Meta:
-    """What the server knows of a record. A model gets it in an attribute of this type, whatever that is called."""
+    """A record's metadata. A model receives it in any attribute of this type."""
 
     version: str
     created_at: datetime
@@ -64,7 +64,7 @@ class Change(Generic[T]):
     previous: T | None
     """The record just before it."""
     changed_fields: list[str]
-    """Under the schema's names."""
+    """With the schema's names."""
 
 
 @dataclass(frozen=True)
@@ -73,4 +73,4 @@ class ChangeBatch(Generic[T]):
 
     changes: list[Change[T]]
     version: str
-    """The `after` that resumes behind this batch."""
+    """The `after` that resumes after this batch."""

@@ -1,4 +1,4 @@
-"""Python's values in the JSON forms of the server's scalars, and back."""
+"""Converts between Python values and the JSON forms of the server's scalars."""
 
 import base64
 import json
@@ -18,7 +18,7 @@ def dumps(value: object) -> str:
 
 
 def encode(value: object) -> Any:
-    """The JSON form of a value that `json` does not know."""
+    """The JSON form of a value that `json` cannot serialize."""
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, datetime):
@@ -38,16 +38,16 @@ def encode(value: object) -> Any:
         return list(value)
     if isinstance(value, Mapping):
         return dict(value)
-    # The text of a secret is a row of stars.
+    # `str()` of a pydantic secret returns asterisks.
     if reveal := getattr(value, "get_secret_value", None):
         return reveal()
     if type(value).__module__.startswith("pydantic"):
         return str(value)
-    raise TypeError(f"a {type(value).__name__} has no JSON form")
+    raise TypeError(f"a {type(value).__name__} is not JSON serializable")
 
 
 def decode(kind: object, value: Any) -> Any:
-    """A scalar as the type that a model declares. Values of other types stay as JSON has them."""
+    """A scalar as the type that a model declares. Values of other types are returned unchanged."""
     if isinstance(kind, type) and issubclass(kind, Enum):
         return kind(value)
     if kind is Decimal:

@@ -1,4 +1,4 @@
-"""A server of its own for a test or a script."""
+"""A temporary server for a test or a script."""
 
 import os
 import shutil
@@ -35,7 +35,7 @@ def start(
     wanted = os.fspath(binary or os.environ.get("VIVARIUM_BINARY") or "vivarium")
     program = shutil.which(wanted)
     if program is None:
-        raise StartError(f"there is no program {wanted!r}: put `vivarium` on the PATH, or name it in VIVARIUM_BINARY")
+        raise StartError(f"{wanted!r} was not found: put `vivarium` on the PATH, or set VIVARIUM_BINARY")
     with tempfile.TemporaryDirectory(prefix="vivarium-") as scratch:
         folder = Path(scratch, "data") if data is None else Path(data)
         command = [program, "serve", f"--data={folder}", "--listen=127.0.0.1:0", *arguments]
@@ -66,7 +66,7 @@ def _serve(command: list[str], log: Path, timeout: float) -> Iterator[str]:
             watchdog.cancel()
             if " listening on " not in line:
                 printed = line + log.read_text(errors="replace")
-                raise StartError(f"the server ended, or did not listen within {timeout} s:\n{printed}")
+                raise StartError(f"the server exited, or did not listen within {timeout} s:\n{printed}")
             yield line.split()[-1]
         finally:
             watchdog.cancel()
@@ -79,7 +79,7 @@ def _serve(command: list[str], log: Path, timeout: float) -> Iterator[str]:
 
 @contextmanager
 def _ending_with_this_process(pid: int) -> Iterator[None]:
-    """A signal ends Python without any `finally`. That closes the pipe, and the shell then stops the server."""
+    """A signal can end Python without running `finally`. That closes the pipe, and the shell then stops the server."""
     with subprocess.Popen(["sh", "-c", f"read -r line; kill {pid}"], stdin=subprocess.PIPE) as shell:
         try:
             yield

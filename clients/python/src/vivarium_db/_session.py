@@ -1,4 +1,4 @@
-"""What the requests of one client share: the nodes, the key, the retry limits and the newest version seen."""
+"""State shared by the requests of one client: the nodes, the key, the retry limits and the newest version seen."""
 
 import os
 import re
@@ -15,7 +15,7 @@ Key = str | Callable[[], str | None]
 
 @dataclass(repr=False)
 class Session:
-    """Threads may share it."""
+    """Thread-safe."""
 
     nodes: list[str]
     key: Key
@@ -33,7 +33,7 @@ class Session:
         return self.nodes[self._current]
 
     def avoid(self, node: str) -> None:
-        """Moves on from a node that failed, unless a concurrent request has done so."""
+        """Switches to the next node after a failure, unless a concurrent request has already done so."""
         with self._lock:
             if self.node == node:
                 self._current = (self._current + 1) % len(self.nodes)
@@ -53,7 +53,7 @@ class Session:
 
 
 def locate(url: str | Sequence[str] | None, database: str | None) -> tuple[list[str], str]:
-    """The base URLs of the nodes and the database's name. The arguments come first, then the environment."""
+    """The base URLs of the nodes and the database's name. Arguments take precedence over the environment."""
     if url is None:
         url = os.environ.get("VIVARIUM_URL") or "http://127.0.0.1:4000"
     nodes = []
@@ -66,5 +66,5 @@ def locate(url: str | Sequence[str] | None, database: str | None) -> tuple[list[
         nodes.append(str(parsed.copy_with(path=parsed.path[: rest.start()])).rstrip("/"))
         database = database or rest[1]
     if not nodes:
-        raise ValueError("`url` names no server")
+        raise ValueError("`url` must contain at least one server")
     return nodes, database or os.environ.get("VIVARIUM_DATABASE") or "main"

@@ -1,4 +1,4 @@
-"""What a call can fail with. Each error code of the server has a class, and all derive from `VivariumError`."""
+"""The errors that a call raises. Each error code of the server has a class, and all derive from `VivariumError`."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -9,11 +9,11 @@ class VivariumError(Exception):
 
 
 class NetworkError(VivariumError):
-    """No answer of Vivarium arrived, and nothing was written."""
+    """No response from Vivarium arrived, and nothing was written."""
 
 
 class OutcomeUnknownError(VivariumError):
-    """A write may or may not have committed. Sending it again with `idempotency_key`, if it has one, settles that."""
+    """A write may or may not have committed. If it has an `idempotency_key`, retry it with that key."""
 
     def __init__(self, message: str, idempotency_key: str | None = None) -> None:
         super().__init__(message)
@@ -25,15 +25,15 @@ class NotLoadedError(VivariumError, AttributeError):
 
 
 class StartError(VivariumError):
-    """`start` got no running server."""
+    """`start` could not start the server."""
 
 
 class SchemaError(VivariumError):
-    """A schema is invalid, or a change of it was refused."""
+    """A schema is invalid, or a schema change was refused."""
 
 
 class ResponseError(VivariumError):
-    """The server answered with an error. Nothing of a write was kept."""
+    """The server returned an error, and nothing was written."""
 
     def __init__(self, message: str, details: Mapping[str, Any] | None = None, status: int = 200) -> None:
         super().__init__(message)
@@ -44,9 +44,9 @@ class ResponseError(VivariumError):
         self.retryable: bool = self.details.get("retryable", False)
         self.request_id: str | None = self.details.get("requestId")
         self.others: Sequence[ResponseError] = ()
-        """The further errors of the same response."""
+        """The other errors of the same response."""
         self.data: Any = None
-        """The rest of a GraphQL query in which some fields failed."""
+        """The partial data of a GraphQL query in which some fields failed."""
 
     @property
     def errors(self) -> Sequence["ResponseError"]:
@@ -55,19 +55,19 @@ class ResponseError(VivariumError):
 
 
 class InvalidOperationError(ResponseError):
-    """The GraphQL document does not parse, does not fit the schema, names no operation, or is an unknown hash."""
+    """The GraphQL document does not parse, is invalid for the schema, names no operation, or is an unknown hash."""
 
 
 class BadUserInputError(ResponseError):
-    """A value or a parameter is wrong."""
+    """A value or a parameter is invalid."""
 
 
 class QueryTooComplexError(ResponseError):
-    """The operation is over a limit."""
+    """The operation exceeds a limit."""
 
 
 class PageTooLargeError(ResponseError):
-    """More records at once than the server allows."""
+    """The page size exceeds the server's maximum."""
 
 
 class InvalidCursorError(ResponseError):
@@ -99,7 +99,7 @@ class ReferenceViolationError(ResponseError):
 
 
 class CheckViolationError(ResponseError):
-    """A `@check` does not hold."""
+    """A `@check` failed."""
 
 
 class PreconditionFailedError(ResponseError):
@@ -111,7 +111,7 @@ class AffectedLimitExceededError(ResponseError):
 
 
 class TransactionConflictError(ResponseError):
-    """Others kept changing the same records."""
+    """Concurrent writes to the same records outlasted the server's retries."""
 
 
 class DeadlineExceededError(ResponseError):

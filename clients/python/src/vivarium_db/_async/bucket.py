@@ -12,7 +12,7 @@ from .transport import AsyncTransport
 
 
 class AsyncBucket:
-    """JSON values under text keys."""
+    """JSON values with string keys."""
 
     def __init__(self, transport: AsyncTransport, path: str) -> None:
         self._transport, self._path = transport, path
@@ -42,7 +42,7 @@ class AsyncBucket:
         if_absent: bool = False,
         idempotency_key: str | None = None,
     ) -> str:
-        """Returns the entry's new version. A condition that does not hold raises `PreconditionFailedError`."""
+        """Returns the entry's new version. A failed condition raises `PreconditionFailedError`."""
         headers = if_match(if_version) | ({"if-none-match": "*"} if if_absent else {})
         call = Call("PUT", self._path_of(key), "keyed write", json_body(value), _ttl(ttl), headers, idempotency_key)
         return (await self._transport.send(call)).headers["vivarium-version"]
@@ -56,7 +56,7 @@ class AsyncBucket:
         return int((await self._transport.send(call)).json())
 
     async def delete(self, key: str, *, if_version: str | None = None, idempotency_key: str | None = None) -> None:
-        """A missing key is no error."""
+        """A missing key is not an error."""
         headers = if_match(if_version)
         await self._transport.send(
             Call("DELETE", self._path_of(key), "keyed write", headers=headers, idempotency_key=idempotency_key)

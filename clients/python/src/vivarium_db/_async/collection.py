@@ -4,29 +4,27 @@ from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from typing import Any, Generic, Literal, TypeVar
 
-from .. import _changes
+from .. import _snapshots
 from .._call import Call, graphql_call, if_match, json_body, segment
 from .._codec import Codec
 from .._filters import filter_params, order_params
 from .._relations import Ref, id_of
 from .._results import Change, ChangeBatch
-from ..errors import NetworkError, NotLoadedError, PreconditionFailedError, ResponseError
+from ..errors import NetworkError, ResponseError
 from .query import AsyncQuery
 from .reader import AsyncReader
+from .saver import AsyncSaver
 from .transport import AsyncTransport
 
 T = TypeVar("T")
 
-SAVE_ATTEMPTS_MAX = 20
-"""An attempt fails only if another write commits between its two requests."""
-
 
 class AsyncCollection(Generic[T]):
-    """Each write is one transaction. Where a method names a record, it takes the record or its id."""
+    """Each write is one transaction. Methods that address a record accept the record or its id."""
 
     def __init__(self, transport: AsyncTransport, prefix: str, plural: str, codec: Codec[T]) -> None:
         self._transport, self._codec = transport, codec
-        self._path, self._graphql = f"{prefix}/rest/{segment(plural)}", f"{prefix}/graphql"
+        self._prefix, self._path = prefix, f"{prefix}/rest/{segment(plural)}"
         self._reader = AsyncReader(transport, self._path, codec)
         self.name = plural
 
@@ -46,12 +44,12 @@ class AsyncCollection(Generic[T]):
         consistency: Literal["strong", "stale", "snapshot"] | None = None,
         **filters: Any,
     ) -> AsyncQuery[T]:
-        """The records for which all filters hold, as in `find(status="PAID", customer__name__starts_with="A")`.
+        """The records that match all filters, as in `find(status="PAID", customer__name__starts_with="A")`.
 
-        `where` is GraphQL's input, under the schema's names. `order_by="-placed_at"` is descending. Sends nothing.
+        `where` is GraphQL's input, with the schema's names. `order_by="-placed_at"` is descending. Sends nothing.
         """
         if page_size < 1 or (limit or 0) < 0:
-            raise ValueError("`page_size` must be positive, and `limit` not negative")
+            raise ValueError("`page_size` must be positive, and `limit` must not be negative")
         reading = order_params(self._codec, order_by) | ({"consistency": consistency} if consistency else {})
         params = filter_params(self._codec, where, filters)
         return AsyncQuery(self._reader, params, reading, limit, page_size)
@@ -66,11 +64,11 @@ class AsyncCollection(Generic[T]):
     ) -> list[T]:
         """Creates all or none, at most 1,000."""
         body = [self._codec.encode(record, is_new=True) for record in records]
-        created = await self._json(self._write("POST", self._path, body, key=idempotency_key))
+        created = await self._reader.written_json(self._write("POST", self._path, body, key=idempotency_key))
         return [await self._written(record) for record in created]
 
     async def insert(self, *records: T | Mapping[str, Any], idempotency_key: str | None = None) -> None:
-        """As `create_many`, but reads nothing back. That is quicker, and works for a caller that may only create."""
+        """Like `create_many`, but returns nothing. That is faster, and works for a caller that may only create."""
         body = json_body([self._codec.encode(record, is_new=True) for record in records])
         headers = {"prefer": "return=minimal"}
         await self._transport.send(Call("POST", self._path, "keyed write", body, {}, headers, idempotency_key))
@@ -90,13 +88,17 @@ class AsyncCollection(Generic[T]):
         return await self._record(self._write("PATCH", self._path_of(record), body, if_version, idempotency_key))
 
     async def save(self, record: T) -> T:
-        """Creates a record that has no id, or writes all that it holds. Other fields of the collection stay.
+        """Creates a record that has no id, or writes its changes. All other stored values are kept.
 
-        The record is updated in place and returned; of a frozen model a new one is returned. If it has its `Meta`, a
-        write by somebody else since then raises `PreconditionFailedError`.
+        The record is updated in place and returned; for a frozen model a new one is returned. If it has its `Meta`,
+        another write since it was read raises `PreconditionFailedError`. A change that could erase a value that the
+        caller has not read raises `ValueError`.
         """
         is_new = (record.get("id") if isinstance(record, Mapping) else getattr(record, "id", None)) is None
-        return self._codec.refresh(record, await (self.create(record) if is_new else self._overwrite(record)))
+        stored = await (self.create(record) if is_new else self._update(record))
+        saved = self._codec.refresh(record, stored)
+        _snapshots.transfer(stored, saved)
+        return saved
 
     async def delete(
         self, record: T | Ref | str | int | None, *, if_version: str | None = None, idempotency_key: str | None = None
@@ -110,72 +112,41 @@ class AsyncCollection(Generic[T]):
     async def changes(
         self, where: Mapping[str, Any] | None = None, *, after: str | None = None
     ) -> AsyncGenerator[ChangeBatch[T], None]:
-        """Every change once, in commit order, after a version or from the first batch on, which comes at once.
+        """Yields every change once, in commit order, after the version `after` (default: now).
 
-        `where` is GraphQL's input. A quiet stream yields an empty batch every 10 seconds.
+        `where` is GraphQL's input. The first batch comes immediately, and an idle stream yields one every 10 seconds.
         """
-        api = await self._transport.send(graphql_call(self._graphql, _changes.INTROSPECTION, None))
-        query = _changes.subscription(api.json()["data"], self.name, self._codec.fields)
-        call = graphql_call(self._graphql, query, {"where": where})
+        query = (await self._transport.api(self._prefix)).changes(self.name, self._codec.fields)
+        call = graphql_call(f"{self._prefix}/graphql", query, {"where": where})
+        call.effect = "read"
         async with aclosing(self._transport.subscribe(call, after)) as messages:
             async for message in messages:
                 if message.errors:
                     raise message.errors[0]
                 yield ChangeBatch([self._change(change) for change in message.data["changes"]], message.version)
 
-    async def _overwrite(self, record: T) -> T:
-        """PATCH would keep the removed members of a JSON value, and PUT alone would reset what the model lacks."""
-        path, values = self._path_of(record), self._codec.encode(record, is_new=False)
-        expected, attempts = self._codec.version(record), 0
-        while True:
-            stored = (await self._transport.send(Call("GET", path, params={"fields": "*,_meta"}))).json()
-            # The record has the references that it stores itself. The others are not covered by its version.
-            empty = [name for name in self._codec.empty_relations(values) if name not in stored]
-            await self._refuse_unlinking(path, empty)
-            values = {name: value for name, value in values.items() if name not in empty}
-            try:
-                version = expected or stored["_meta"]["version"]
-                return await self._record(self._write("PUT", path, self._codec.overlay(stored, values), version))
-            except PreconditionFailedError:
-                attempts += 1
-                if expected or attempts == SAVE_ATTEMPTS_MAX:
-                    raise
-
-    async def _refuse_unlinking(self, path: str, relations: list[str]) -> None:
-        """None or a new empty list may be just an attribute's default, so `save` does not take it for a removal."""
-        if not relations:
-            return
-        params = {"fields": ",".join(f"{name}.id" for name in relations)}
-        linked = (await self._transport.send(Call("GET", path, params=params))).json()
-        for name in relations:
-            if linked[name] and linked[name].get("nodes", True):
-                advice = "Read the record before you change it, or clear the relation with `patch`"
-                raise ValueError(f"nothing was saved: {name!r} is empty here, but has records. {advice}")
+    async def _update(self, record: T) -> T:
+        written = await AsyncSaver(self._reader, self._prefix, self.name, self._path_of(record)).save(record)
+        return await (self.get(record) if written is None else self._written(written))
 
     def _write(self, method: str, path: str, body: object, version: str | None = None, key: str | None = None) -> Call:
         return Call(method, path, "keyed write", json_body(body), self._codec.params, if_match(version), key)
 
     async def _record(self, call: Call) -> T:
-        return await self._written(await self._json(call))
+        return await self._written(await self._reader.written_json(call))
 
     async def _written(self, record: dict[str, Any]) -> T:
-        # These errors would say that the write has failed. The relation then stays incomplete.
+        # These errors would say that the write has failed, so the relation is left incomplete instead.
         with suppress(NetworkError, ResponseError):
             await self._reader.complete(record)
         try:
-            return self._codec.decode(record)
+            return self._reader.decode(record)
         except Exception as error:
             error.add_note(f"The write of {record['id']} has committed, but the record does not fit the model.")
             raise
 
-    async def _json(self, call: Call) -> Any:
-        response = await self._transport.send(call)
-        if not response.content:
-            raise NotLoadedError(f"the write has committed, but the caller may not read {self.name}")
-        return response.json()
-
     def _path_of(self, record: object) -> str:
-        # The key of a table that SQL has made is mostly a number.
+        # The key of a table created with SQL is usually a number.
         return f"{self._path}/{record if type(record) is int else segment(id_of(record))}"
 
     def _change(self, change: dict[str, Any]) -> Change[T]:

@@ -1,65 +1,85 @@
-"""Sends calls over HTTP, again where `Retry` says so."""
+"""Sends calls over HTTP, and retries them as `Retry` decides."""
 
 import asyncio
 import json
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from typing import Any
 
 import httpx
 
-from .._call import Call, error_in, parse_error
+from .._api import INTROSPECTION, Api
+from .._call import Call, error_in, graphql_call, parse_error
 from .._results import Message
-from .._retry import Failure, Retry, broken
+from .._retry import Failure, Position, Retry, broken
 from .._session import Session
 from ..errors import NetworkError, ResponseError, UnauthenticatedError
 
+APIS_MAX = 32
+"""Bounds the memory of a client that serves many databases."""
 PLAIN_WRITE_SECONDS_MAX = 3600
-"""A schema change answers when it has converted all records, and cannot be repeated after a timeout."""
+"""A schema change responds only after it has converted all records, and cannot be retried after a timeout."""
 
 
 class AsyncTransport:
     def __init__(self, session: Session, http: httpx.AsyncClient) -> None:
         self.session, self.http = session, http
+        self._apis: dict[str, tuple[str, Api]] = {}
+        """The API of each recently used database, with the `ETag` of its schema."""
+
+    async def api(self, prefix: str) -> Api:
+        """The caller's API. The cached one is used while the schema and the caller's roles are unchanged."""
+        tag = (await self.send(Call("HEAD", f"{prefix}/schema.graphql"))).headers.get("etag", "")
+        cached = self._apis.get(prefix)
+        if cached and tag and cached[0] == tag:
+            return cached[1]
+        api = Api((await self.send(graphql_call(f"{prefix}/graphql", INTROSPECTION, None))).json()["data"])
+        if len(self._apis) >= APIS_MAX:
+            self._apis.clear()
+        self._apis[prefix] = tag, api
+        return api
 
     async def send(self, call: Call) -> httpx.Response:
-        """Returns an answer without errors, or raises."""
+        """Returns a successful response, or raises."""
         retry = Retry(self.session, call)
+        # A redirect can turn a write into a GET, whose response says nothing about the write.
+        follows = self.http.follow_redirects and call.effect == "read"
         while True:
-            node, response = self.session.node, None
+            node, headers, response = self.session.node, retry.headers(), None
             error: Failure | None
             try:
-                response = await self.http.send(self._request(node, call, self.session.headers()))
+                response = await self.http.send(self._request(node, call, headers), follow_redirects=follows)
             except httpx.RequestError as cause:
                 error = broken(node, cause)
             else:
-                self.session.observe(response.headers.get("vivarium-version"))
                 error = error_in(call, response)
+                if not isinstance(error, NetworkError):
+                    self.session.observe(response.headers.get("vivarium-version"))
                 if error is None:
                     return response
-            await asyncio.sleep(retry.delay(node, error, response))
+            await asyncio.sleep(retry.delay(node, error, response, headers.get("authorization")))
 
     async def subscribe(self, call: Call, after: str | None) -> AsyncGenerator[Message, None]:
-        """Invariant: a new connection starts after the version of the last message that the caller was given."""
-        retry, delivered = Retry(self.session, call), None
+        """Invariant: a new connection starts after the version of the last message that was yielded."""
+        retry = Retry(self.session, call)
+        delivered: Position | None = None
         while True:
             node, credential = self.session.node, self.session.authorization()
-            token = delivered or after
+            token = delivered.version if delivered else after
             headers = credential | {"accept": "application/x-ndjson"} | ({"last-event-id": token} if token else {})
             try:
                 async with aclosing(self._messages(call, self._request(node, call, headers))) as messages:
                     async for message in messages:
                         retry.delivered()
-                        # A new connection repeats the version if nothing was committed meanwhile.
-                        if message.version != delivered:
-                            delivered = message.version
-                            self.session.observe(delivered)
+                        position = Position(message.version, credential.get("authorization"))
+                        if not position.repeats(delivered):
+                            delivered = position
+                            self.session.observe(message.version)
                             yield message
                 delay = retry.delay(node, NetworkError(f"{node} ended the stream"), None)
             except httpx.RequestError as cause:
                 delay = retry.delay(node, broken(node, cause), None)
             except _InterruptedError as end:
-                # Presenting the old token of a refreshed session again would end that session.
+                # Sending the old token of a refreshed session again would end that session.
                 if isinstance(end.error, UnauthenticatedError) and self.session.authorization() != credential:
                     end.response = None
                 elif isinstance(end.error, ResponseError) and end.error.retryable:
@@ -68,17 +88,18 @@ class AsyncTransport:
             await asyncio.sleep(delay)
 
     async def _messages(self, call: Call, request: httpx.Request) -> AsyncGenerator[Message, None]:
-        """The messages of one connection, without a last line that was cut off."""
+        """Yields the messages of one connection. A truncated last line is dropped."""
         async with aclosing(await self.http.send(request, stream=True)) as response:
             if "ndjson" not in response.headers.get("content-type", ""):
                 await response.aread()
-                raise _InterruptedError(error_in(call, response) or NetworkError("the answer is no stream"), response)
+                error = error_in(call, response) or NetworkError("the response is not a stream")
+                raise _InterruptedError(error, response)
             partial = b""
             # httpx would also end a line at U+2028, which JSON strings may contain.
             async for chunk in response.aiter_bytes():
                 *lines, partial = (partial + chunk).split(b"\n")
                 for line in filter(None, lines):
-                    yield _message(json.loads(line), response)
+                    yield _message(line, response)
 
     def _request(self, node: str, call: Call, headers: dict[str, str]) -> httpx.Request:
         timeout = self.session.timeout
@@ -99,10 +120,16 @@ class _InterruptedError(Exception):
         self.error, self.response = error, response
 
 
-def _message(result: dict[str, Any], response: httpx.Response) -> Message:
+def _message(line: bytes, response: httpx.Response) -> Message:
+    try:
+        result = json.loads(line)
+    except ValueError:
+        result = None
     error = parse_error(result, response.status_code)
     if error and "data" not in result:
         raise _InterruptedError(error, response)
+    if not isinstance(result, dict) or "data" not in result:
+        raise _InterruptedError(NetworkError(f"the stream has an invalid line: {line[:200]!r}"), response)
     version = result.get("extensions", {}).get("version")
     if version is None:
         raise ValueError("the operation is not a subscription")

@@ -13,7 +13,7 @@ from .transport import Transport
 
 
 class Bucket:
-    """JSON values under text keys."""
+    """JSON values with string keys."""
 
     def __init__(self, transport: Transport, path: str) -> None:
         self._transport, self._path = transport, path
@@ -43,7 +43,7 @@ class Bucket:
         if_absent: bool = False,
         idempotency_key: str | None = None,
     ) -> str:
-        """Returns the entry's new version. A condition that does not hold raises `PreconditionFailedError`."""
+        """Returns the entry's new version. A failed condition raises `PreconditionFailedError`."""
         headers = if_match(if_version) | ({"if-none-match": "*"} if if_absent else {})
         call = Call("PUT", self._path_of(key), "keyed write", json_body(value), _ttl(ttl), headers, idempotency_key)
         return (self._transport.send(call)).headers["vivarium-version"]
@@ -57,7 +57,7 @@ class Bucket:
         return int((self._transport.send(call)).json())
 
     def delete(self, key: str, *, if_version: str | None = None, idempotency_key: str | None = None) -> None:
-        """A missing key is no error."""
+        """A missing key is not an error."""
         headers = if_match(if_version)
         self._transport.send(
             Call("DELETE", self._path_of(key), "keyed write", headers=headers, idempotency_key=idempotency_key)

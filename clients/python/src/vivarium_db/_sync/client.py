@@ -54,12 +54,12 @@ class Vivarium:
         """
         Args:
             url: The server, or several nodes of one cluster. Default: `VIVARIUM_URL`, else `http://127.0.0.1:4000`.
-            key: An API key, a session or a JWT, or a function that is asked before every attempt. Default:
-                `VIVARIUM_KEY`; an empty string is no key.
+            key: An API key, a session or a JWT, or a function that is called before every attempt. Default:
+                `VIVARIUM_KEY`; an empty string means no key.
             database: Default: the `/db/NAME` in `url`, else `VIVARIUM_DATABASE`, else `main`.
-            retries: How often a request is sent again.
-            retry_window: No retry begins more than so many seconds after the first attempt.
-            timeout: The seconds of silence after which an attempt or a subscription's connection is given up.
+            retries: The maximum number of retries of a request.
+            retry_window: The seconds after the first attempt within which a retry may begin.
+            timeout: The seconds of silence after which an attempt or a subscription's connection times out.
             read_your_writes: Whether requests carry the newest version seen as `Prefer-Version`.
             http: A client of your own, for certificates, proxies or HTTP/2. You close it yourself.
         """
@@ -97,7 +97,7 @@ class Vivarium:
         self._transport.session.observe(version)
 
     def is_ready(self) -> bool:
-        """Whether the node can answer requests. Asks once."""
+        """Whether the node can serve requests. It is not retried."""
         session = self._transport.session
         try:
             return (self._transport.http.get(f"{session.node}/health/ready", timeout=session.timeout)).is_success
@@ -124,13 +124,13 @@ class Vivarium:
         """The records of a collection, as dicts or as instances of a dataclass or a pydantic model. Sends nothing.
 
         Args:
-            fields: What dicts hold in place of the usual fields, as in `["*", "customer.name"]`.
-            include: The relations of the model to read besides the nearest ones to one, as in `["orders.lines"]`.
+            fields: The fields of dicts, instead of the default ones, as in `["*", "customer.name"]`.
+            include: The relations to load besides the nearest to-one relations, as in `["orders.lines"]`.
             camel_case: Whether the attribute `placed_at` is the field `placedAt`.
         """
         selected, unused = (include, fields) if model else (fields, include)
         if unused:
-            raise TypeError("`fields` is for dicts, and `include` for models")
+            raise TypeError("`fields` applies only to dicts, and `include` only to models")
         codec = Codec(model, [selected] if isinstance(selected, str) else selected, camel_case=camel_case)
         return Collection(self._transport, self._prefix, plural, codec)
 
@@ -165,7 +165,7 @@ class Vivarium:
         return self._transport.subscribe(call, after)
 
     def admin(self, query: str, variables: Mapping[str, Any] | None = None) -> dict[str, Any]:
-        """Runs an operation of the control plane, `/admin/graphql`."""
+        """Runs an operation of the control plane, `/admin/graphql`. Its root fields commit separately."""
         call = graphql_call(f"{self._prefix}/admin/graphql", query, variables)
         if call.effect != "read":
             call = Call("POST", call.path, "plain write", call.body, is_graphql=True)
@@ -180,7 +180,7 @@ class Vivarium:
             raise SchemaError("\n".join([result.get("reason", "the schema is invalid"), *lines]))
 
     def create_key(self, name: str, *roles: str, cluster: bool = False) -> str:
-        """Returns the secret of a new API key. The first key closes the server to callers without one."""
+        """Returns the secret of a new API key. The first key turns authentication on."""
         data = self.admin(CREATE_KEY, {"name": name, "roles": roles, "cluster": cluster})
         return str(data["createKey"]["token"])
 

@@ -14,12 +14,12 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, repr=False)
 class Query(Generic[T]):
-    """Iterating reads the records page by page, each time anew."""
+    """Iterating reads the records page by page, again on each iteration."""
 
     _reader: Reader[T]
     _filters: dict[str, str]
     _reading: dict[str, str]
-    """The parameters of order and freshness."""
+    """The parameters for order and consistency."""
     _limit: int | None
     _page_size: int
 
@@ -34,7 +34,7 @@ class Query(Generic[T]):
             left, after = None if left is None else left - len(page.records), page.next_cursor
 
     def __bool__(self) -> bool:
-        raise TypeError("a query is neither true nor false: use first() or count()")
+        raise TypeError("a query has no truth value: use first() or count()")
 
     def all(self) -> list[T]:
         return [record for record in self]
@@ -43,11 +43,11 @@ class Query(Generic[T]):
         return next(iter((self._page(1, None)).records), None)
 
     def page(self, after: str | None = None) -> Page[T]:
-        """The first `page_size` records, or those behind the `next_cursor` of another page."""
+        """The first `page_size` records, or those after the `next_cursor` of another page."""
         return self._page(self._page_size if self._limit is None else min(self._limit, self._page_size), after)
 
     def count(self) -> int:
-        """How many records match, whatever `limit` is."""
+        """The number of matching records, ignoring `limit`."""
         params = self._filters | self._reading | {"first": "0", "fields": "id", "totalCount": "true"}
         return int((self._reader.transport.send(Call("GET", self._reader.path, params=params))).json()["totalCount"])
 
@@ -78,7 +78,7 @@ class Query(Generic[T]):
 
     def _write(self, method: str, body: bytes | None, max_affected: int | None, key: str | None) -> int:
         if self._limit is not None:
-            raise ValueError("a write is about all records that match, so its query takes no `limit`")
+            raise ValueError("a write applies to all matching records, so its query cannot have a `limit`")
         params = self._filters | ({} if max_affected is None else {"maxAffected": str(max_affected)})
         call = Call(method, self._reader.path, "keyed write", body, params, idempotency_key=key)
         return int((self._reader.transport.send(call)).json()["affectedCount"])

@@ -1,10 +1,12 @@
 # Generated from ../_async/reader.py by generate_sync.py. Do not edit.
-"""Turns the records of an answer into those of the program."""
+"""Converts the records of a response to those of the program."""
 
 from typing import Any, Generic, TypeVar
 
+from .. import _snapshots
 from .._call import Call, segment
 from .._codec import Codec
+from ..errors import NotLoadedError
 from .transport import Transport
 
 T = TypeVar("T")
@@ -15,14 +17,34 @@ RELATED_MAX = 10_000
 
 
 class Reader(Generic[T]):
-    """An answer has only the first page of a relation to many. The reader fetches the others."""
+    """A response has only the first page of a to-many relation. The reader fetches the rest."""
 
     def __init__(self, transport: Transport, path: str, codec: Codec[T]) -> None:
         self.transport, self.path, self.codec = transport, path, codec
+        self._source = f"{transport.session.nodes[0]}{path}?{','.join(codec.fields)}"
 
     def read(self, record: dict[str, Any]) -> T:
         self.complete(record)
-        return self.codec.decode(record)
+        return self.decode(record)
+
+    def decode(self, record: dict[str, Any]) -> T:
+        decoded = self.codec.decode(record)
+        _snapshots.remember(decoded, self._source, record)
+        return decoded
+
+    def as_read(self, record: T) -> dict[str, Any]:
+        """The encoded attributes that a model had when it was read from this collection. Empty if that is unknown."""
+        snapshot = _snapshots.recall(record, self._source) if type(record) is self.codec.model else None
+        if snapshot is None or snapshot["id"] != getattr(record, "id", None):
+            return {}
+        return self.codec.encode_saved(self.codec.decode(snapshot))
+
+    def written_json(self, call: Call) -> Any:
+        """Sends a write, and returns the JSON of its records."""
+        response = self.transport.send(call)
+        if not response.content:
+            raise NotLoadedError(f"the write has committed, but the caller may not read {self.path}")
+        return response.json()
 
     def complete(self, record: dict[str, Any]) -> None:
         for name, page in record.items():
