@@ -1,6 +1,7 @@
-// One HTTP exchange with one node: its time limit, and whether its failure is worth another attempt.
+// One HTTP exchange with one node: its timeout, and whether its failure is retried.
 
 import { NetworkError, type ResponseError } from './errors.js';
+import { onAbort, throwIfAborted } from './platform.js';
 import type { Session } from './session.js';
 
 /** 502 comes from a proxy whose node is down. */
@@ -8,6 +9,8 @@ const TRANSIENT_STATUSES = [408, 429, 502, 503, 504];
 
 export class Attempt {
   readonly node: string;
+  /** Detaches the attempt from the caller's signal. */
+  readonly release: () => void;
   private readonly controller = new AbortController();
 
   constructor(
@@ -15,21 +18,26 @@ export class Attempt {
     private readonly signal: AbortSignal | undefined,
   ) {
     this.node = session.node;
+    this.release = onAbort(signal, () => this.controller.abort(signal?.reason));
   }
 
   send(path: string, init: RequestInit): Promise<Response> {
-    const signal = AbortSignal.any([this.controller.signal, ...(this.signal ? [this.signal] : [])]);
-    return this.session.send(this.node + path, { ...init, signal });
+    return this.session.send(this.node + path, { ...init, signal: this.controller.signal });
   }
 
-  /** Runs I/O of this attempt under the time limit. Throws a `NetworkError`, or the reason of the caller's abort. */
+  /** Runs I/O of this attempt with the timeout. Throws a `NetworkError`, or the reason of the caller's abort. */
   async timed<T>(io: () => Promise<T>): Promise<T> {
     const { timeoutMs } = this.session;
-    const timer = setTimeout(() => this.controller.abort(new Error(`no answer in ${timeoutMs} ms`)), timeoutMs);
+    let timeout: Error | undefined;
+    const timer = setTimeout(() => {
+      timeout = new Error(`no response within ${timeoutMs} ms`);
+      this.controller.abort(timeout);
+    }, timeoutMs);
     try {
       return await io();
-    } catch (cause) {
-      this.signal?.throwIfAborted();
+    } catch (error) {
+      throwIfAborted(this.signal);
+      const cause = timeout ?? error;
       throw new NetworkError(`The connection to ${this.node} failed: ${innermost(cause).message}`, { cause });
     } finally {
       clearTimeout(timer);
@@ -37,20 +45,21 @@ export class Attempt {
   }
 
   close(): void {
+    this.release();
     this.controller.abort();
   }
 }
 
 export function isTransient(status: number, errors: ResponseError[] | undefined): boolean {
-  return TRANSIENT_STATUSES.includes(status) || (errors?.every(error => error.extensions.retryable) ?? false);
+  return TRANSIENT_STATUSES.includes(status) || (errors?.every(error => error.extensions?.retryable) ?? false);
 }
 
-/** How long the server asks a client to wait. `retryAfterMs` is exact, and `Retry-After` rounded up. */
+/** The delay that the server requests. `retryAfterMs` is exact, while `Retry-After` is rounded up. */
 export function askedDelayMs(headers: Headers | undefined, errors: ResponseError[] | undefined): number {
   return errors?.[0]?.extensions.retryAfterMs ?? (Math.max(Number(headers?.get('retry-after')), 0) || 0) * 1000;
 }
 
-/** Whether the request cannot have reached a server. Browsers never tell. */
+/** Whether the request cannot have reached a server. Browsers do not report this. */
 export function wasNotSent(error: NetworkError): boolean {
   const { code } = innermost(error);
   return code === 'ECONNREFUSED' || code === 'ENOTFOUND';

@@ -3,11 +3,12 @@
 import { type Document, textOf } from './document.js';
 import { errorOf, parseResult } from './errors.js';
 import { retryingFetch } from './fetch.js';
+import { stringify } from './json.js';
 import { type Options, Session } from './session.js';
 import { type Message, type SubscribeOptions, subscribe } from './subscription.js';
 
 export interface RequestOptions {
-  /** By default each call has a random key. Give one that outlives the process to repeat a mutation safely later. */
+  /** By default each call has a random key. Pass a stored one to retry a mutation safely after a restart. */
   idempotencyKey?: string | undefined;
   operationName?: string | undefined;
   headers?: HeadersInit | undefined;
@@ -15,15 +16,15 @@ export interface RequestOptions {
   signal?: AbortSignal | undefined;
 }
 
-/** Variables may be left out if none is required. */
+/** Variables are optional if none is required. */
 type Arguments<Variables, CallOptions> =
   Record<string, never> extends Variables
     ? [variables?: Variables, options?: CallOptions]
     : [variables: Variables, options?: CallOptions];
 
-/** Its functions may be passed on without their object. */
+/** Its functions do not use `this`, so they can be destructured. */
 export interface Client {
-  /** The base URL of the database, below which `/kv`, `/rest` and `/auth` are. */
+  /** The base URL of the database, for `/kv`, `/rest` and `/auth`. */
   readonly url: string;
   /** The URL of the GraphQL endpoint. */
   readonly graphql: string;
@@ -31,21 +32,21 @@ export interface Client {
   readonly version: string | undefined;
   /** Makes later reads see a version that another client has seen. */
   observe(version: string | undefined): void;
-  /** `fetch` with the credential, retries, idempotency keys and `Prefer-Version`, for URLs below `url`. */
+  /** `fetch` with the credential, retries, idempotency keys and `Prefer-Version`, for URLs under `url`. */
   fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response>;
   /** Runs a query or a mutation and returns its `data`. Any error in the response is thrown as a `VivariumError`. */
   request<Data = unknown, Variables = Record<string, unknown>>(
     document: Document<Data, Variables>,
     ...rest: Arguments<NoInfer<Variables>, RequestOptions>
   ): Promise<Data>;
-  /** Yields the messages of a live query or a change stream. It connects when the first one is asked for. */
+  /** Yields the messages of a live query or a change stream. It connects when iteration starts. */
   subscribe<Data = unknown, Variables = Record<string, unknown>>(
     document: Document<Data, Variables>,
     ...rest: Arguments<NoInfer<Variables>, SubscribeOptions>
   ): AsyncGenerator<Message<Data>, void>;
 }
 
-/** Makes a client for one database and one caller. It sends nothing yet, and needs no closing. */
+/** Creates a client for one database and one caller. It sends no request, and does not need to be closed. */
 export function connect(options: Options): Client {
   const session = new Session(options);
   const [url] = session.nodes;
@@ -77,14 +78,10 @@ async function request<Data>(session: Session, query: string, variables: unknown
   const response = await retryingFetch(session, `${session.node}/graphql`, init);
   const text = await response.text();
   const result = parseResult(text);
-  if (!result || result.errors) throw errorOf(response, text);
+  if (!result || result.errors || !response.ok) throw errorOf(response, text);
   return result.data as Data;
 }
 
 function encode(query: string, variables: unknown, operationName: string | undefined): string {
-  return JSON.stringify({ query, variables, operationName }, (name, value) => {
-    // JSON would turn it into null, which clears a field.
-    if (typeof value === 'number' && !Number.isFinite(value)) throw new TypeError(`"${name}" is ${value}.`);
-    return typeof value === 'bigint' ? String(value) : value;
-  });
+  return stringify({ query, variables, operationName });
 }

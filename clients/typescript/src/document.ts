@@ -1,4 +1,4 @@
-// Documents as generators and `gql` tags make them, and their text.
+// Typed documents from code generators and `gql` tags, and their conversion to text.
 
 /**
  * A string, or a document of graphql-js, graphql-tag, gql.tada or graphql-codegen. The last two carry the types of the
@@ -45,7 +45,7 @@ function print(node: Node | undefined): string {
   const rest = () => list(' ', node.directives, '') + print(node.selectionSet);
   switch (node.kind) {
     case 'Document':
-      // Documents that are composed of others often hold a fragment twice, which is invalid.
+      // Documents that are composed of others often contain a fragment twice, which is invalid.
       return [...new Set(node.definitions?.map(print))].join('\n');
     case 'OperationDefinition':
       return `${node.operation} ${name}${list('(', node.variableDefinitions, ')')}${rest()}`;

@@ -1,4 +1,6 @@
-// What a call can fail with, and the form of the server's errors.
+// The errors that a call throws, and the form of the server's errors.
+
+import { parse } from './json.js';
 
 export type ErrorCode =
   | 'AFFECTED_LIMIT_EXCEEDED'
@@ -36,7 +38,7 @@ export interface ResponseError {
     requestId: string;
     /** The fields of a violated constraint. */
     fields?: string[];
-    /** Where the wrong value is, from the argument down. */
+    /** The path of the invalid value, starting at the argument. */
     inputPath?: (string | number)[];
     retryAfterMs?: number;
     [member: string]: unknown;
@@ -45,7 +47,7 @@ export interface ResponseError {
 
 export type ResponseErrors = [ResponseError, ...ResponseError[]];
 
-/** The server answered with errors. Nothing of a mutation was written. */
+/** The server returned errors, and nothing was written. */
 export class VivariumError extends Error {
   override readonly name = 'VivariumError';
   /** The code of the first error. */
@@ -53,7 +55,7 @@ export class VivariumError extends Error {
 
   constructor(
     readonly errors: ResponseErrors,
-    /** The rest of a query in which some fields failed. */
+    /** The partial data of a query in which some fields failed. */
     readonly data?: unknown,
   ) {
     super(errors.map(error => error.message).join('\n'));
@@ -61,20 +63,22 @@ export class VivariumError extends Error {
   }
 }
 
-/** No answer of Vivarium arrived. */
+/** No response from Vivarium arrived, and nothing was written. */
 export class NetworkError extends Error {
   override readonly name = 'NetworkError';
 }
 
-/** A write may or may not have committed. Sending it again with `idempotencyKey` settles that, for at least a day. */
+/** A write may or may not have committed. It can be retried safely with `idempotencyKey`, for at least a day. */
 export class OutcomeUnknownError extends Error {
   override readonly name = 'OutcomeUnknownError';
 
   constructor(
+    /** Empty on routes that ignore idempotency keys, such as `/auth` and `/admin`. */
     readonly idempotencyKey: string,
     cause: unknown,
   ) {
-    super(`The write may have committed. Send it again with the idempotency key ${idempotencyKey}.`, { cause });
+    const advice = idempotencyKey ? `Retry it with the idempotency key ${idempotencyKey}` : 'Check before you retry it';
+    super(`The write may have committed. ${advice}.`, { cause });
   }
 }
 
@@ -88,8 +92,9 @@ export interface Result {
 /** Returns `undefined` for any text that is not a response of Vivarium, such as the error page of a proxy. */
 export function parseResult(text: string): Result | undefined {
   try {
-    const result: Result = JSON.parse(text);
-    const isValid = result.errors ? typeof result.errors[0].extensions.code === 'string' : 'data' in result;
+    const result = parse(text) as Result;
+    // Other GraphQL servers have `code` too, but not `retryable`.
+    const isValid = result.errors ? typeof result.errors[0].extensions.retryable === 'boolean' : 'data' in result;
     return isValid ? result : undefined;
   } catch {
     return undefined;
@@ -100,5 +105,5 @@ export function parseResult(text: string): Result | undefined {
 export function errorOf(response: Response, text: string): VivariumError | NetworkError {
   const result = parseResult(text);
   if (result?.errors) return new VivariumError(result.errors, result.data);
-  return new NetworkError(`${response.url} answered with status ${response.status}: ${text.slice(0, 200)}`);
+  return new NetworkError(`${response.url} responded with status ${response.status}: ${text.slice(0, 200)}`);
 }

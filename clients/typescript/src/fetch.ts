@@ -1,36 +1,48 @@
-// A `fetch` that sends a request again after a transient failure.
+// A `fetch` that retries a request after a transient failure.
 // Invariant: all attempts of a write have the same idempotency key, and a write that cannot have one is sent once.
+// A write that may have committed ends in its response, an `OutcomeUnknownError`, or the caller's abort.
 
-import { Attempt, askedDelayMs, isTransient, wasNotSent } from './attempt.js';
-import { errorOf, NetworkError, OutcomeUnknownError, parseResult, type ResponseError } from './errors.js';
-import { absolute, type Session } from './session.js';
+import { Attempt, askedDelayMs, isTransient } from './attempt.js';
+import { errorOf, NetworkError, OutcomeUnknownError, parseResult } from './errors.js';
+import { type Answer, judge, type Write } from './outcome.js';
+import { decodeUtf8, randomKey, resolveUrl, throwIfAborted } from './platform.js';
+import type { Session } from './session.js';
 
 /** The routes on which the server honours `Idempotency-Key`. */
 const IDEMPOTENT_ROUTE = /^\/(graphql(\?|$)|kv\/|rest\/)/;
 
 interface Call {
-  /** Below the database's base URL, with the query. */
+  /** Relative to the database's base URL, with the query string. */
   path: string;
   init: RequestInit & { headers: Headers };
   signal: AbortSignal | undefined;
   isRepeatable: boolean;
-  /** Only of a write. */
-  idempotencyKey: string | undefined;
+  write: Write | undefined;
 }
 
-interface Answer {
-  response: Response;
-  /** Empty for a stream, which the caller reads. */
-  text: string;
-  errors: ResponseError[] | undefined;
-}
+/** The credentials of the attempts that may have committed. */
+type Doubts = Set<string | null>;
 
 export async function retryingFetch(session: Session, input: RequestInfo | URL, init?: RequestInit): Promise<Response> {
   const call = await prepare(session, input, init);
+  const doubts: Doubts = new Set();
+  let result: Answer;
+  try {
+    result = await attempts(session, call, doubts);
+  } catch (error) {
+    // `token` and `onRetry` may throw this package's errors, which would say that nothing was written.
+    if (!call.write || doubts.size === 0 || call.signal?.aborted) throw error;
+    throw new OutcomeUnknownError(call.write.idempotencyKey, error);
+  }
+  if (!call.write || doubts.size === 0) return result.response;
+  throw new OutcomeUnknownError(call.write.idempotencyKey, errorOf(result.response, result.text));
+}
+
+/** Returns the last response, or throws if the last attempt has none. */
+async function attempts(session: Session, call: Call, doubts: Doubts): Promise<Answer> {
   const began = performance.now();
-  let mayHaveCommitted = false;
   for (let retries = 0; ; retries++) {
-    call.signal?.throwIfAborted();
+    throwIfAborted(call.signal);
     const headers = session.headers(call.init.headers, await session.token());
     const attempt = new Attempt(session, call.signal);
     const outcome = await exchange(attempt, call, headers);
@@ -41,16 +53,19 @@ export async function retryingFetch(session: Session, input: RequestInfo | URL, 
       continue;
     }
     session.observe(answer?.response.headers.get('vivarium-version'));
-    const isFinal = answer !== undefined && !isTransient(answer.response.status, answer.errors);
-    mayHaveCommitted ||= call.idempotencyKey !== undefined && isInDoubt(outcome);
-    if (isFinal && (!mayHaveCommitted || settles(answer))) return answer.response;
+    const verdict = call.write && judge(call.write, outcome);
+    const credential = headers.get('authorization');
+    if (verdict === 'unknown') doubts.add(credential);
+    if (verdict === 'committed') doubts.clear();
+    // An idempotency key is scoped to its caller, so a lookup with another credential proves nothing.
+    if (verdict === 'absent') doubts.delete(credential);
 
+    if (!answer || answer.response.status >= 500 || verdict === 'unknown') session.avoid(attempt.node);
+    if (answer && (verdict === 'committed' || !isTransient(answer.response.status, answer.errors))) return answer;
     const error = outcome instanceof NetworkError ? outcome : errorOf(outcome.response, outcome.text);
-    if (!answer || answer.response.status >= 500) session.avoid(attempt.node);
     const delayMs = session.delayMs(retries, askedDelayMs(answer?.response.headers, answer?.errors));
-    if (isFinal || !call.isRepeatable || !session.mayRetry(retries, performance.now() + delayMs - began)) {
-      if (mayHaveCommitted && call.idempotencyKey) throw new OutcomeUnknownError(call.idempotencyKey, error);
-      if (answer) return answer.response;
+    if (!call.isRepeatable || !session.mayRetry(retries, performance.now() + delayMs - began)) {
+      if (answer) return answer;
       throw error;
     }
     await session.pause(error, delayMs, call.signal);
@@ -59,76 +74,69 @@ export async function retryingFetch(session: Session, input: RequestInfo | URL, 
 
 async function prepare(session: Session, input: RequestInfo | URL, init: RequestInit | undefined): Promise<Call> {
   const given = input instanceof Request ? input : undefined;
-  const request = new Request(given ?? absolute(String(input)), init);
+  const request = new Request(given ?? resolveUrl(String(input)), { ...init, signal: null });
   const node = session.nodes.find(node => request.url.startsWith(`${node}/`));
   // Any other server would get the credential.
-  if (node === undefined) throw new TypeError(`${request.url} is not below ${session.nodes.join(' or ')}.`);
+  if (node === undefined) throw new TypeError(`${request.url} is not under ${session.nodes.join(' or ')}.`);
 
   const path = request.url.slice(node.length);
-  const { method, credentials, redirect } = request;
+  const { method, credentials } = request;
   const headers = new Headers(request.headers);
-  const isRead = method === 'GET' || method === 'HEAD';
-  const body = isRead ? null : await request.arrayBuffer();
+  const isRead = ['GET', 'HEAD', 'OPTIONS'].includes(method);
+  const body = isRead ? null : await bodyOf(request, init);
   const isRepeatable = isRead || IDEMPOTENT_ROUTE.test(path);
-  let idempotencyKey: string | undefined;
-  if (body && isRepeatable && (!path.startsWith('/graphql') || mayMutate(body))) {
-    idempotencyKey = headers.get('idempotency-key') ?? randomKey();
-    headers.set('idempotency-key', idempotencyKey);
+  let write: Write | undefined;
+  if (!isRead && (!/^(\/admin)?\/graphql/.test(path) || mayMutate(body))) {
+    write = { path, idempotencyKey: isRepeatable ? (headers.get('idempotency-key') ?? randomKey()) : '' };
+    if (isRepeatable) headers.set('idempotency-key', write.idempotencyKey);
   }
-  // `request.signal` follows the caller's only while `request` is not collected.
-  const signal = init?.signal ?? given?.signal;
-  return {
-    path,
-    init: { ...init, method, credentials, redirect, headers, body },
-    signal,
-    isRepeatable,
-    idempotencyKey,
-  };
+  // A redirect can turn a write into a GET, whose response says nothing about the write.
+  const redirect = write ? 'manual' : request.redirect;
+  // `request` has no signal: it would follow the caller's only until it is garbage collected.
+  const signal = init?.signal ?? given?.signal ?? undefined;
+  return { path, init: { ...init, method, credentials, redirect, headers, body }, signal, isRepeatable, write };
 }
 
-/** Errs towards yes: a key on a query does no harm. */
-function mayMutate(body: ArrayBuffer): boolean {
+/** A body that can be sent several times. React Native cannot always convert a request to an `ArrayBuffer`. */
+async function bodyOf(request: Request, init: RequestInit | undefined): Promise<string | ArrayBuffer | null> {
+  if (typeof init?.body === 'string') return init.body;
+  if (init?.body || request.body) return request.arrayBuffer();
+  return (await request.text()) || null;
+}
+
+/** True if in doubt: the server ignores the idempotency key of a query. */
+function mayMutate(body: string | ArrayBuffer | null): boolean {
   try {
-    const { query } = JSON.parse(new TextDecoder().decode(body));
+    const { query } = JSON.parse(typeof body === 'string' ? body : decodeUtf8([new Uint8Array(body ?? [])]));
     return typeof query !== 'string' || /\bmutation\b/.test(query);
   } catch {
     return true;
   }
 }
 
-/** `crypto.randomUUID` is missing in pages that are served over plain HTTP. */
-function randomKey(): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(16)), byte => byte.toString(16).padStart(2, '0')).join('');
-}
-
 /** Reads a JSON body here, so that a connection that breaks within it is retried too. */
 async function exchange(attempt: Attempt, call: Call, headers: Headers): Promise<Answer | NetworkError> {
+  let isStreaming = false;
   try {
     return await attempt.timed(async () => {
       const response = await attempt.send(call.path, { ...call.init, headers });
-      const isJson = /[/+]json\b/.test(response.headers.get('content-type') ?? '');
-      const text = isJson || !response.ok ? await response.clone().text() : '';
-      // A value of a bucket may look like errors. The search spares other answers a second parse.
+      const type = response.headers.get('content-type') ?? '';
+      const isBuffered = !response.ok || (call.write ? !/event-stream|ndjson/.test(type) : /[/+]json\b/.test(type));
+      const text = isBuffered ? await response.clone().text() : '';
+      isStreaming = !isBuffered && Boolean(response.body);
+      // A value of a bucket may look like errors. The search avoids parsing other responses twice.
       const mayHaveErrors = (!response.ok || call.path.startsWith('/graphql')) && text.includes('"errors"');
       return { response, text, errors: mayHaveErrors ? parseResult(text)?.errors : undefined };
     });
   } catch (error) {
     if (error instanceof NetworkError) return error;
     throw error;
+  } finally {
+    // The caller's signal must still abort a body that the caller reads.
+    if (!isStreaming) attempt.release();
   }
 }
 
 function refusesVersion({ errors }: Answer): boolean {
   return errors?.[0]?.extensions.code === 'BAD_USER_INPUT' && errors[0].message.startsWith('Prefer-Version');
-}
-
-/** Whether a failed attempt of a write may have committed. Only the server itself can rule that out. */
-function isInDoubt(outcome: Answer | NetworkError): boolean {
-  if (outcome instanceof NetworkError) return !wasNotSent(outcome);
-  return outcome.errors?.some(error => error.extensions.outcome === 'UNKNOWN') ?? outcome.response.status >= 500;
-}
-
-/** Whether a final answer also holds for earlier attempts. The server refuses a credential before it looks the key up. */
-function settles({ response }: Answer): boolean {
-  return response.status !== 401 && response.status < 500;
 }

@@ -1,4 +1,6 @@
-// What the requests of one client share: the nodes, the credential, the retry limits and the newest version seen.
+// State shared by the requests of one client: the nodes, the credential, the retry limits and the newest version seen.
+
+import { hasStreamingFetch, normalizeUrl, onAbort, resolveUrl } from './platform.js';
 
 export interface Options {
   /** The server, as in `https://db.example.com`, or several nodes of one cluster. In a page it may be relative. */
@@ -7,11 +9,11 @@ export interface Options {
   database?: string | undefined;
   /** An API key, a session or a JWT. A function is called before every attempt. */
   token?: string | (() => Token | Promise<Token>) | undefined;
-  /** How often a request is sent again. Default: 8. */
+  /** The maximum number of retries of a request. Default: 8. */
   retries?: number | undefined;
-  /** No retry begins later than this after the first attempt. Default: 60,000. */
+  /** The time after the first attempt within which a retry may begin. Default: 60,000. */
   retryWindowMs?: number | undefined;
-  /** How long an attempt waits for its answer, and a subscription for a sign of life. Default: 35,000. */
+  /** How long an attempt waits for its response, and a subscription for any data. Default: 35,000. */
   timeoutMs?: number | undefined;
   /** Whether requests carry the newest version seen as `Prefer-Version`. Default: true. */
   readYourWrites?: boolean | undefined;
@@ -23,13 +25,15 @@ export interface Options {
 
 type Token = string | null | undefined;
 
+/** Captures the origin and the path. */
+const BASE_URL = /^(https?:\/\/[^/?#@]+)(\/[^?#]*)?\??(?:#.*)?$/i;
 const RETRIES = 8;
 const RETRY_WINDOW_MS = 60_000;
 /** Above the server's deadline of 30 seconds, and above two of its keep-alive intervals. */
 const TIMEOUT_MS = 35_000;
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
-/** `setTimeout` fires at once beyond this. */
+/** `setTimeout` fires immediately for longer delays. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class Session {
@@ -42,10 +46,15 @@ export class Session {
 
   constructor(private readonly options: Options) {
     const [first, ...others] = [options.url].flat().map(url => baseUrl(url, options.database));
-    if (first === undefined) throw new TypeError('`url` names no server.');
+    if (first === undefined) throw new TypeError('`url` must contain at least one server.');
     this.nodes = [first, ...new Set(others.filter(url => url !== first))];
     this.node = first;
     this.timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX);
+  }
+
+  /** False if `fetch` is known to wait for the end of a body. */
+  get mayStream(): boolean {
+    return this.options.fetch !== undefined || hasStreamingFetch();
   }
 
   async token(): Promise<Token> {
@@ -53,7 +62,7 @@ export class Session {
     return typeof token === 'function' ? token() : token;
   }
 
-  /** The caller's headers, and the session's where the caller gave none. */
+  /** The caller's headers, with the session's as defaults. */
   headers(given: HeadersInit | undefined, token: Token): Headers {
     const headers = new Headers(given);
     if (token && !headers.has('authorization')) headers.set('authorization', `Bearer ${token}`);
@@ -73,18 +82,18 @@ export class Session {
     if (version && /^\d+$/.test(version) && BigInt(version) > (this.version ?? -1n)) this.version = BigInt(version);
   }
 
-  /** Moves on from a node that failed, unless a concurrent request has done so. */
+  /** Switches to the next node after a failure, unless a concurrent request has already done so. */
   avoid(node: string): void {
     if (this.node === node) this.node = this.nodes[this.nodes.indexOf(node) + 1] ?? this.nodes[0];
   }
 
-  /** Exponential backoff with jitter, and at least what the server asked for. */
+  /** Exponential backoff with jitter, added to the delay that the server requested. */
   delayMs(failures: number, askedMs: number): number {
     const ceiling = Math.min(BACKOFF_MS_MIN * 2 ** failures, BACKOFF_MS_MAX);
     return Math.min(askedMs + (ceiling * (1 + Math.random())) / 2, TIMER_MS_MAX);
   }
 
-  /** Whether a request may be sent again after this many retries, that long after its first attempt. */
+  /** Whether the limits allow another retry. */
   mayRetry(retries: number, elapsedMs: number): boolean {
     return retries < (this.options.retries ?? RETRIES) && elapsedMs <= (this.options.retryWindowMs ?? RETRY_WINDOW_MS);
   }
@@ -96,27 +105,24 @@ export class Session {
     await new Promise<void>(resolve => {
       const end = () => {
         clearTimeout(timer);
-        signal?.removeEventListener('abort', end);
+        release();
         resolve();
       };
       const timer = setTimeout(end, delayMs);
-      signal?.addEventListener('abort', end);
+      const release = onAbort(signal, end);
     });
   }
 }
 
-/** Resolves a URL as `fetch` does. */
-export function absolute(url: string | URL): URL {
-  return new URL(url, globalThis.location?.href);
-}
-
 function baseUrl(url: string, database: string | undefined): string {
-  const { protocol, origin, pathname, username, search } = absolute(url);
-  if (!/^https?:$/.test(protocol) || username || search) {
+  // Checked before it is normalized, because the error of `Request` would include a password.
+  if (!BASE_URL.test(resolveUrl(url).trim())) {
     throw new TypeError('`url` must be an http or https URL without a user name or a query.');
   }
-  const path = pathname.replace(/(?<!^\/db)\/graphql\/?$|\/+$/, '');
+  const [, origin = '', pathname = ''] = BASE_URL.exec(normalizeUrl(url)) ?? [];
+  const isDatabaseNamedGraphql = /^\/db\/graphql\/?$/.test(pathname);
+  const path = pathname.replace(isDatabaseNamedGraphql ? /\/$/ : /\/graphql\/?$|\/+$/, '');
   if (database === undefined) return origin + path;
-  if (!/^[\w-]+$/.test(database)) throw new TypeError(`${JSON.stringify(database)} is not the name of a database.`);
+  if (!/^[\w-]+$/.test(database)) throw new TypeError(`${JSON.stringify(database)} is not a valid database name.`);
   return `${origin}${path.replace(/\/db\/[^/]+$/, '')}/db/${database}`;
 }

@@ -1,9 +1,13 @@
-// A subscription over NDJSON that reconnects by itself.
-// Invariant: a new connection starts after the version of the last message that the caller was given.
+// A subscription over NDJSON that reconnects automatically.
+// Invariant: a new connection starts after the version of the last message that was yielded.
 
 import { Attempt, askedDelayMs, isTransient } from './attempt.js';
 import { errorOf, NetworkError, parseResult, type ResponseError, VivariumError } from './errors.js';
+import { decodeUtf8 } from './platform.js';
 import type { Session } from './session.js';
+
+const NEWLINE = 0x0a;
+const NO_STREAMS = 'A subscription needs a `fetch` that streams responses. In React Native, pass that of `expo/fetch`.';
 
 export interface SubscribeOptions {
   /** The `version` of the last message that was processed. It replaces the `after` argument of a change stream. */
@@ -36,7 +40,8 @@ export async function* subscribe<Data>(
 ): AsyncGenerator<Message<Data>, void> {
   const { signal } = options;
   const began = performance.now();
-  let delivered: string | undefined;
+  let delivered: { version: string; credential: string | null } | undefined;
+  if (!session.mayStream) throw new TypeError(NO_STREAMS);
   for (let failures = 0; !signal?.aborted; failures++) {
     const token = await session.token();
     const headers = session.headers(options.headers, token);
@@ -44,7 +49,8 @@ export async function* subscribe<Data>(
     headers.set('accept', 'application/x-ndjson');
     // A subscription starts with a strong read, which needs no version.
     headers.delete('prefer-version');
-    const after = delivered ?? options.after;
+    const credential = headers.get('authorization');
+    const after = delivered?.version ?? options.after;
     if (after !== undefined) headers.set('last-event-id', after);
 
     const attempt = new Attempt(session, signal);
@@ -54,10 +60,11 @@ export async function* subscribe<Data>(
       let next = await connection.next();
       for (; !next.done && !signal?.aborted; next = await connection.next()) {
         failures = 0;
-        // A new connection repeats the version if nothing was committed meanwhile.
-        if (next.value.version === delivered) continue;
-        delivered = next.value.version;
-        session.observe(delivered);
+        const { version } = next.value;
+        // A reconnect repeats the version if nothing has committed. Another credential may see other data at it.
+        if (version === delivered?.version && credential === delivered.credential) continue;
+        delivered = { version, credential };
+        session.observe(version);
         yield next.value;
       }
       if (!next.done) return;
@@ -70,9 +77,11 @@ export async function* subscribe<Data>(
       attempt.close();
     }
 
-    // Presenting the old token of a refreshed session again would end that session.
+    // Sending the old token of a refreshed session again would end that session.
     const isExpired = end.error instanceof VivariumError && end.error.code === 'UNAUTHENTICATED';
-    if (isExpired ? (await session.token()) === token : !end.isTransient) throw end.error;
+    // A proxy may respond with any status while the node of a running subscription restarts.
+    const mayPass = end.isTransient || (delivered !== undefined && end.error instanceof NetworkError);
+    if (isExpired ? (await session.token()) === token : !mayPass) throw end.error;
     const delayMs = session.delayMs(failures, end.askedMs);
     // Until the first message the limits of a request apply, so that a wrong URL is reported.
     if (delivered === undefined && !session.mayRetry(failures, performance.now() + delayMs - began)) throw end.error;
@@ -93,7 +102,9 @@ async function* messages<Data>(attempt: Attempt, init: RequestInit): AsyncGenera
       askedMs: askedDelayMs(response.headers, errors),
     };
   };
-  if (!response.ok || !response.body) return interruption(await attempt.timed(() => response.text()));
+  const isStream = response.ok && /ndjson/.test(response.headers.get('content-type') ?? '');
+  if (!isStream) return interruption(await attempt.timed(() => response.text()));
+  if (!response.body) throw new TypeError(NO_STREAMS);
 
   for await (const line of lines(attempt, response.body)) {
     const result = parseResult(line);
@@ -105,17 +116,19 @@ async function* messages<Data>(attempt: Attempt, init: RequestInit): AsyncGenera
   throw new NetworkError(`${attempt.node} ended the stream.`);
 }
 
-/** Leaves out keep-alives, and a last line that was cut off. The time limit does not run while the caller works. */
+/** Skips keep-alives and a truncated last line. The timeout does not run while the caller processes a message. */
 async function* lines(attempt: Attempt, body: ReadableStream<Uint8Array>): AsyncGenerator<string, void> {
   const reader = body.getReader();
-  const decoder = new TextDecoder();
-  let partial = '';
+  let partial: Uint8Array[] = [];
   for (;;) {
     const { done, value } = await attempt.timed(() => reader.read());
     if (done) return;
-    const parts = decoder.decode(value, { stream: true }).split('\n');
-    parts[0] = partial + parts[0];
-    partial = parts.pop() ?? '';
-    yield* parts.filter(line => line !== '');
+    let start = 0;
+    for (let end = value.indexOf(NEWLINE); end >= 0; end = value.indexOf(NEWLINE, start)) {
+      const line = [...partial, value.subarray(start, end)];
+      [partial, start] = [[], end + 1];
+      if (line.some(part => part.length > 0)) yield decodeUtf8(line);
+    }
+    partial.push(value.subarray(start));
   }
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { getEventListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { connect, NetworkError, OutcomeUnknownError, VivariumError } from '@vivarium-db/client';
@@ -170,8 +171,71 @@ test('fetch sends a write once where the server ignores idempotency keys', async
   const proxy = await FaultyProxy.start(t, server);
   proxy.faults.push('lose');
   const db = connect({ url: proxy.url });
-  await assert.rejects(db.fetch(`${db.url}/auth/refresh`, { method: 'POST' }), NetworkError);
-  assert.equal(proxy.requests.length, 1);
+  const error = await failure(db.fetch(`${db.url}/auth/refresh`, { method: 'POST' }));
+  assert.ok(error instanceof OutcomeUnknownError);
+  assert.deepEqual([error.idempotencyKey, proxy.requests.length], ['', 1]);
+});
+
+test('fetch returns the responses of routes without idempotency keys', async () => {
+  const db = direct(server);
+  const send = async (method: string, path: string, body: string | null) =>
+    (await db.fetch(db.url + path, { method, headers: { 'content-type': 'application/json' }, body })).status;
+  assert.equal(await send('POST', '/collections', '{"name":"things"}'), 201);
+  assert.equal(await send('POST', '/collections', '{"name":"things"}'), 409);
+  assert.equal(await send('POST', '/admin/import', '{"collection":"Thing","rows":[]}'), 200);
+  assert.equal(await send('DELETE', '/collections/things', null), 204);
+  assert.equal(await send('POST', '/admin/graphql', '{"query":"mutation { nothing }"}'), 200);
+  assert.equal(await send('POST', '/auth/sign-in', '{"email":"a@example.com","password":"long enough"}'), 404);
+});
+
+test('fetch recognizes the responses to streamed, batched, persisted and explained mutations', async () => {
+  const db = direct(server);
+  const send = async (body: object, more = {}) => {
+    const headers = { 'content-type': 'application/json', ...more };
+    return (await db.fetch(db.graphql, { method: 'POST', headers, body: JSON.stringify(body) })).text();
+  };
+  const [valid, invalid] = [{ query: Create, variables: { text: 'forms' } }, { query: 'mutation { nothing }' }];
+  for (const accept of ['application/json', 'text/event-stream', 'application/x-ndjson']) {
+    assert.match(await send(valid, { accept }), /createNote/);
+    assert.match(await send(invalid, { accept }), /GRAPHQL_VALIDATION_FAILED/);
+  }
+  assert.match(await send([valid]), /createNote/);
+  assert.match(await send([invalid]), /GRAPHQL_VALIDATION_FAILED/);
+  assert.match(await send([valid, valid]), /BAD_USER_INPUT/);
+  assert.match(await send(valid, { 'x-explain': 'plan' }), /"plan"/);
+  const persistedQuery = { version: 1, sha256Hash: '0'.repeat(64) };
+  assert.match(await send({ extensions: { persistedQuery } }), /PERSISTED_QUERY_NOT_FOUND/);
+  assert.equal(await count(server, 'forms'), 4);
+});
+
+test('a timeout of the control plane leaves the outcome unknown', async t => {
+  const proxy = await FaultyProxy.start(t, server);
+  const errors = [{ message: 'timed out', extensions: { code: 'DEADLINE_EXCEEDED' } }];
+  const headers = { 'content-type': 'application/json', 'x-request-id': '1' };
+  proxy.faults.push({ status: 200, headers, body: JSON.stringify({ data: null, errors }) });
+  const db = connect({ url: proxy.url });
+  const init = { method: 'POST', body: '{"query":"mutation { a }"}' };
+  await assert.rejects(db.fetch(`${db.url}/admin/graphql`, init), OutcomeUnknownError);
+});
+
+test('a violation resolves an earlier attempt, because the server has looked up the key', async t => {
+  const proxy = await FaultyProxy.start(t, server);
+  const create = 'mutation { createNote(data: { text: "", slug: "resolved" }) { note { id } } }';
+  await direct(server).request(create);
+  proxy.faults.push('lose');
+  await assert.rejects(connect({ url: proxy.url }).request(create), { code: 'UNIQUE_VIOLATION' });
+});
+
+test('a mutation succeeds through a gateway that drops the response headers', async () => {
+  const gateway: typeof fetch = async (url, init) => Response.json(await (await fetch(url, init)).json());
+  await connect({ url: server.origin, fetch: gateway }).request(Create, { text: 'gateway' });
+  assert.equal(await count(server, 'gateway'), 1);
+});
+
+test('many requests share one listener of a signal', async () => {
+  const [db, { signal }] = [direct(server), new AbortController()];
+  await Promise.all(Array.from({ length: 12 }, () => db.request(Count, { text: '' }, { signal })));
+  assert.equal(getEventListeners(signal, 'abort').length, 1);
 });
 
 test('fetch gives the credential to no other server', async t => {

@@ -1,0 +1,44 @@
+// JSON whose long numbers keep their digits when they are written back.
+// Invariant: parsed values are ordinary numbers. The digits are kept beside the object or array that holds them.
+
+const LONG_NUMBER = /[:,[]-?[\d.]{16}/;
+/** Strings are matched too, so that digits within them are skipped. */
+const STRING_OR_LONG_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.]{15,}(?:[eE][+-]?\d+)?/g;
+
+const digits = new WeakMap<object, Map<string, string>>();
+
+export function parse(text: string): unknown {
+  if (!LONG_NUMBER.test(text)) return JSON.parse(text);
+  const marker = newMarker();
+  const marked = text.replace(STRING_OR_LONG_NUMBER, token =>
+    token.startsWith('"') || String(Number(token)) === token ? token : `"${marker}${token}"`,
+  );
+  if (marked.length === text.length) return JSON.parse(text);
+  return JSON.parse(marked, function (this: object, name, value) {
+    if (typeof value !== 'string' || !value.startsWith(marker)) return value;
+    const number = value.slice(marker.length);
+    digits.set(this, (digits.get(this) ?? new Map()).set(name, number));
+    return Number(number);
+  });
+}
+
+/** A `bigint` becomes a string, which is the form of the scalar `BigInt`. */
+export function stringify(value: unknown): string {
+  const marker = newMarker();
+  let isMarked = false;
+  const text = JSON.stringify(value, function (this: object, name, member) {
+    if (typeof member !== 'number') return typeof member === 'bigint' ? String(member) : member;
+    // JSON would turn it into null, which clears a field.
+    if (!Number.isFinite(member)) throw new TypeError(`"${name}" is ${member}.`);
+    const read = digits.get(this)?.get(name);
+    if (read === undefined || Number(read) !== member) return member;
+    isMarked = true;
+    return marker + read;
+  });
+  return isMarked ? text.replace(new RegExp(`"${marker}([^"]+)"`, 'g'), '$1') : text;
+}
+
+/** Random, so that no string in the data starts with it. */
+function newMarker(): string {
+  return `#${Math.random().toString(36).slice(2)}${Math.random().toString(36).slice(2)}#`;
+}

@@ -1,0 +1,63 @@
+// Web APIs that some platforms lack or implement only in part, React Native above all.
+// Invariant: no other file uses `crypto`, `TextDecoder`, `URL`, or more of `AbortSignal` than `aborted`.
+
+/** One listener for each signal, because Node warns about more than ten. */
+const abortCallbacks = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** Calls `callback` when the signal aborts, or now if it has. Returns a function that cancels this. */
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal?.aborted) callback();
+  if (!signal || signal.aborted) return () => {};
+  const callbacks = abortCallbacks.get(signal) ?? new Set();
+  if (!abortCallbacks.has(signal)) {
+    abortCallbacks.set(signal, callbacks);
+    signal.addEventListener('abort', () => {
+      for (const each of callbacks) each();
+    });
+  }
+  callbacks.add(callback);
+  return () => callbacks.delete(callback);
+}
+
+export function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (!signal?.aborted) return;
+  if (signal.reason !== undefined) throw signal.reason;
+  throw Object.assign(new Error('The operation was aborted.'), { name: 'AbortError' });
+}
+
+/** A key must be unique, but need not be secret. `crypto.randomUUID` is missing in pages served over plain HTTP. */
+export function randomKey(): string {
+  const hex = (numbers: Iterable<number>) => Array.from(numbers, byte => byte.toString(16).padStart(2, '0')).join('');
+  if (typeof crypto !== 'undefined' && crypto.getRandomValues) return hex(crypto.getRandomValues(new Uint8Array(16)));
+  // The time separates processes whose generators have the same seed.
+  return Date.now().toString(16) + hex(Array.from({ length: 16 }, () => Math.floor(Math.random() * 256)));
+}
+
+/** Without `TextDecoder`, invalid UTF-8 gives an empty string. */
+export function decodeUtf8(chunks: Uint8Array[]): string {
+  if (typeof TextDecoder !== 'undefined') {
+    const decoder = new TextDecoder();
+    return chunks.map(chunk => decoder.decode(chunk, { stream: true })).join('') + decoder.decode();
+  }
+  const escaped = chunks.flatMap(chunk => Array.from(chunk, byte => `%${byte.toString(16).padStart(2, '0')}`));
+  try {
+    return decodeURIComponent(escaped.join(''));
+  } catch {
+    return '';
+  }
+}
+
+/** Resolves a URL against the page, if there is one. React Native's `URL` would append a slash. */
+export function resolveUrl(url: string): string {
+  return typeof location === 'undefined' || !location ? url : new URL(url, location.href).href;
+}
+
+/** Normalizes a URL as `fetch` does. */
+export function normalizeUrl(url: string): string {
+  return new Request(resolveUrl(url)).url;
+}
+
+/** Whether the global `fetch` can deliver a body before it has ended. */
+export function hasStreamingFetch(): boolean {
+  return 'body' in Response.prototype;
+}
