@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Lints, packages and tests the client libraries against real servers. Needs Node 20, npm, git, and Python 3.11 with venv.
 # Builds the server unless VIVARIUM_BINARY names one. The optional argument is `typescript` or `python`.
+# VIVARIUM_LAW_CASES sets the number of cases of each law, and VIVARIUM_LAW_SEED its first seed.
 set -euo pipefail
 binary="${VIVARIUM_BINARY:+$(realpath "$VIVARIUM_BINARY")}"
 cd "$(dirname "$0")"
@@ -10,7 +11,12 @@ if [ -z "$binary" ]; then
     binary="$(realpath "${CARGO_TARGET_DIR:-../target}/debug/vivarium")"
 fi
 # The tests must not reach a developer's own server, or take its settings.
-unset "${!VIVARIUM_@}"
+for name in "${!VIVARIUM_@}"; do
+    case "$name" in
+        VIVARIUM_LAW_CASES | VIVARIUM_LAW_SEED) ;;
+        *) unset "$name" ;;
+    esac
+done
 
 check_typescript() (
     cd typescript
