@@ -6,7 +6,8 @@ import { parse, print } from 'graphql';
 
 /** The text that a document is sent as. */
 async function sent(document: Document): Promise<string> {
-  const echo: typeof fetch = async (url, init) => Response.json({ data: await new Request(url, init).json() });
+  const echo: typeof fetch = async (url, init) =>
+    Response.json({ data: await new Request(url, init).json() }, { headers: { 'vivarium-version': '1' } });
   const { query } = (await connect({ url: 'http://localhost', fetch: echo }).request(document)) as { query: string };
   return query;
 }

@@ -27,14 +27,13 @@ class BareRequest {
   readonly url: string;
   readonly method: string;
   readonly headers: Headers;
+  private readonly init: RequestInit;
 
-  constructor(
-    input: string | BareRequest,
-    private readonly init: RequestInit = input instanceof BareRequest ? input.init : {},
-  ) {
+  constructor(input: string | BareRequest, init: RequestInit = {}) {
+    this.init = input instanceof BareRequest ? { ...input.init, ...init } : init;
     this.url = input instanceof BareRequest ? input.url : input;
-    this.method = init.method ?? 'GET';
-    this.headers = new Headers(init.headers);
+    this.method = this.init.method ?? 'GET';
+    this.headers = new Headers(this.init.headers);
   }
 
   async text(): Promise<string> {
