@@ -128,8 +128,9 @@ worlds: ## ROUNDS=500: over 100,000 random operations, without and with access r
 	VIVARIUM_DIFFERENTIAL_ROUNDS=$$((($(ROUNDS) + 2) / 3)) cargo test --release --locked -p vivarium-schema --test worlds -- --nocapture access::
 
 CASES ?= 100000
-laws: ## CASES=100000: each law over that many drawn cases
+laws: ## CASES=100000: each law of the server and of the clients over that many drawn cases
 	VIVARIUM_LAW_CASES=$(CASES) cargo test --release --locked --workspace --test database --test it -- laws::
+	VIVARIUM_LAW_CASES=$(CASES) VIVARIUM_BINARY=$(or $(CARGO_TARGET_DIR),target)/release/vivarium clients/check.sh
 
 MINUTES ?= 10
 fuzz: nextest ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
