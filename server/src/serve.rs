@@ -103,8 +103,8 @@ async fn serve(
         providers.mailer.print_tokens();
     }
     let mut reloading: JoinSet<()> = tls.iter().cloned().map(Tls::watch).collect();
-    for verifier in providers.issuers.values() {
-        reloading.spawn(verifier.clone().keep_fresh());
+    for keeping_fresh in providers.issuers.values().flat_map(|issuers| issuers.keep_fresh()) {
+        reloading.spawn(keeping_fresh);
     }
     let socket = listen(settings.listen, "--listen").await?;
     let sql = match settings.sql.address()? {

@@ -1,11 +1,13 @@
 //! TLS settings for outgoing HTTPS requests.
 
 use crate::text_file;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
+use ureq::http::Uri;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 /// Trusts the certificate authorities in the PEM file `ca_file`, or else those of the system.
@@ -32,5 +34,16 @@ fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String
     match CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         _ => Err(format!("{} is not a PEM file of certificates", path.display())),
+    }
+}
+
+/// Whether nobody between this machine and a URL can read or change a request: https, or http on loopback.
+pub(crate) fn is_confidential(url: &Uri) -> bool {
+    let is_loopback =
+        |host: &str| host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    match (url.scheme_str(), url.host()) {
+        (Some("https"), Some(_)) => true,
+        (Some("http"), Some(host)) => host == "localhost" || is_loopback(host),
+        _ => false,
     }
 }

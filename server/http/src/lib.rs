@@ -16,7 +16,7 @@ mod sentence;
 mod state;
 pub mod text_file;
 
-pub use auth::{Caller, Privilege, Providers};
+pub use auth::{Caller, Privilege, Providers, check_password_hash, hash_password};
 pub use http::handlers::{
     AdminError, AdminHandler, AdminOperation, AdminResponse, Handlers, Upload, UploadHandler, UploadReject,
     UploadSummary,

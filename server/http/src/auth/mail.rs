@@ -7,7 +7,6 @@ use ring::hmac;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
-use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -101,7 +100,7 @@ impl MailHook {
         let url = url
             .parse()
             .ok()
-            .filter(is_confidential)
+            .filter(https::is_confidential)
             .ok_or("mail_hook must be an https URL, or an http URL of localhost")?;
         let secret =
             std::fs::read(secret_file).map_err(|error| format!("cannot read {}: {error}", secret_file.display()))?;
@@ -139,16 +138,5 @@ impl MailHook {
         let request = self.agent.post(&self.url).header("vivarium-signature", format!("t={seconds},v1={tag}"));
         let status = request.content_type("application/json").send(body).map_err(|error| error.to_string())?.status();
         if status.is_success() { Ok(()) } else { Err(format!("status {status}")) }
-    }
-}
-
-/// Whether a request to the URL is encrypted or stays on this machine.
-fn is_confidential(url: &Uri) -> bool {
-    let is_loopback =
-        |host: &str| host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback());
-    match (url.scheme_str(), url.host()) {
-        (Some("https"), Some(_)) => true,
-        (Some("http"), Some(host)) => host == "localhost" || is_loopback(host),
-        _ => false,
     }
 }

@@ -8,9 +8,11 @@ mod mail;
 mod passwords;
 mod providers;
 mod rate_limiter;
+mod slow_lane;
 
 pub use attempts::{Attempt, AttemptLog};
 pub use caller::{Caller, Privilege};
-pub use passwords::PasswordPool;
+pub use passwords::{PasswordPool, check_password_hash, hash_password};
 pub use providers::{ProviderSettings, Providers};
 pub use rate_limiter::{Rate, RateLimiter};
+pub use slow_lane::SlowLane;

@@ -16,6 +16,10 @@ const CHARACTERS: RangeInclusive<usize> = 8..=1_024;
 /// About 30 ms a hash. Stored hashes carry their own parameters.
 const MEMORY_KIB: u32 = 19 * 1024;
 const ITERATIONS: u32 = 2;
+/// The bounds of an imported hash, whose cost anybody can make the server pay by signing in.
+const IMPORTED_MEMORY_KIB_MAX: u32 = 128 * 1024;
+const IMPORTED_ITERATIONS_MAX: u32 = 10;
+const IMPORTED_BYTES_MAX: usize = 512;
 
 /// The slots for hashing, and the queue in front of them.
 pub struct PasswordPool {
@@ -38,10 +42,7 @@ impl PasswordPool {
     /// # Errors
     /// `BAD_USER_INPUT` for its length; `UNAVAILABLE` when the queue is full.
     pub async fn hash(&self, password: Secret) -> Result<Secret, ApiError> {
-        if !CHARACTERS.contains(&password.expose().chars().count()) {
-            let message = format!("A password must have {} to {} characters.", CHARACTERS.start(), CHARACTERS.end());
-            return Err(ApiError::new(Code::BadUserInput, message));
-        }
+        check_length(&password)?;
         self.run(move || hash(&password)).await
     }
 
@@ -72,6 +73,48 @@ impl PasswordPool {
     }
 }
 
+/// Hashes a new password on this thread.
+///
+/// # Errors
+/// `BAD_USER_INPUT` for its length.
+pub fn hash_password(password: &Secret) -> Result<Secret, ApiError> {
+    check_length(password).map(|()| hash(password))
+}
+
+/// Checks that a hash from elsewhere is one that sign-in can compare, at a bounded cost.
+///
+/// # Errors
+/// `BAD_USER_INPUT`, with nothing of the hash.
+pub fn check_password_hash(hash: &Secret) -> Result<(), ApiError> {
+    let parsed = PasswordHash::new(hash.expose()).ok().filter(|parsed| {
+        argon2::Algorithm::try_from(parsed.algorithm).is_ok()
+            && parsed.version.is_none_or(|version| argon2::Version::try_from(version).is_ok())
+            && parsed
+                .salt
+                .is_some_and(|salt| salt.decode_b64(&mut [0; 64]).is_ok_and(|salt| salt.len() >= argon2::MIN_SALT_LEN))
+            && parsed.hash.is_some()
+            && hash.expose().len() <= IMPORTED_BYTES_MAX
+    });
+    let message = match parsed.and_then(|parsed| Params::try_from(&parsed).ok()) {
+        None => {
+            "This is no argon2 hash in the PHC format, such as $argon2id$v=19$m=19456,t=2,p=1$SALT$HASH.".to_owned()
+        }
+        Some(cost) if cost.m_cost() > IMPORTED_MEMORY_KIB_MAX || cost.t_cost() > IMPORTED_ITERATIONS_MAX => {
+            format!("This hash is too costly: m is at most {IMPORTED_MEMORY_KIB_MAX}, and t {IMPORTED_ITERATIONS_MAX}.")
+        }
+        Some(_) => return Ok(()),
+    };
+    Err(ApiError::new(Code::BadUserInput, message))
+}
+
+fn check_length(password: &Secret) -> Result<(), ApiError> {
+    if CHARACTERS.contains(&password.expose().chars().count()) {
+        return Ok(());
+    }
+    let message = format!("A password must have {} to {} characters.", CHARACTERS.start(), CHARACTERS.end());
+    Err(ApiError::new(Code::BadUserInput, message))
+}
+
 fn argon2id() -> Argon2<'static> {
     Params::new(MEMORY_KIB, ITERATIONS, 1, None).expect("the parameters are valid").into()
 }
@@ -93,6 +136,19 @@ mod tests {
     fn hashes_are_salted_argon2id() {
         let [one, other] = [(); 2].map(|()| hash(&Secret::new("password".to_owned())).expose().to_owned());
         assert!(one.starts_with("$argon2id$v=19$m=19456,t=2,p=1$") && one != other, "{one}");
+    }
+
+    #[test]
+    fn only_complete_argon2_hashes_of_bounded_cost_are_imported() {
+        let own = hash(&Secret::new("password".to_owned())).expose().to_owned();
+        let accepts = |text: String| check_password_hash(&Secret::new(text)).is_ok();
+        assert!(accepts(own.clone()) && accepts(own.replace("argon2id", "argon2i")));
+        for (from, to) in
+            [("argon2id", "scrypt"), ("v=19", "v=7"), ("m=19456", "m=4194304"), ("t=2", "t=11"), ("p=1", "p=0")]
+        {
+            assert!(!accepts(own.replace(from, to)), "{to}");
+        }
+        assert!(!accepts(own.rsplit_once('$').unwrap().0.to_owned()) && !accepts("password".to_owned()));
     }
 
     #[tokio::test]

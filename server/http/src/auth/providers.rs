@@ -1,6 +1,6 @@
-//! The external services of each database: its JWT issuer and its mail hook.
+//! The external services of each database: its JWT issuers and its mail hook.
 
-use super::jwt::{IssuerSettings, Verifier};
+use super::jwt::{IssuerSettings, Issuers};
 use super::mail::{MailHook, Mailer};
 use crate::config::SettingsError;
 use serde::Deserialize;
@@ -17,12 +17,14 @@ pub struct ProviderSettings {
     pub mail_hook_secret_file: Option<PathBuf>,
     /// The issuer of JWTs.
     pub issuer: Option<IssuerSettings>,
+    /// Further issuers.
+    pub issuers: Vec<IssuerSettings>,
 }
 
 /// The services of all databases.
 pub struct Providers {
     /// By database name.
-    pub issuers: BTreeMap<String, Verifier>,
+    pub issuers: BTreeMap<String, Issuers>,
     /// Delivers mailed tokens.
     pub mailer: Mailer,
 }
@@ -38,8 +40,9 @@ impl Providers {
             let invalid = |reason: String| {
                 SettingsError::invalid(format!("The [auth] settings of the database {name} are invalid: {reason}."))
             };
-            if let Some(issuer) = &settings.issuer {
-                issuers.insert(name.clone(), Verifier::new(issuer.clone()).map_err(invalid)?);
+            let all = Vec::from_iter(settings.issuer.iter().chain(&settings.issuers));
+            if !all.is_empty() {
+                issuers.insert(name.clone(), Issuers::new(&all).map_err(invalid)?);
             }
             match (&settings.mail_hook, &settings.mail_hook_secret_file) {
                 (Some(url), Some(secret)) => {

@@ -15,6 +15,7 @@ pub(super) struct AuthFile {
     mail_hook: Option<String>,
     mail_hook_secret_file: Option<PathBuf>,
     issuer: Option<IssuerSettings>,
+    issuers: Vec<IssuerSettings>,
     databases: BTreeMap<String, ProviderSettings>,
 }
 
@@ -32,8 +33,8 @@ pub struct AuthSettings {
 impl AuthFile {
     /// The providers by database name.
     pub(super) fn providers(self) -> Result<BTreeMap<String, ProviderSettings>, &'static str> {
-        let AuthFile { mail_hook, mail_hook_secret_file, issuer, mut databases, .. } = self;
-        let main = ProviderSettings { mail_hook, mail_hook_secret_file, issuer };
+        let AuthFile { mail_hook, mail_hook_secret_file, issuer, issuers, mut databases, .. } = self;
+        let main = ProviderSettings { mail_hook, mail_hook_secret_file, issuer, issuers };
         if main != ProviderSettings::default() && databases.insert(MAIN_NAME.to_owned(), main).is_some() {
             return Err("Both [auth] and [auth.databases.main] configure the database main. Keep one of them.");
         }

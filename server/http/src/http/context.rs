@@ -133,14 +133,12 @@ impl<'a> RequestContext<'a> {
         self.service.limiter().take((limit, address), rate, Instant::now()).or_else(|wait| self.throttle(limit, wait))
     }
 
-    /// Guards work that an invalid token would waste: a signature check, a password hash, a call to the leader.
-    ///
-    /// # Errors
-    /// 429 if the address has sent too many invalid tokens.
-    pub fn check_failures(&self) -> Result<(), HttpError> {
+    /// Whether the address has sent too many invalid tokens, so that work that another would waste has to be rationed:
+    /// a signature check, a call to the leader.
+    pub fn is_throttled(&self) -> bool {
         let limit = Limit::Failures;
         let (address, rate, _) = self.describe(limit);
-        self.service.limiter().check((limit, address), rate, Instant::now()).or_else(|wait| self.throttle(limit, wait))
+        self.service.limiter().check((limit, address), rate, Instant::now()).is_err() && !self.is_unlimited()
     }
 
     /// Counts an invalid token. Only the log gets the reason.

@@ -1,13 +1,14 @@
 //! Reads the identity that a request claims. Nothing is verified here, and no message repeats a credential.
 
 use super::response::HttpError;
+use crate::auth::jwt::TOKEN_BYTES_MAX;
 use poem::Request;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, header};
 use std::collections::BTreeSet;
-use vivarium_schema::auth::{Token, ViewAs};
+use vivarium_schema::auth::{Secret, Token, ViewAs};
 
-/// Longer headers are not parsed. Common proxies have the same bound.
-const HEADER_BYTES_MAX: usize = 8 * 1024;
+/// Longer headers are not parsed.
+const HEADER_BYTES_MAX: usize = "Bearer ".len() + TOKEN_BYTES_MAX;
 /// The prefixes of Vivarium's own tokens.
 const PREFIXES: [&str; 3] = ["vivk_", "vivs_", "vivr_"];
 pub static VIEW_AS: HeaderName = HeaderName::from_static("vivarium-as");
@@ -40,16 +41,25 @@ pub fn read(request: &Request) -> Result<Credential<'_>, HttpError> {
         return Ok(Credential::Absent);
     };
     if value.len() > HEADER_BYTES_MAX {
-        return Ok(Credential::Unsupported("the header is longer than 8 KiB"));
+        return Ok(Credential::Unsupported("the header is longer than 16 KiB"));
     }
-    let parts = value.to_str().ok().and_then(|text| text.split_once(' '));
-    Ok(match parts.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token.trim()) {
+    Ok(match bearer(value) {
         Some(token) if PREFIXES.iter().any(|prefix| token.starts_with(prefix)) => {
             Credential::Token(Token::parse(token))
         }
         Some(token) => Credential::Bearer(token),
         None => Credential::Unsupported("the header is not of the form Bearer TOKEN"),
     })
+}
+
+/// The text of the bearer token; empty if there is none.
+pub fn token_text(request: &Request) -> Secret {
+    Secret::new(request.headers().get(header::AUTHORIZATION).and_then(bearer).unwrap_or_default().to_owned())
+}
+
+fn bearer(value: &HeaderValue) -> Option<&str> {
+    let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
 /// Reads `Vivarium-As`, and returns its text too.

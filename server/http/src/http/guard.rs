@@ -7,7 +7,7 @@ use super::credential::{self, Credential};
 use super::occupancy::{Holder, HolderSlot};
 use super::response::HttpError;
 use super::route::{Handler, Resource};
-use crate::auth::jwt::{Rejection, Verifier};
+use crate::auth::jwt::{Issuers, Rejection};
 use crate::auth::{Caller, Privilege};
 use poem::Request;
 use std::sync::{Arc, LazyLock};
@@ -142,7 +142,7 @@ async fn session(
         Credential::Token(Some(token)) => return Ok(Session::token(token)),
         Credential::Token(None) => return Err(context.reject_token("the token is malformed")),
         Credential::Bearer(token) => match context.service.providers().issuers.get(&*context.database_name) {
-            Some(verifier) => return verify_jwt(context, verifier, token).await,
+            Some(issuers) => return verify_jwt(context, issuers, token).await,
             None => "the token is not Vivarium's, and the database has no issuer of JWTs",
         },
         Credential::Unsupported(reason) => reason,
@@ -156,13 +156,13 @@ async fn session(
     Err(context.reject_token(reason))
 }
 
-async fn verify_jwt(context: &RequestContext<'_>, verifier: &Verifier, token: &str) -> Result<Session, HttpError> {
+async fn verify_jwt(context: &RequestContext<'_>, issuers: &Issuers, token: &str) -> Result<Session, HttpError> {
     let now = context.service.state().node().runtime().now_micros();
-    if let Some(jwt) = verifier.cached(token, now) {
+    if let Some(jwt) = issuers.cached(token, now) {
         return Ok(Session::jwt(jwt));
     }
-    context.check_failures()?;
-    verifier.verify(token, now).await.map(Session::jwt).map_err(|rejection| match rejection {
+    let lane = context.is_throttled().then(|| context.service.signature_lane());
+    issuers.verify(token, now, lane).await.map(Session::jwt).map_err(|rejection| match rejection {
         Rejection::Invalid(reason) => context.reject_token(reason),
         Rejection::KeysUnavailable => {
             HttpError::of(Code::Unavailable, "The keys of the token's issuer cannot be read now. Try again later.")
@@ -179,14 +179,22 @@ fn is_keyless_operation(context: &RequestContext<'_>, session: &Session) -> bool
         && context.is_open()
 }
 
-/// The local lookup comes before the limit of failures, so that clients who share an address cannot lock each other out.
+/// The limit of failures only slows the lookup down, so that clients who share an address cannot lock each other out.
 async fn identify(context: &RequestContext<'_>, database: &Database, session: &Session) -> Result<Identity, HttpError> {
     if let Ok(identity) = database.identify_local(session).await {
         return Ok(identity);
     }
-    context.check_failures()?;
     // The token may be newer than this node's store.
-    Box::pin(database.identify(session, Consistency::Stale)).await.map_err(|refusal| rejected(context, refusal))
+    let lookup = database.identify(session, Consistency::Stale);
+    let identified = if !context.is_throttled() {
+        lookup.await
+    } else if context.service.state().node().status().leader.is_some() {
+        Box::pin(context.service.lookup_lane().run(lookup)).await
+    } else {
+        // Each would hold the lane until its deadline.
+        return Err(HttpError::of(Code::Unavailable, "No leader is reachable to check this token. Try again later."));
+    };
+    identified.map_err(|refusal| rejected(context, refusal))
 }
 
 fn rejected(context: &RequestContext<'_>, auth::Refusal { abort, reason }: auth::Refusal) -> HttpError {

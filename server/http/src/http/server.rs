@@ -10,6 +10,8 @@ use vivarium_storage::runtime::BoxFuture;
 
 /// Concurrent HTTP/2 streams per connection; without it the connection limit would not bound requests.
 const STREAMS_MAX: u32 = 100;
+/// All headers of an HTTP/2 request: the longest JWT, and as much again.
+const HEADER_LIST_BYTES_MAX: u32 = 32 << 10;
 
 /// Serves until `stop` resolves, then finishes the requests under way, for at most `drain_max`.
 ///
@@ -29,7 +31,9 @@ pub fn serve(
             stopped_at = Instant::now();
             drop(open);
         };
-        let server = Server::new_with_acceptor(connections).http2_max_concurrent_streams(STREAMS_MAX);
+        let server = Server::new_with_acceptor(connections)
+            .http2_max_concurrent_streams(STREAMS_MAX)
+            .http2_max_header_list_size(HEADER_LIST_BYTES_MAX);
         let served = server.run_with_graceful_shutdown(service.clone(), stop, Some(drain_max)).await;
         // poem does not wait for upgraded connections.
         let _ =

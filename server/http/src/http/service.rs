@@ -9,7 +9,7 @@ use super::persisted::PersistedQueries;
 use super::request_id::RequestIds;
 use super::response::HttpError;
 use super::response_memory::ResponseMemory;
-use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter};
+use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter, SlowLane};
 use crate::config::{HttpSettings, RateLimitSettings, Settings};
 use crate::metrics::{Counters, Metrics};
 use crate::query_stats::QueryStats;
@@ -75,6 +75,8 @@ struct Inner {
     stopping: watch::Sender<bool>,
     providers: Providers,
     passwords: PasswordPool,
+    signature_lane: SlowLane,
+    lookup_lane: SlowLane,
     limiter: RateLimiter,
     attempts: AttemptLog,
     persisted_queries: PersistedQueries,
@@ -103,6 +105,8 @@ impl HttpService {
             stopping: watch::Sender::new(false),
             providers,
             passwords: PasswordPool::new(limits.hashes_max, limits.hashes_waiting_max),
+            signature_lane: SlowLane::default(),
+            lookup_lane: SlowLane::default(),
             limiter: RateLimiter::default(),
             attempts: AttemptLog::default(),
             persisted_queries: PersistedQueries::default(),
@@ -159,6 +163,16 @@ impl HttpService {
     pub(super) fn providers(&self) -> &Providers {
         &self.inner.providers
     }
+    /// Where the JWTs of throttled addresses are verified.
+    pub(super) fn signature_lane(&self) -> &SlowLane {
+        &self.inner.signature_lane
+    }
+
+    /// Where the leader is asked for their other tokens.
+    pub(super) fn lookup_lane(&self) -> &SlowLane {
+        &self.inner.lookup_lane
+    }
+
     pub(super) fn passwords(&self) -> &PasswordPool {
         &self.inner.passwords
     }

@@ -83,7 +83,7 @@ impl Guard for SqlGuard {
     }
 
     fn is_throttled(&self) -> bool {
-        self.context(MAIN_NAME.into()).check_failures().is_err()
+        self.context(MAIN_NAME.into()).is_throttled()
     }
 
     fn reject(&self, database: &str, reason: &str) -> ApiError {

@@ -81,7 +81,7 @@ fn forged_and_unfit_tokens_get_one_answer() {
         json!({ "aud": "other" }),
         json!({ "iss": "other" }),
         json!({ "sub": null }),
-        json!({ "padding": "x".repeat(9 * 1024) }),
+        json!({ "padding": "x".repeat(17 * 1024) }),
     ];
     for jwt in forged.into_iter().chain(unfit.map(|claims| signed(1, json!({}), claims))) {
         assert_eq!(
@@ -94,10 +94,22 @@ fn forged_and_unfit_tokens_get_one_answer() {
 }
 
 #[test]
-fn after_too_many_failures_only_known_tokens_pass() {
+fn after_too_many_failures_valid_tokens_still_pass() {
     let app = start("rate_limits.failures_per_minute = 1");
     let [known, forged, new] =
         [(1, "ada"), (2, "ada"), (1, "bob")].map(|(seed, sub)| signed(seed, json!({}), json!({ "sub": sub })));
     let statuses = [&known, &forged, &forged, &new, &known].map(|jwt| app.get("/auth/session", Some(jwt)).status);
-    assert_eq!(statuses, [200, 401, 429, 429, 200]);
+    assert_eq!(statuses, [200, 401, 429, 200, 200]);
+}
+
+#[test]
+fn a_sign_out_ends_the_tokens_of_a_clock_that_is_ahead_and_spares_the_next() {
+    let app = start(UNLIMITED);
+    let issue = |lead: i64| signed(1, json!({}), json!({ "iat": jiff::Timestamp::now().as_second() + lead }));
+    for lead in [0, 20] {
+        let before = issue(lead);
+        assert_eq!(app.get("/auth/session", Some(&before)).status, 200);
+        app.administer("", r#"mutation { signOutSubject(subject: "ada") }"#);
+        assert_eq!([&issue(lead), &before].map(|jwt| app.get("/auth/session", Some(jwt)).status), [200, 401]);
+    }
 }

@@ -21,7 +21,7 @@ fn invalid_tokens_are_throttled_and_counted_while_valid_ones_pass() {
     assert!(
         lines.len() == 2
             && lines[0].contains(replies[0].header("x-request-id").unwrap())
-            && lines[1].contains("count=1"),
+            && lines[1].contains("count=2"),
         "{log}"
     );
 }

@@ -1,15 +1,19 @@
-//! Verification of JSON Web Tokens from an external issuer.
+//! Verification of JSON Web Tokens from external issuers.
 //!
-//! Invariant: a token selects one of the configured issuer's keys, but never the algorithm or the source of keys.
+//! Invariant: a token selects a configured issuer and one of its keys, but never the source of keys, nor an
+//! algorithm that the key is not for.
 
+mod issuers;
 mod key_set;
 mod key_source;
+mod lead;
 mod settings;
 #[cfg(test)]
 mod tests;
 mod token;
 mod verifier;
 
+pub use issuers::Issuers;
 pub use settings::IssuerSettings;
-pub use token::Rejection;
-pub use verifier::Verifier;
+pub use token::{Rejection, TOKEN_BYTES_MAX};
+use verifier::Verifier;

@@ -51,7 +51,8 @@ fn valid_token(seed: u8) -> String {
 
 fn settings(keys: &str) -> IssuerSettings {
     let roles = Some("https://app.example/claims.roles".into());
-    IssuerSettings { issuer: "issuer".into(), audience: "app".into(), keys: keys.into(), roles, ca_file: None }
+    let (issuer, audience) = ("issuer".into(), vec!["web".into(), "app".into()]);
+    IssuerSettings { issuer, audience, keys: Some(keys.into()), roles, ..IssuerSettings::default() }
 }
 
 fn publish(file: &NamedTempFile, keys: &[Value]) {
@@ -61,12 +62,12 @@ fn publish(file: &NamedTempFile, keys: &[Value]) {
 fn verifier(keys: &[Value]) -> Result<(Verifier, NamedTempFile), String> {
     let file = NamedTempFile::new().unwrap();
     publish(&file, keys);
-    Ok((Verifier::new(settings(file.path().to_str().unwrap()))?, file))
+    Ok((Verifier::new(settings(file.path().to_str().unwrap()), Vec::new())?, file))
 }
 
 async fn assert_outcome(verifier: &Verifier, token: &str, expected: &str) {
     let outcome =
-        verifier.verify(token, NOW_MICROS).await.map_or_else(|error| error.to_string(), |_| "accepted".into());
+        verifier.verify(token, NOW_MICROS, None).await.map_or_else(|error| error.to_string(), |_| "accepted".into());
     assert!(outcome.contains(expected), "{outcome}, not {expected}: {token}");
 }
 
@@ -84,7 +85,7 @@ async fn each_algorithm_accepts_only_the_signed_claims() {
     let (verifier, _file) = verifier(&[rsa["key"].clone(), p256, jwk(1)]).unwrap();
     let other = message(json!({}), json!({ "sub": "eve" }));
     for token in [rsa["token"].as_str().unwrap(), &es256, &valid_token(1)] {
-        assert_eq!(verifier.verify(token, NOW_MICROS).await.unwrap().subject, "ada");
+        assert_eq!(verifier.verify(token, NOW_MICROS, None).await.unwrap().subject, "ada");
         let forged = token.replace(token.split('.').nth(1).unwrap(), other.split('.').nth(1).unwrap());
         assert_outcome(&verifier, &forged, "wrong signature").await;
     }
@@ -124,6 +125,12 @@ async fn claims_are_checked_with_thirty_seconds_of_tolerance() {
         (json!({ "aud": "other" }), "aud is not"),
         (json!({ "aud": null }), "aud is not"),
         (json!({ "aud": ["other", "app"] }), "accepted"),
+        (json!({ "aud": null, "azp": "web" }), "accepted"),
+        (json!({ "aud": null, "client_id": "app" }), "accepted"),
+        (json!({ "aud": null, "azp": "other" }), "aud is not"),
+        (json!({ "aud": "other", "azp": "app", "client_id": "app" }), "aud is not"),
+        (json!({ "iat": NOW - 300, "exp": NOW + 86_400 }), "accepted"),
+        (json!({ "padding": "x".repeat(11 << 10) }), "accepted"),
         (json!({ "sub": "" }), "sub is not"),
         (json!({ "sub": 7 }), "sub is not"),
         (json!({ "exp": null }), "exp is missing"),
@@ -135,9 +142,9 @@ async fn claims_are_checked_with_thirty_seconds_of_tolerance() {
         (json!({ "nbf": NOW + 31 }), "future"),
         (json!({ "iat": NOW + 31, "nbf": NOW }), "future"),
         (json!({ "iat": NOW, "exp": NOW + 86_400 }), "accepted"),
-        (json!({ "exp": NOW + 86_431 }), "24 hours"),
-        (json!({ "iat": NOW - 86_400 }), "24 hours"),
-        (json!({ "padding": "x".repeat(7 << 10) }), "8 KiB"),
+        (json!({ "exp": NOW + 86_431 }), "lifetime"),
+        (json!({ "iat": NOW - 86_400 }), "lifetime"),
+        (json!({ "padding": "x".repeat(13 << 10) }), "16 KiB"),
     ] {
         assert_outcome(&verifier, &token(1, json!({}), claims), expected).await;
     }
@@ -148,7 +155,7 @@ async fn a_token_cannot_grant_admin_or_monitor() {
     let (verifier, _file) = verifier(&[jwk(1)]).unwrap();
     for roles in [json!("editor"), json!(["admin", "editor", "monitor", 7])] {
         let token = token(1, json!({}), json!({ "https://app.example/claims": { "roles": roles } }));
-        assert_eq!(verifier.verify(&token, NOW_MICROS).await.unwrap().roles, ["editor".to_owned()].into());
+        assert_eq!(verifier.verify(&token, NOW_MICROS, None).await.unwrap().roles, ["editor".to_owned()].into());
     }
 }
 
@@ -170,25 +177,25 @@ fn unusable_keys_and_settings_are_refused_at_the_start() {
 async fn a_cached_token_ends_with_its_expiry_or_its_key() {
     let (verifier, file) = verifier(&[jwk(1)]).unwrap();
     let token = valid_token(1);
-    assert!(verifier.cached(&token, NOW_MICROS).is_none());
-    let expires_at = verifier.verify(&token, NOW_MICROS).await.unwrap().expires_at;
+    let digest = vivarium_schema::auth::Digest::of(token.as_bytes());
+    assert!(verifier.cached(digest, NOW_MICROS).is_none());
+    let expires_at = verifier.verify(&token, NOW_MICROS, None).await.unwrap().expires_at;
     verifier.advance(Duration::from_secs(600)).await;
-    assert!(verifier.cached(&token, expires_at - 1).is_some());
-    assert!(verifier.cached(&token, expires_at).is_none());
+    assert!(verifier.cached(digest, expires_at - 1).is_some());
+    assert!(verifier.cached(digest, expires_at).is_none());
     publish(&file, &[]);
     verifier.advance(Duration::from_secs(600)).await;
     assert_outcome(&verifier, &token, "no key").await;
 }
 
 #[tokio::test]
-async fn an_unknown_kid_reloads_the_keys_once_in_thirty_seconds() {
+async fn a_made_up_kid_does_not_hide_a_new_key_and_reads_are_spaced() {
     let (verifier, file) = verifier(&[jwk(1)]).unwrap();
+    let began = std::time::Instant::now();
+    assert_outcome(&verifier, &valid_token(9), "no key").await;
     publish(&file, &[jwk(2)]);
     assert_outcome(&verifier, &valid_token(2), "accepted").await;
-    publish(&file, &[jwk(3)]);
-    assert_outcome(&verifier, &valid_token(3), "no key").await;
-    verifier.advance(Duration::from_secs(30)).await;
-    assert_outcome(&verifier, &valid_token(3), "accepted").await;
+    assert!(began.elapsed() >= Duration::from_millis(100));
 }
 
 #[tokio::test]
@@ -230,7 +237,129 @@ async fn keys_are_downloaded_only_from_a_trusted_server() {
     {
         let (url, certificate) = serve_keys(status);
         let ca_file = is_trusted.then(|| certificate.path().to_owned());
-        let verifier = Verifier::new(IssuerSettings { ca_file, ..settings(&url) }).unwrap();
+        let verifier = Verifier::new(IssuerSettings { ca_file, ..settings(&url) }, Vec::new()).unwrap();
         assert_outcome(&verifier, &valid_token(1), expected).await;
     }
+}
+
+#[tokio::test]
+async fn roles_are_read_from_scopes_and_objects() {
+    let (_, file) = verifier(&[jwk(1)]).unwrap();
+    for (name, value, expected) in [
+        ("scope", json!("read  admin write"), "read,write"),
+        ("groups", json!("Sales Manager"), "Sales Manager"),
+        ("roles", json!({ "editor": { "1": "example.com" }, "owner": false, "admin": true }), "editor"),
+    ] {
+        let settings = IssuerSettings { roles: Some(name.into()), ..settings(file.path().to_str().unwrap()) };
+        let (verifier, token) =
+            (Verifier::new(settings, Vec::new()).unwrap(), token(1, json!({}), json!({ name: value })));
+        let jwt = verifier.verify(&token, NOW_MICROS, None).await.unwrap();
+        assert_eq!(Vec::from_iter(jwt.roles.iter().cloned()).join(","), expected);
+    }
+}
+
+#[tokio::test]
+async fn the_time_of_issue_is_told_by_this_nodes_clock() {
+    let (ahead, file) = verifier(&[jwk(1)]).unwrap();
+    let age = async |verifier: &Verifier, iat: u64, now: u64| {
+        let token = token(1, json!({}), json!({ "iat": iat, "exp": now + 600 }));
+        now - verifier.verify(&token, now * 1_000_000, None).await.unwrap().issued_at.unwrap() / 1_000_000
+    };
+    assert_eq!([age(&ahead, NOW + 20, NOW).await, age(&ahead, NOW + 25, NOW + 60).await], [0, 55]);
+    assert_eq!(age(&ahead, NOW + 4_000, NOW + 4_000).await, 0, "the issuer's clock was corrected");
+    let backdating = IssuerSettings { iat_offset_seconds: -300, ..settings(file.path().to_str().unwrap()) };
+    assert_eq!(age(&Verifier::new(backdating, Vec::new()).unwrap(), NOW - 305, NOW).await, 5);
+}
+
+#[tokio::test]
+async fn a_longer_lifetime_needs_its_setting_and_iat() {
+    let (_, file) = verifier(&[jwk(1)]).unwrap();
+    let week = IssuerSettings { lifetime_hours_max: Some(168), ..settings(file.path().to_str().unwrap()) };
+    assert!(IssuerSettings { lifetime_hours_max: Some(720), ..week.clone() }.validate().is_err());
+    let verifier = Verifier::new(week, Vec::new()).unwrap();
+    for (iat, days, expected) in [(Some(NOW), 7, "accepted"), (Some(NOW), 8, "lifetime"), (None, 7, "lifetime")] {
+        assert_outcome(&verifier, &token(1, json!({}), json!({ "iat": iat, "exp": NOW + days * 86_400 })), expected)
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn two_issuers_share_neither_a_key_nor_a_subject() {
+    let files = [1, 2].map(|seed| verifier(&[jwk(seed)]).unwrap().1);
+    let [first, second] = files.each_ref().map(|file| settings(file.path().to_str().unwrap()));
+    let named = |name: &str, prefix: Option<&str>| IssuerSettings {
+        issuer: name.into(),
+        prefix: prefix.map(str::to_owned),
+        ..second.clone()
+    };
+    for (others, reason) in [
+        ([named("b", None), named("c", Some("c:"))], "needs a `prefix`"),
+        ([named("b", Some("b")), named("c", Some("b:"))], "begin with each other"),
+        ([named("b", Some("b:")), named("b", Some("c:"))], "twice"),
+    ] {
+        assert!(Issuers::new(&[&first, &others[0], &others[1]]).err().unwrap().contains(reason));
+    }
+    let issuers = Issuers::new(&[&first, &named("b", Some("b:"))]).unwrap();
+    for (seed, claims, expected) in [
+        (1, json!({}), Some("ada")),
+        (2, json!({ "iss": "b" }), Some("b:ada")),
+        (1, json!({ "sub": "b:ada" }), None),
+        (1, json!({ "iss": "b" }), None),
+        (2, json!({}), None),
+        (1, json!({ "iss": "c" }), None),
+    ] {
+        let jwt = issuers.verify(&token(seed, json!({}), claims), NOW_MICROS, None).await.ok();
+        assert_eq!(jwt.as_ref().map(|jwt| jwt.subject.as_str()), expected);
+        assert_eq!(jwt.as_ref().and_then(|jwt| jwt.claims["sub"].as_str()), expected);
+    }
+}
+
+/// Answers HTTP requests, also as a proxy's tunnel, with what `answer` makes of its origin and the request line.
+fn serve_plain(answer: impl Fn(&str, &str) -> Value + Send + 'static) -> String {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let origin = format!("http://{}", listener.local_addr().unwrap());
+    let own = origin.clone();
+    std::thread::spawn(move || {
+        for stream in listener.incoming().map(Result::unwrap) {
+            let head = || {
+                Vec::from_iter(
+                    BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()),
+                )
+            };
+            let line = head().remove(0);
+            if line.starts_with("CONNECT") {
+                (&stream).write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
+                head();
+            }
+            let body = answer(&own, &line).to_string();
+            write!(&stream, "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+                .unwrap();
+        }
+    });
+    origin
+}
+
+#[tokio::test]
+async fn keys_are_discovered_only_from_the_issuers_own_document() {
+    for (path, scheme, expected) in
+        [("/", "http", "accepted"), ("/other", "http", "cannot be read"), ("/", "ftp", "cannot be read")]
+    {
+        let origin = serve_plain(move |origin, line| match line.split(' ').nth(1).unwrap() {
+            "/.well-known/openid-configuration" => {
+                json!({ "issuer": format!("{origin}{path}"), "jwks_uri": format!("{origin}/certs").replace("http", scheme) })
+            }
+            _ => json!({ "keys": [jwk(1)] }),
+        });
+        let issuer = format!("{origin}/");
+        let verifier = Verifier::new(IssuerSettings { issuer: issuer.clone(), keys: None, ..settings("") }, Vec::new());
+        assert_outcome(&verifier.unwrap(), &token(1, json!({}), json!({ "iss": issuer })), expected).await;
+    }
+    assert!(IssuerSettings { keys: None, ..settings("") }.validate().unwrap_err().contains("set `keys`"));
+}
+
+#[tokio::test]
+async fn keys_are_downloaded_through_the_configured_proxy() {
+    let (issuer, proxy) = (serve_plain(|_, _| json!({ "keys": [] })), serve_plain(|_, _| json!({ "keys": [jwk(1)] })));
+    let verifier = Verifier::new(IssuerSettings { proxy: Some(proxy), ..settings(&issuer) }, Vec::new()).unwrap();
+    assert_outcome(&verifier, &valid_token(1), "accepted").await;
 }

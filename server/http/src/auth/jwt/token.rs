@@ -11,14 +11,20 @@ use std::sync::Arc;
 use vivarium_schema::access::{ADMIN, Claims, MONITOR};
 use vivarium_schema::auth::{Digest, Jwt};
 
-/// The usual header limit of proxies.
-pub const TOKEN_BYTES_MAX: usize = 8 << 10;
+/// Room for the 200 groups that Entra lists at most.
+pub const TOKEN_BYTES_MAX: usize = 16 << 10;
 /// The limit of OpenID Connect.
 const SUBJECT_BYTES_MAX: usize = 255;
 /// The allowed difference between the issuer's clock and this node's.
 const TOLERANCE_MICROS: u64 = 30_000_000;
 /// An issuer cannot revoke a token, so long-lived ones are refused.
-const LIFETIME_MICROS_MAX: u64 = 24 * 3600 * 1_000_000;
+const LIFETIME_HOURS_DEFAULT: u32 = 24;
+const HOUR_MICROS: u64 = 3_600_000_000;
+/// How far issuers set `iat` back for slow clocks, which makes a token look that much longer-lived.
+const BACKDATING_MICROS_MAX: u64 = 300_000_000;
+/// Claims that hold their names in one text, separated by spaces. In any other a space is part of the role.
+const SCOPE_CLAIMS: [&str; 2] = ["scope", "scp"];
+const MALFORMED: Rejection = Invalid("malformed JWT");
 /// Beyond any real date, and far from an overflow of microseconds.
 const SECONDS_MAX: f64 = 1e12;
 /// Header parameters that supply a key or demand an extension.
@@ -46,9 +52,8 @@ pub struct Unverified<'a> {
 
 impl<'a> Unverified<'a> {
     pub fn parse(token: &'a str, settings: &IssuerSettings, now_micros: u64) -> Result<Unverified<'a>, Rejection> {
-        const MALFORMED: Rejection = Invalid("malformed JWT");
         if token.len() > TOKEN_BYTES_MAX {
-            return Err(Invalid("the JWT is longer than 8 KiB"));
+            return Err(Invalid("the JWT is longer than 16 KiB"));
         }
         let (message, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
         let (header, claims) = message.split_once('.').ok_or(MALFORMED)?;
@@ -60,12 +65,17 @@ impl<'a> Unverified<'a> {
         }
         let algorithm = header.get("alg").and_then(|alg| Algorithm::deserialize(alg).ok());
         Ok(Unverified {
-            algorithm: algorithm.ok_or(Invalid("alg is not RS256, ES256 or EdDSA"))?,
+            algorithm: algorithm.ok_or(Invalid("alg is not a supported algorithm"))?,
             key_id: header.get("kid").map(|id| id.as_str().map(str::to_owned).ok_or(MALFORMED)).transpose()?,
             message,
             signature: decode(signature)?,
             contents: check_claims(object(claims)?, Digest::of(token.as_bytes()), settings, now_micros)?,
         })
+    }
+
+    /// Its subject, with the issuer's prefix.
+    pub fn subject(&self) -> &str {
+        &self.contents.subject
     }
 
     /// The key that the token names.
@@ -75,21 +85,35 @@ impl<'a> Unverified<'a> {
 
     pub fn verify(self, keys: &KeySet) -> Result<Jwt, Rejection> {
         let key = self.key(keys).ok_or(Invalid("the issuer has no key with this kid and alg"))?;
-        key.verifies(self.message.as_bytes(), &self.signature)
+        key.verifies(self.algorithm, self.message.as_bytes(), &self.signature)
             .then_some(self.contents)
             .ok_or(Invalid("wrong signature"))
     }
 }
 
-fn check_claims(claims: Claims, digest: Digest, settings: &IssuerSettings, now_micros: u64) -> Result<Jwt, Rejection> {
+/// The `iss` that a token claims.
+pub fn claimed_issuer(token: &str) -> Option<String> {
+    let claims = token.split('.').nth(1).filter(|_| token.len() <= TOKEN_BYTES_MAX)?;
+    let claims: Claims = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
+    claims.get("iss")?.as_str().map(str::to_owned)
+}
+
+fn check_claims(
+    mut claims: Claims,
+    digest: Digest,
+    settings: &IssuerSettings,
+    now_micros: u64,
+) -> Result<Jwt, Rejection> {
     if claims.get("iss").and_then(Value::as_str) != Some(&settings.issuer) {
         return Err(Invalid("iss is not the configured issuer"));
     }
-    if !strings(claims.get("aud")).any(|audience| audience == settings.audience) {
+    let audiences = ["aud", "azp", "client_id"].into_iter().find_map(|name| claims.get(name));
+    if !strings(audiences).any(|audience| settings.audience.iter().any(|accepted| accepted == audience)) {
         return Err(Invalid("aud is not the configured audience"));
     }
     let subject = claims.get("sub").and_then(Value::as_str).filter(|sub| (1..=SUBJECT_BYTES_MAX).contains(&sub.len()));
-    let subject = subject.ok_or(Invalid("sub is not a string of 1 to 255 bytes"))?.to_owned();
+    let subject = subject.ok_or(Invalid("sub is not a string of 1 to 255 bytes"))?;
+    let subject = format!("{}{subject}", settings.prefix.as_deref().unwrap_or_default());
     let expiry = micros(&claims, "exp")?.ok_or(Invalid("exp is missing"))?;
     let expires_at = expiry + TOLERANCE_MICROS;
     if now_micros >= expires_at {
@@ -99,12 +123,34 @@ fn check_claims(claims: Claims, digest: Digest, settings: &IssuerSettings, now_m
     if issued_at.max(micros(&claims, "nbf")?).is_some_and(|start| start > now_micros + TOLERANCE_MICROS) {
         return Err(Invalid("iat or nbf is in the future"));
     }
-    if expiry > issued_at.unwrap_or(now_micros) + LIFETIME_MICROS_MAX + TOLERANCE_MICROS {
-        return Err(Invalid("the JWT is valid for more than 24 hours"));
+    // Without `iat` a sign-out assumes the default lifetime.
+    let hours = settings.lifetime_hours_max.unwrap_or(LIFETIME_HOURS_DEFAULT);
+    let expiry_max = match issued_at {
+        Some(issued_at) => issued_at + u64::from(hours) * HOUR_MICROS + BACKDATING_MICROS_MAX,
+        None => now_micros + u64::from(hours.min(LIFETIME_HOURS_DEFAULT)) * HOUR_MICROS,
+    };
+    if expiry > expiry_max + TOLERANCE_MICROS {
+        return Err(Invalid("the JWT is valid for longer than lifetime_hours_max"));
     }
-    let roles = strings(settings.roles.as_deref().and_then(|path| claim(&claims, path)));
-    let roles = roles.filter(|role| ![ADMIN, MONITOR].contains(role)).map(str::to_owned).collect();
+    let issued_at =
+        issued_at.map(|time| time.saturating_add_signed(-i64::from(settings.iat_offset_seconds) * 1_000_000));
+    let roles = settings.roles.as_deref().map(|path| roles(&claims, path)).unwrap_or_default();
+    let roles = roles.into_iter().filter(|role| ![ADMIN, MONITOR].contains(role)).map(str::to_owned).collect();
+    // Rules compare `$jwt.sub` with stored subjects.
+    claims.insert("sub".to_owned(), subject.as_str().into());
     Ok(Jwt { digest, subject, roles, claims: Arc::new(claims), issued_at, expires_at })
+}
+
+/// The roles in a claim: a text, a list, a scope, or the names of an object's members that are not null or false.
+fn roles<'c>(claims: &'c Claims, path: &str) -> Vec<&'c str> {
+    match claim(claims, path) {
+        Some(Value::String(scope)) if SCOPE_CLAIMS.contains(&path) => scope.split_whitespace().collect(),
+        Some(Value::Object(members)) => {
+            let granted = members.iter().filter(|(_, value)| !matches!(value, Value::Null | Value::Bool(false)));
+            granted.map(|(name, _)| name.as_str()).collect()
+        }
+        other => strings(other).collect(),
+    }
 }
 
 fn micros(claims: &Claims, name: &str) -> Result<Option<u64>, Rejection> {

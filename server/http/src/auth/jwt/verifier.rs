@@ -3,9 +3,11 @@
 //! Invariant: a cached token is accepted only while the key set that verified it is current.
 
 use super::IssuerSettings;
-use super::key_set::KeySet;
+use super::key_set::{ALGORITHMS, KeySet};
 use super::key_source::KeySource;
-use super::token::{Rejection, TOKEN_BYTES_MAX, Unverified};
+use super::lead::ClockLead;
+use super::token::{Rejection, Unverified};
+use crate::auth::SlowLane;
 use arc_swap::ArcSwapOption;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
@@ -16,7 +18,7 @@ use vivarium_schema::auth::{Digest, Jwt};
 use vivarium_storage::runtime::BoxFuture;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The minimum interval between key reloads, so that made-up `kid`s cannot flood the issuer.
+/// The interval between reads of a source that fails.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// How long keys stay in use while their source is unreadable.
 const KEY_AGE_MAX: Duration = Duration::from_secs(60 * 60);
@@ -30,6 +32,9 @@ pub struct Verifier(Arc<Shared>);
 
 struct Shared {
     settings: IssuerSettings,
+    /// The prefixes of the database's other issuers, if this one has none.
+    reserved: Vec<String>,
+    lead: ClockLead,
     source: KeySource,
     keys: ArcSwapOption<LoadedKeys>,
     /// When the last read began. Locked for the duration of a read.
@@ -66,19 +71,26 @@ impl Verifier {
     ///
     /// # Errors
     /// A message fragment, for invalid settings or an unusable file.
-    pub fn new(settings: IssuerSettings) -> Result<Verifier, String> {
+    pub fn new(settings: IssuerSettings, reserved: Vec<String>) -> Result<Verifier, String> {
         settings.validate()?;
         let shared = Shared {
             source: KeySource::new(&settings)?,
             settings,
+            reserved,
+            lead: ClockLead::default(),
             keys: ArcSwapOption::empty(),
             attempted: Arc::default(),
             cache: Cache::with_weighter(CACHE_TOKENS_EXPECTED, CACHE_BYTES_MAX, TokenLength),
         };
-        if !shared.settings.has_key_url() {
+        if matches!(shared.source, KeySource::File(_)) {
             shared.load()?;
         }
         Ok(Verifier(Arc::new(shared)))
+    }
+
+    /// The `iss` of its tokens.
+    pub fn issuer(&self) -> &str {
+        &self.0.settings.issuer
     }
 
     /// Reloads the keys periodically. Never returns.
@@ -92,33 +104,34 @@ impl Verifier {
     }
 
     /// The contents of a token that was verified before and is still valid.
-    pub fn cached(&self, token: &str, now_micros: u64) -> Option<Arc<Jwt>> {
-        if token.len() > TOKEN_BYTES_MAX {
-            return None;
-        }
-        let CachedToken { verified, generation, .. } = self.0.cache.get(&Digest::of(token.as_bytes()))?;
+    pub fn cached(&self, digest: Digest, now_micros: u64) -> Option<Arc<Jwt>> {
+        let CachedToken { verified, generation, .. } = self.0.cache.get(&digest)?;
         (generation == self.keys()?.generation && now_micros < verified.expires_at).then_some(verified)
     }
 
-    /// Verifies a token. An unknown `kid` reloads the keys first.
+    /// Verifies a token, in `lane` if there is one. An unknown `kid` reloads the keys first.
     ///
     /// # Errors
     /// [`Rejection`].
-    pub fn verify<'a>(&'a self, token: &'a str, now_micros: u64) -> BoxFuture<'a, Result<Arc<Jwt>, Rejection>> {
-        Box::pin(async move {
-            if let Some(verified) = self.cached(token, now_micros) {
-                return Ok(verified);
-            }
-            let unverified = Unverified::parse(token, &self.0.settings, now_micros)?;
-            if self.keys().is_none_or(|keys| unverified.key(&keys.set).is_none()) {
-                self.refresh().await;
-            }
-            let keys = self.keys().ok_or(Rejection::KeysUnavailable)?;
-            let verified = Arc::new(unverified.verify(&keys.set)?);
-            let cached = CachedToken { verified: verified.clone(), generation: keys.generation, bytes: token.len() };
-            self.0.cache.insert(verified.digest, cached);
-            Ok(verified)
-        })
+    pub async fn verify(&self, token: &str, now_micros: u64, lane: Option<&SlowLane>) -> Result<Arc<Jwt>, Rejection> {
+        let (arrived, unverified) = (Instant::now(), Unverified::parse(token, &self.0.settings, now_micros)?);
+        if self.0.reserved.iter().any(|prefix| unverified.subject().starts_with(prefix)) {
+            return Err(Rejection::Invalid("sub begins with the prefix of another issuer"));
+        }
+        if self.keys().is_none_or(|keys| unverified.key(&keys.set).is_none()) {
+            self.refresh(arrived).await;
+        }
+        let keys = self.keys().ok_or(Rejection::KeysUnavailable)?;
+        let check = async { unverified.verify(&keys.set) };
+        let mut verified = match lane {
+            Some(lane) => lane.run(check).await?,
+            None => check.await?,
+        };
+        verified.issued_at = verified.issued_at.map(|issued_at| self.0.lead.local_time(issued_at, now_micros));
+        let verified = Arc::new(verified);
+        let cached = CachedToken { verified: verified.clone(), generation: keys.generation, bytes: token.len() };
+        self.0.cache.insert(verified.digest, cached);
+        Ok(verified)
     }
 
     fn keys(&self) -> Option<Arc<LoadedKeys>> {
@@ -127,15 +140,20 @@ impl Verifier {
 
     async fn refresh_if_due(&self) {
         if self.keys().is_none_or(|keys| keys.loaded.elapsed() >= REFRESH_INTERVAL) {
-            self.refresh().await;
+            self.refresh(Instant::now()).await;
         }
     }
 
-    /// Reloads the keys unless that was tried recently. Concurrent callers wait for the same read.
-    async fn refresh(&self) {
+    /// Makes sure of a read of the keys that began after `since`, unless their source has just failed. It waits for its
+    /// turn, so that tokens with made-up `kid`s cannot use up the read that finds a new key. Callers share a read.
+    async fn refresh(&self, since: Instant) {
         let mut attempted = self.0.attempted.clone().lock_owned().await;
-        if attempted.is_some_and(|attempted| attempted.elapsed() < RETRY_INTERVAL) {
-            return;
+        if let Some(began) = *attempted {
+            let has_failed = self.keys().is_none_or(|keys| keys.loaded < began);
+            if began >= since || has_failed && began.elapsed() < RETRY_INTERVAL {
+                return;
+            }
+            tokio::time::sleep(self.0.source.interval_min().saturating_sub(began.elapsed())).await;
         }
         let shared = self.0.clone();
         // The task owns the lock, so the read completes even if the request that started it is cancelled.
@@ -168,7 +186,10 @@ impl Shared {
         // An empty set is installed too: the issuer has withdrawn its keys.
         self.keys.store(Some(Arc::new(LoadedKeys { set: set.clone(), generation, loaded: Instant::now() })));
         if set.is_empty() {
-            return Err(format!("{} has no key for RS256 (2048 bits or more), ES256 or EdDSA", self.settings.keys));
+            return Err(format!(
+                "{} has no key for {ALGORITHMS} (RSA needs 2048 bits or more)",
+                self.source.location()
+            ));
         }
         Ok(())
     }
