@@ -9,6 +9,7 @@ pub mod database;
 pub mod execute;
 mod feature_level;
 pub mod kv;
+mod login;
 mod meta;
 pub mod plan;
 pub mod query;

@@ -2,9 +2,11 @@
 //!
 //! Queries, mutations and relation inputs all parse keys here, so that one key means one record everywhere.
 
+use crate::access::USER_ID;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Index};
 use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
+use crate::login::normalize_login;
 use crate::{ApiError, Code, GlobalId, Input, scalar};
 use vivarium_storage::key::{self, encode_value};
 use vivarium_storage::{Cell, DatabaseId, DocumentId, IndexId, Key, Space, Value};
@@ -16,33 +18,40 @@ pub(crate) enum RecordKey {
     Id(DocumentId),
     /// The key of a unique entry, whose value is the id.
     Unique(Key),
+    /// Two such keys: with a login as it was spelled, and in its normal form.
+    Login(Box<[Key; 2]>),
     /// Matches nothing: it is not an id of the collection, or it exceeds the maximum key length.
     NoMatch,
 }
 
 impl RecordKey {
-    /// The cell to look up.
-    pub(crate) fn cell(&self, database: DatabaseId, collection: &Collection) -> Option<(Space, Key)> {
+    /// The cells to look up. The first that exists decides.
+    pub(crate) fn cells(&self, database: DatabaseId, collection: &Collection) -> Vec<(Space, Key)> {
         match self {
-            RecordKey::Id(id) => Some((Space::Document, key::document(database, collection.id, *id))),
-            RecordKey::Unique(key) => Some((Space::Index, key.clone())),
-            RecordKey::NoMatch => None,
+            RecordKey::Id(id) => vec![(Space::Document, key::document(database, collection.id, *id))],
+            _ => self.entries().iter().map(|key| (Space::Index, key.clone())).collect(),
+        }
+    }
+
+    /// The unique entries to look up. The first that exists decides.
+    pub(crate) fn entries(&self) -> &[Key] {
+        match self {
+            RecordKey::Unique(key) => std::slice::from_ref(key),
+            RecordKey::Login(keys) => &keys[..],
+            RecordKey::Id(_) | RecordKey::NoMatch => &[],
         }
     }
 
     /// The unique index that it is looked up in.
     pub(crate) fn index(&self) -> Option<IndexId> {
-        match self {
-            RecordKey::Unique(key) => key::index_id(key).ok(),
-            RecordKey::Id(_) | RecordKey::NoMatch => None,
-        }
+        key::index_id(self.entries().first()?).ok()
     }
 
-    /// The record's id, given that cell.
+    /// The record's id, given one of its cells.
     pub(crate) fn found(&self, cell: Option<&Cell>) -> vivarium_storage::Result<Option<DocumentId>> {
         match (self, cell) {
             (RecordKey::Id(id), Some(_)) => Ok(Some(*id)),
-            (RecordKey::Unique(_), Some(cell)) => key::document_id(&cell.value).map(Some),
+            (RecordKey::Unique(_) | RecordKey::Login(_), Some(cell)) => key::document_id(&cell.value).map(Some),
             (RecordKey::NoMatch, _) | (_, None) => Ok(None),
         }
     }
@@ -95,15 +104,34 @@ impl RecordKey {
         (name, input): (&str, &Input),
         path: &InputPath<'_>,
     ) -> Result<RecordKey, ApiError> {
-        let mut bytes = key::index(database, index.id);
-        if let [element] = index.elements.as_slice() {
+        let values = if let [element] = index.elements.as_slice() {
             let field = collection.field_at(catalog, &element.path).expect("an index's path leads to a field");
-            let value = key_value(catalog, field, input, (&collection.name, name), path)?;
-            encode_value(&value, element.direction, &mut bytes);
+            vec![key_value(catalog, field, input, (&collection.name, name), path)?]
         } else {
-            compound(catalog, (collection, index), input, path, &mut bytes)?;
+            compound(catalog, (collection, index), input, path)?
+        };
+        let Some(mut values) = values.into_iter().collect::<Option<Vec<Value>>>() else {
+            return Ok(RecordKey::NoMatch);
+        };
+        let encode = |values: &[Value]| {
+            let mut bytes = key::index(database, index.id);
+            values
+                .iter()
+                .zip(&index.elements)
+                .for_each(|(value, element)| encode_value(value, element.direction, &mut bytes));
+            key::finish(bytes).ok()
+        };
+        let Some(as_given) = encode(&values) else { return Ok(RecordKey::NoMatch) };
+        let login = catalog.login_of(collection.id);
+        if let Some(at) = login.and_then(|login| index.elements.iter().position(|element| element.path == [login]))
+            && let Value::String(login) = &mut values[at]
+        {
+            *login = normalize_login(login);
+            if let Some(normal) = encode(&values).filter(|normal| *normal != as_given) {
+                return Ok(RecordKey::Login(Box::new([as_given, normal])));
+            }
         }
-        Ok(key::finish(bytes).map_or(RecordKey::NoMatch, RecordKey::Unique))
+        Ok(RecordKey::Unique(as_given))
     }
 }
 
@@ -124,6 +152,11 @@ pub(crate) fn global_id(collection: &Collection, input: &Input, path: &InputPath
     })
 }
 
+/// Whether an `ID` is the `"$user.id"` of a caller that has no record. Any other caller's was replaced by its id.
+pub(crate) fn is_missing_user(catalog: &Catalog, input: &Input) -> bool {
+    catalog.account.is_some() && matches!(input, Input::String(text) if text == USER_ID)
+}
+
 fn parse(collection: &Collection, input: &Input) -> Option<DocumentId> {
     let Input::String(text) = input else { return None };
     GlobalId::parse(text).filter(|id| id.collection == collection.id).map(|id| id.document)
@@ -134,8 +167,7 @@ fn compound(
     (collection, index): (&Collection, &Index),
     input: &Input,
     path: &InputPath<'_>,
-    bytes: &mut Vec<u8>,
-) -> Result<(), ApiError> {
+) -> Result<Vec<Option<Value>>, ApiError> {
     let parts = collection.key_parts(catalog, index);
     let Input::Object(given) = input else {
         let message = format!("This key is an object with {}, not {}.", parts.join(", "), scalar::found(input));
@@ -145,29 +177,32 @@ fn compound(
         let message = format!("This key has no {name}: it is made of {}.", parts.join(", "));
         return Err(path.name(name).fail(Code::BadUserInput, message));
     }
+    let mut values = Vec::with_capacity(parts.len());
     for (element, part) in index.elements.iter().zip(&parts) {
         let field = collection.field_at(catalog, &element.path).expect("an index's path leads to a field");
         let path = path.name(part);
         let value = input.field(part).unwrap_or(&Input::Null);
-        let value = key_value(catalog, field, value, (&collection.name, part), &path)?;
-        encode_value(&value, element.direction, bytes);
+        values.push(key_value(catalog, field, value, (&collection.name, part), &path)?);
     }
-    Ok(())
+    Ok(values)
 }
 
-/// The stored value of one part of a key.
+/// The stored value of one part of a key; `None` for the id of a caller that is no user.
 fn key_value(
     catalog: &Catalog,
     field: &Field,
     input: &Input,
     (owner, name): (&str, &str),
     path: &InputPath<'_>,
-) -> Result<Value, ApiError> {
+) -> Result<Option<Value>, ApiError> {
+    if matches!(field.kind, FieldKind::ToOne { .. }) && is_missing_user(catalog, input) {
+        return Ok(None);
+    }
     if *input == Input::Null {
         let message = format!("{owner}.{name} is needed here: null names no record.");
         return Err(path.fail(Code::BadUserInput, message));
     }
-    match field.kind {
+    let value = match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
             .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
         FieldKind::Enum(id) => enum_value(catalog, id, input, path),
@@ -176,5 +211,6 @@ fn key_value(
             global_id(target, input, path).map(Value::Uuid)
         }
         _ => Err(path.fail(Code::BadUserInput, format!("{owner}.{name} is not a key."))),
-    }
+    };
+    value.map(Some)
 }

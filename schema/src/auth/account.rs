@@ -5,13 +5,14 @@
 
 use super::cells::CellKind;
 use super::time::{DAY, HOUR, MINUTE, SECOND};
+use super::token::Salt;
 use super::user::User;
 use super::{Digest, Secret, Token, TokenKind, activity, invalid_token};
 use crate::meta::{self, Marker};
 use crate::{ApiError, Code, GlobalId, TransactionError};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::runtime::Runtime;
+use vivarium_storage::runtime::{Runtime, mutant};
 use vivarium_storage::{DatabaseId, Key, Space, Version};
 
 const SESSION_IDLE_MAX: u64 = 30 * DAY;
@@ -117,6 +118,9 @@ pub(crate) struct SessionToken {
     pub session: u64,
     /// For a replaced token, the end of its grace period.
     pub grace_until: Option<u64>,
+    /// For a replaced token, what its successor is derived with. Earlier releases wrote none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    salt: Option<Salt>,
 }
 
 impl SessionToken {
@@ -211,27 +215,35 @@ impl Account {
         let (token, Token { digest, .. }) = Token::generate(TokenKind::Session, runtime);
         let (id, now) = (runtime.random(), runtime.now_micros());
         self.state.sessions.push(UserSession { id, started_at: now, token: digest, issued_at: now, refreshes: 0 });
-        self.put_token(transaction, digest, id, None);
+        self.put_token(transaction, digest, id, None, None);
         Ok(SignedIn { token, expires_at: self.session_expiry(transaction, id)?, user: self.user.id })
     }
 
-    /// Replaces a session's token. The old token's cell stays as long as the session, to detect its reuse.
+    /// Replaces a session's token, and saves the account. The old token's cell stays as long as the session, to detect
+    /// its reuse. A token that is replaced already leads to the current one, so all holders of it get the same.
     pub(crate) fn refresh_session(
         &mut self,
         transaction: &mut Transaction,
-        id: u64,
+        (id, text): (u64, &Secret),
         runtime: &Runtime,
     ) -> Result<SignedIn, TransactionError> {
+        if let Some(token) = self.current_token(transaction, text)?.filter(|_| !mutant("second-refresh-replaces-token"))
+        {
+            return Ok(SignedIn { token, expires_at: self.session_expiry(transaction, id)?, user: self.user.id });
+        }
         let session = self.state.sessions.iter_mut().find(|session| session.id == id).ok_or_else(invalid_token)?;
         if session.refreshes >= REFRESHES_MAX {
             let message = format!("A session can be refreshed {REFRESHES_MAX} times: sign in again.");
             return Err(ApiError::new(Code::Unauthenticated, message).into());
         }
-        let (token, Token { digest, .. }) = Token::generate(TokenKind::Session, runtime);
+        let salt: Salt = std::array::from_fn(|_| runtime.random());
+        let (token, Token { digest, .. }) = Token::successor(text, salt);
         let (replaced, now) = (session.token, runtime.now_micros());
         *session = UserSession { token: digest, issued_at: now, refreshes: session.refreshes + 1, ..*session };
-        self.put_token(transaction, replaced, id, Some(now + REFRESH_GRACE));
-        self.put_token(transaction, digest, id, None);
+        let salt = Some(salt).filter(|_| replaced == Digest::of(text.expose().as_bytes()));
+        self.put_token(transaction, replaced, id, Some(now + REFRESH_GRACE), salt);
+        self.put_token(transaction, digest, id, None, None);
+        self.save(transaction);
         Marker::Revocation(self.user.database).touch(transaction);
         Ok(SignedIn { token, expires_at: self.session_expiry(transaction, id)?, user: self.user.id })
     }
@@ -297,8 +309,30 @@ impl Account {
         self.state.sessions.iter().find(|session| session.id == id)
     }
 
-    fn put_token(&self, transaction: &mut Transaction, digest: Digest, session: u64, grace_until: Option<u64>) {
-        let token = SessionToken { user: self.user.id.to_string(), session, grace_until };
+    /// The current token of the session whose token `text` was; `None` if it still is, or if a salt is missing.
+    fn current_token(&self, transaction: &Transaction, text: &Secret) -> Result<Option<Secret>, Error> {
+        let mut successor = None;
+        for _ in 0..=REFRESHES_MAX {
+            let text = successor.as_ref().unwrap_or(text);
+            let key = CellKind::SessionToken.key(self.user.database, &Digest::of(text.expose().as_bytes()).0);
+            match meta::peek::<SessionToken>(transaction, &key)? {
+                Some(SessionToken { grace_until: None, .. }) => return Ok(successor),
+                Some(SessionToken { salt: Some(salt), .. }) => successor = Some(Token::successor(text, salt).0),
+                _ => break,
+            }
+        }
+        Ok(None)
+    }
+
+    fn put_token(
+        &self,
+        transaction: &mut Transaction,
+        digest: Digest,
+        session: u64,
+        grace_until: Option<u64>,
+        salt: Option<Salt>,
+    ) {
+        let token = SessionToken { user: self.user.id.to_string(), session, grace_until, salt };
         meta::put(transaction, CellKind::SessionToken.key(self.user.database, &digest.0), &token);
     }
 }

@@ -11,8 +11,9 @@ use crate::GlobalId;
 use crate::access::{ADMIN, MONITOR, Principal, USER};
 use crate::meta::{self, CLUSTER, Marker};
 use std::sync::Arc;
+use std::time::Duration;
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{self, mutant, sometimes};
 use vivarium_storage::{DatabaseId, Key, Space, Version};
 
 /// The longest validity of a JWT, with clock tolerance. A token without `iat` is assumed to be this much older than its
@@ -181,6 +182,12 @@ pub(crate) fn sign_out_subject(
     meta::put(transaction, key, &time);
     Marker::Revocation(database).touch(transaction);
     Ok(())
+}
+
+/// Waits until new JWTs are newer than a sign-out. `iat` counts whole seconds, so a token that was issued just after
+/// the answer could not be told from those before it.
+pub(crate) async fn outwait_sign_out() {
+    runtime::sleep(Duration::from_secs(1)).await;
 }
 
 pub(super) fn user_principal(user: &User) -> Principal {

@@ -19,6 +19,7 @@ pub(crate) mod time;
 mod token;
 pub(crate) mod user;
 
+pub use crate::login::normalize_login;
 pub use account::{Mail, MailKind, SignedIn, SignedUp, StoredPassword};
 pub use api_key::{Expiry, Installed, IssuedKey, KeyInfo, NewKey, ROTATION_GRACE, check_key_name};
 pub use audit::{AuditEntry, AuditReport};
@@ -29,4 +30,4 @@ pub use identity::{Identity, Refusal, Scope, invalid_token, wrong_password};
 pub(crate) use session::Claim;
 pub use session::{Jwt, Origin, Session, ViewAs};
 pub use token::{Digest, Secret, Token, TokenKind};
-pub use user::{UserInfo, normalize_login};
+pub use user::UserInfo;

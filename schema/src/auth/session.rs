@@ -30,13 +30,13 @@ pub(crate) enum Claim {
 pub struct Jwt {
     /// The digest of the token's text.
     pub digest: Digest,
-    /// `sub`.
+    /// `sub`, after the prefix of its issuer.
     pub subject: String,
     /// The roles in its role claim. `admin` and `monitor` are ignored.
     pub roles: BTreeSet<String>,
     /// All claims.
     pub claims: Arc<Claims>,
-    /// `iat`, in microseconds.
+    /// `iat` by this node's clock, in microseconds.
     pub issued_at: Option<u64>,
     /// `exp` plus the clock tolerance, in microseconds.
     pub expires_at: u64,

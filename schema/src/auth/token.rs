@@ -2,6 +2,7 @@
 //!
 //! Only a token's digest is ever stored.
 
+use hmac::{Hmac, Mac};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
@@ -10,6 +11,9 @@ use vivarium_storage::runtime::Runtime;
 const DIGITS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const RANDOM_DIGITS: usize = 43;
 const CHECKSUM_DIGITS: usize = 6;
+
+/// The randomness of a refresh.
+pub(super) type Salt = [u64; 4];
 
 /// A token, password or password hash. It has neither `Debug` nor `Display`, so it cannot be logged by accident.
 #[derive(Clone, Deserialize)]
@@ -66,9 +70,23 @@ impl Token {
 
     /// Makes a new token. [`Runtime::system`] draws from a cryptographic generator that the operating system seeds.
     pub fn generate(kind: TokenKind, runtime: &Runtime) -> (Secret, Token) {
+        Token::of_numbers(kind, |_| runtime.random())
+    }
+
+    /// The token that replaces a session's token. It takes both the old text, which is never stored, and the salt.
+    pub(super) fn successor(replaced: &Secret, salt: Salt) -> (Secret, Token) {
+        let mac = Hmac::<Sha256>::new_from_slice(replaced.0.as_bytes()).expect("HMAC takes keys of any length");
+        let mac = salt.iter().fold(mac, |mac, part| mac.chain_update(part.to_be_bytes()));
+        Token::of_numbers(TokenKind::Session, |digit| {
+            let tag = mac.clone().chain_update([digit as u8]).finalize().into_bytes();
+            u64::from_be_bytes(*tag.first_chunk().expect("a tag has 32 bytes"))
+        })
+    }
+
+    fn of_numbers(kind: TokenKind, number: impl Fn(usize) -> u64) -> (Secret, Token) {
         let mut text = kind.prefix().to_owned();
         // With 64 bits per digit, the bias of the remainder is below 2^-58.
-        text.extend((0..RANDOM_DIGITS).map(|_| char::from(DIGITS[(runtime.random() % 62) as usize])));
+        text.extend((0..RANDOM_DIGITS).map(|digit| char::from(DIGITS[(number(digit) % 62) as usize])));
         text.extend(checksum(text.as_bytes()).map(char::from));
         let digest = Digest::of(text.as_bytes());
         (Secret(text), Token { kind, digest })

@@ -1,5 +1,6 @@
 //! Finds users: the records of the `@account` collection, by id, login or JWT subject. No rules apply here.
 
+use crate::login::{UserIndex, normalize_login};
 use crate::{ApiError, Catalog, Code, GlobalId, TransactionError};
 use vivarium_consensus::{Error, Transaction};
 use vivarium_storage::{Cell, DatabaseId, Document, FieldId, Key, Space, ValueRef, Version, key};
@@ -11,6 +12,8 @@ pub struct UserInfo {
     pub id: GlobalId,
     /// Its login.
     pub login: Option<String>,
+    /// The other users whose logins differ from it only in case.
+    pub collides_with: Vec<GlobalId>,
     /// Its JWT subject.
     pub subject: Option<String>,
     /// Whether the login is verified; `None` if the schema does not require verification.
@@ -40,11 +43,6 @@ pub(crate) struct Directory<'a> {
     pub catalog: &'a Catalog,
 }
 
-/// The form in which sign-up stores a login: trimmed, with ASCII letters in lower case.
-pub fn normalize_login(login: &str) -> String {
-    login.trim().to_ascii_lowercase()
-}
-
 impl User {
     pub(crate) async fn read(
         transaction: &mut Transaction,
@@ -56,7 +54,7 @@ impl User {
         Ok(transaction.peek_in(Space::Document, &key).await?.map(|cell| User { database, id, cell }))
     }
 
-    /// The commit that created the record. Clients can choose ids, so only this distinguishes a record from a deleted
+    /// The commit that created the record. Admins can choose ids, so only this distinguishes a record from a deleted
     /// one with the same id.
     pub(crate) fn created(&self) -> Version {
         Document::trusted(&self.cell.value).created().unwrap_or(self.cell.version)
@@ -97,16 +95,37 @@ impl Directory<'_> {
         if self.covers(id) { User::read(transaction, self.database, id).await } else { Ok(None) }
     }
 
-    /// The exact spelling comes first, so that no sign-up can shadow a record that was imported with capitals.
+    /// The user of a login in any spelling. Among users whose logins collide, only the spelling decides.
     pub(crate) async fn by_login(self, transaction: &mut Transaction, login: &str) -> Result<Option<User>, Error> {
-        match self.by_entry(transaction, self.login_entry(login)).await? {
-            Some(user) => Ok(Some(user)),
-            None => self.by_entry(transaction, self.login_entry(&normalize_login(login))).await,
+        // The second is what sign-up stored in earlier releases.
+        let mut spellings = vec![login.to_owned(), login.trim().to_ascii_lowercase(), normalize_login(login)];
+        spellings.dedup();
+        for spelling in &spellings {
+            if let Some(user) = self.by_entry(transaction, self.login_entry(spelling)).await? {
+                return Ok(Some(user));
+            }
+        }
+        match self.with_capitals(transaction, login).await?[..] {
+            [only] => self.by_id(transaction, only).await,
+            _ => Ok(None),
         }
     }
 
+    /// The other users whose logins have the same normal form.
+    pub(crate) async fn collisions(self, transaction: &mut Transaction, user: &User) -> Result<Vec<GlobalId>, Error> {
+        let Some(login) = user.login(self.catalog) else { return Ok(Vec::new()) };
+        let mut ids = self.with_capitals(transaction, login).await?;
+        let normal = Some(normalize_login(login)).filter(|normal| normal != login);
+        let entry = normal.and_then(|normal| self.login_entry(&normal));
+        ids.extend(self.by_entry(transaction, entry).await?.map(|other| other.id));
+        ids.retain(|id| *id != user.id);
+        Ok(ids)
+    }
+
     pub(crate) async fn by_subject(self, transaction: &mut Transaction, subject: &str) -> Result<Option<User>, Error> {
-        self.by_entry(transaction, self.catalog.account.and_then(|account| self.entry(account.subject?, subject))).await
+        let index =
+            self.catalog.account.and_then(|account| UserIndex::of(self.catalog, self.database, account.subject?));
+        self.by_entry(transaction, index.and_then(|index| index.entry(subject))).await
     }
 
     /// The user that an admin names by global id, login or subject.
@@ -121,16 +140,15 @@ impl Directory<'_> {
 
     /// The key of a login in its unique index.
     pub(crate) fn login_entry(self, login: &str) -> Option<Key> {
-        self.entry(self.catalog.account?.login?, login)
+        UserIndex::of_logins(self.catalog, self.database)?.entry(login)
     }
 
-    fn entry(self, field: FieldId, text: &str) -> Option<Key> {
-        let collection = self.catalog.collection(self.catalog.account?.collection)?;
-        let mut unique = collection.indexes.iter().filter(|index| index.unique && index.ready);
-        let index = unique.find(|index| matches!(&index.elements[..], [element] if element.path == [field]))?;
-        let mut bytes = key::index(self.database, index.id);
-        key::encode(ValueRef::String(text), index.elements[0].direction, &mut bytes);
-        key::finish(bytes).ok()
+    async fn with_capitals(self, transaction: &mut Transaction, login: &str) -> Result<Vec<GlobalId>, Error> {
+        let Some((account, index)) = self.catalog.account.zip(UserIndex::of_logins(self.catalog, self.database)) else {
+            return Ok(Vec::new());
+        };
+        let ids = index.with_capitals(transaction, &normalize_login(login)).await?;
+        Ok(ids.into_iter().map(|document| GlobalId { collection: account.collection, document }).collect())
     }
 
     async fn by_entry(self, transaction: &mut Transaction, entry: Option<Key>) -> Result<Option<User>, Error> {

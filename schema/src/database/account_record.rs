@@ -70,6 +70,15 @@ impl Database {
         if let Some(name) = ["id", &field.name].into_iter().find(|name| data.contains_key(*name)) {
             return Err(refuse(&format!("Sign-up sets {name} itself: leave it out of data.")));
         }
+        let members = || users.fields.iter().filter(|each| each.is_created() && each.id != field.id);
+        if let Some(name) = data.keys().find(|name| !members().any(|each| each.name == **name)) {
+            let advice = match Vec::from_iter(members().map(|each| each.name.as_str())).join(", ") {
+                names if names.is_empty() => "leave data out".to_owned(),
+                names => format!("it takes {names}"),
+            };
+            let path = [PathItem::Name("data".to_owned()), PathItem::Name(name.clone())];
+            return Err(bad_input(&format!("The data of a sign-up has no {name}: {advice}."), &path).of_field(name));
+        }
         data.extend(field.is_created().then(|| (field.name.clone(), login.into())));
         let chained =
             |failures: Vec<ApiError>| failures.into_iter().reduce(ApiError::and).expect("a refusal has a reason");
@@ -80,8 +89,13 @@ impl Database {
         );
         let (prepared, _) = caller.api.prepare(&self.inner.limits, &query, None).map_err(chained)?;
         let variables = json!({ "data": data }).to_string();
-        let variables =
-            Variables::coerce(&caller.api.schema, &prepared.operation, Some(&variables)).map_err(chained)?;
+        // The client has sent no variable.
+        let reworded = |failure: ApiError| {
+            let message = failure.message.replacen(&format!("The variable $data.{} ", field.name), "The login ", 1);
+            ApiError { message: message.replacen("The variable $", "The member ", 1), ..failure }
+        };
+        let variables = Variables::coerce(&caller.api.schema, &prepared.operation, Some(&variables), caller.user())
+            .map_err(|failures| chained(failures.into_iter().map(reworded).collect()))?;
         let Some(Input::Object(mut data)) = variables.get(0).cloned() else {
             unreachable!("the variable is an object")
         };

@@ -11,15 +11,15 @@ use crate::migrate::Upgrades;
 use crate::plan::Limits;
 use crate::query::Signature;
 use crate::view::{Policy, Record, View};
-use crate::{Catalog, Session, TransactionError, auth};
+use crate::{Catalog, GlobalId, Session, TransactionError, auth};
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use vivarium_consensus::{Consistency, Error, Transaction};
-use vivarium_storage::Version;
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
+use vivarium_storage::{DocumentId, Version};
 
 /// Retries of one request after a catalog change or a reopened node.
 pub(super) const CHANGES_MAX: usize = 5;
@@ -46,6 +46,8 @@ pub(super) struct Rights {
     pub(super) schema: Version,
     /// `None` for an admin.
     pub(super) policy: Option<Fingerprint>,
+    /// Matters only to an operation that names its caller.
+    pub(super) user: Option<DocumentId>,
 }
 
 /// The policy of a caller other than an admin, with what it was derived from.
@@ -178,7 +180,7 @@ impl Database {
     /// Authorizes a user whose record is about to be created.
     pub(super) fn authorize_sign_up(&self, schema: Arc<CompiledSchema>, principal: Arc<Principal>) -> Authorization {
         let (api, mut restriction) = self.restrict(&schema, principal.clone(), None);
-        restriction.policy.signs_up = true;
+        restriction.policy.signs_up = principal.user;
         Authorization::new(api, schema, principal, Some(Arc::new(restriction)), None)
     }
 
@@ -244,7 +246,13 @@ impl Authorization {
     }
 
     pub(super) fn rights(&self) -> Rights {
-        Rights { schema: self.schema.version, policy: self.restriction.as_ref().map(|each| each.policy_fingerprint) }
+        let policy = self.restriction.as_ref().map(|each| each.policy_fingerprint);
+        Rights { schema: self.schema.version, policy, user: self.principal.user }
+    }
+
+    /// The caller's record: `me`, and `"$user.id"`.
+    pub(super) fn user(&self) -> Option<GlobalId> {
+        Some(GlobalId { collection: self.schema.catalog.account?.collection, document: self.principal.user? })
     }
 
     /// The commit that last wrote the caller's user record.
@@ -269,7 +277,7 @@ impl Authorization {
     /// Whether an operation that was prepared for `other` is valid for this authorization too.
     pub(super) fn is_equivalent(&self, other: &Authorization) -> bool {
         let rights = |each: &Authorization| each.restriction.as_ref().map(|restriction| restriction.fingerprint);
-        self.schema.version == other.schema.version && rights(self) == rights(other)
+        self.schema.version == other.schema.version && rights(self) == rights(other) && self.user() == other.user()
     }
 
     /// The database as this caller sees it.

@@ -5,6 +5,7 @@ use super::freshness::Freshness;
 use super::request::{Explain, Request};
 use super::response::Extensions;
 use super::{Database, size};
+use crate::access::Principal;
 use crate::api::federation;
 use crate::plan::Plan;
 use crate::plan::bind::Binder;
@@ -58,7 +59,7 @@ impl PreparedOperation {
         {
             return Err(vec![ApiError::new(Code::Forbidden, "Only admins may see plans.")]);
         }
-        let variables = Variables::coerce(schema, operation, request.variables.as_deref())?;
+        let variables = Variables::coerce(schema, operation, request.variables.as_deref(), caller.user())?;
         let plan = prepared.plan(schema, &caller.api.catalog, limits, &variables)?;
         let mut bound = binder(database, &caller, &variables, &Statistics::of(database.node())).bind(&plan)?;
         let (cost_max, setting) = if operation.is_subscription() && limits.subscription_cost_max < limits.cost_max {
@@ -85,6 +86,11 @@ impl PreparedOperation {
             known,
             prepare: runtime::now() - began,
         })
+    }
+
+    /// Whether callers with equal rules and values can get different results.
+    pub(super) fn names_user(&self) -> bool {
+        self.plan.names_user || self.variables.names_user
     }
 
     /// Whether the response may have a plan, warnings and timings, all of which depend on hidden data.
@@ -177,6 +183,9 @@ fn with_hint(
             " It exists, but no @access rule opens it to this caller's roles: sign in, or see `vivarium access`."
         }
         (Some(_), true) => " No access rule opens anything to this caller: sign in, or send a key that has access.",
+        (Some(_), false) if *caller.principal == Principal::default() => {
+            " This caller is not signed in, and its API has only what the rules open to the public."
+        }
         _ => "",
     });
     failures

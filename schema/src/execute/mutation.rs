@@ -192,7 +192,7 @@ impl MutationAttempt<'_> {
         }
         let id = self.writer().create_one(collection, &data, &[PathItem::Name("create".to_owned())]).await?;
         // A nested record may have taken the same key. The deferred check reports that.
-        let shares_key = matches!(&bound.by, Some(RecordKey::Unique(key)) if self.deferred.is_shared_by(key, id));
+        let shares_key = bound.by.iter().flat_map(RecordKey::entries).any(|key| self.deferred.is_shared_by(key, id));
         if shares_key
             || self.view.resolve(collection.id, bound.by.as_ref().unwrap_or(&RecordKey::NoMatch)).await? == Some(id)
         {

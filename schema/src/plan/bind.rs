@@ -5,7 +5,7 @@ use super::aggregate::AggregateSlot;
 use super::bound::{Bound, BoundAbstractType, BoundSlot};
 use super::groups::GroupBinder;
 use super::template::Template;
-use super::tree::{BulkWriteSlot, ListSlot, Plan, Slot};
+use super::tree::{Action, BulkWriteSlot, ListSlot, Plan, Root, Selected, Slot};
 use super::variables::Variables;
 use super::{Limits, cardinality, order_by, paging};
 use crate::catalog::{Catalog, Collection};
@@ -30,6 +30,10 @@ const ABSTRACT_TYPE_OFFSET_MAX: usize = 10_000;
 
 /// The most records that a bulk write may change: they are all in memory, and in one log entry.
 pub(crate) const AFFECTED_MAX: usize = 10_000;
+
+/// Credentials are deleted with their record, and have no history.
+const RESTORED_USERS: &str = "A deleted user comes back unblocked, without its password and sessions. Set a password \
+    with `vivarium user set-password`, or let the user reset it by mail.";
 
 /// Binds the plan of one request.
 pub(crate) struct Binder<'a> {
@@ -67,6 +71,11 @@ impl Binder<'_> {
         if !failures.is_empty() {
             return Err(failures);
         }
+        let restores_logins = |root: &Selected<Root>| {
+            matches!(&root.kind, Root::Write(write)
+                if write.action == Action::Restore && self.catalog.login_of(write.collection).is_some())
+        };
+        bound.warnings.extend(plan.roots.iter().any(restores_logins).then(|| RESTORED_USERS.to_owned()));
         bound.cost = cardinality::of(plan, &bound.slots, None);
         Ok(bound)
     }

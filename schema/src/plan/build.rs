@@ -6,14 +6,15 @@ use super::selection::json_string;
 use super::template::{Template, Templates};
 use super::tree::ServiceField;
 use super::tree::{Freshness, Plan, Root, Selected, Slot};
-use super::variables::Variables;
+use super::variables::{USER, Variables};
 use super::{Limits, mutation};
 use crate::api::federation::{ENTITIES, SERVICE, SERVICE_TYPE};
-use crate::catalog::{Catalog, Collection};
+use crate::catalog::{Catalog, Collection, ME};
 use crate::{ApiError, Code, Input};
 use apollo_compiler::executable::{Field, Operation, OperationType, SelectionSet};
 use apollo_compiler::validation::Valid;
 use apollo_compiler::{ExecutableDocument, Node, Schema};
+use std::cell::Cell;
 use std::ops::Range;
 use vivarium_storage::IndexId;
 
@@ -35,6 +36,7 @@ pub(super) struct Builder<'d> {
     /// The current records were reached by a reference, so several parents may share one.
     pub(super) shared: bool,
     introspects: bool,
+    names_user: Cell<bool>,
     services: Vec<(String, Vec<Selected<ServiceField>>)>,
     pub(super) reads_past: bool,
     pub(super) past_slots: Vec<Range<usize>>,
@@ -74,6 +76,7 @@ impl<'d> Builder<'d> {
             within: Vec::new(),
             shared: false,
             introspects: false,
+            names_user: Cell::new(false),
             services: Vec::new(),
             reads_past: false,
             past_slots: Vec::new(),
@@ -107,6 +110,7 @@ impl<'d> Builder<'d> {
             level: self.untyped(level),
             age_max: directive("consistency", "maxStaleness").map(|value| self.untyped(value)),
         });
+        let names_user = self.names_user.get();
         let Builder { slots, followed, introspects, services, reads_past, past_slots, .. } = self;
         let (mutation, subscription) = (operation.is_mutation(), operation.is_subscription());
         Ok(Plan {
@@ -118,6 +122,7 @@ impl<'d> Builder<'d> {
             consistency,
             idempotency,
             introspects,
+            names_user,
             services,
             reads_past,
             past_slots,
@@ -165,6 +170,11 @@ impl<'d> Builder<'d> {
             }
             name => {
                 let catalog = self.catalog;
+                if let Some(users) = catalog.me().filter(|_| name == ME) {
+                    let by = self.noted(Template::Object(vec![("id".to_owned(), Template::Variable(USER))]));
+                    let slot = self.slot(Slot::Key { collection: users.id, by, index: None });
+                    return Ok(Root::Get { slot, record: self.record(users, &field.selections())? });
+                }
                 if let Some(collection) =
                     catalog.collections.iter().find(|each| each.has_history_field() && each.history_field() == name)
                 {
@@ -224,7 +234,7 @@ impl<'d> Builder<'d> {
     /// An argument as written, without its default.
     pub(super) fn given(&self, field: &Node<Field>, name: &str) -> Option<Template> {
         let definition = field.definition.arguments.iter().find(|argument| argument.name == name)?;
-        Some(self.templates().template(&definition.ty, field.specified_argument_by_name(name)?))
+        Some(self.noted(self.templates().template(&definition.ty, field.specified_argument_by_name(name)?)))
     }
 
     /// An argument as the document gives it; its default otherwise.
@@ -232,12 +242,18 @@ impl<'d> Builder<'d> {
         let definition = field.definition.arguments.iter().find(|argument| argument.name == name)?;
         let default = definition.default_value.as_ref();
         let given = field.specified_argument_by_name(name).or(default)?;
-        Some(self.templates().given(&definition.ty, default, given))
+        Some(self.noted(self.templates().given(&definition.ty, default, given)))
     }
 
     pub(super) fn slot(&mut self, slot: Slot) -> usize {
         self.slots.push(slot);
         self.slots.len() - 1
+    }
+
+    /// Records whether an argument makes the result depend on who the caller is.
+    fn noted(&self, argument: Template) -> Template {
+        self.names_user.set(self.names_user.get() || argument.names_user());
+        argument
     }
 
     fn untyped(&self, value: &apollo_compiler::executable::Value) -> Template {

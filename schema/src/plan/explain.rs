@@ -64,7 +64,7 @@ impl Explainer<'_> {
                 let name = &self.collection(record.collection).name;
                 let how = match self.bound.key(*slot) {
                     RecordKey::Id(_) => "by id, rows=1",
-                    RecordKey::Unique(_) => "by unique key, rows=1",
+                    RecordKey::Unique(_) | RecordKey::Login(_) => "by unique key, rows=1",
                     RecordKey::NoMatch => "nothing, rows=0",
                 };
                 self.record("Get", format!("{key}: {name} {how}"), record)

@@ -1,6 +1,7 @@
 //! Argument templates: constants folded, defaults filled in, variables still unbound.
 
-use super::variables::Variables;
+use super::variables::{USER, Variables};
+use crate::access::USER_ID;
 use crate::catalog::is_create_input;
 use crate::{Input, PathItem};
 use apollo_compiler::ast::{Type, Value};
@@ -13,7 +14,7 @@ use std::borrow::Cow;
 #[derive(Clone, Debug)]
 pub(crate) enum Template {
     Constant(Input),
-    /// A variable, by its index in the operation.
+    /// A variable, by its index in the operation; or [`USER`].
     Variable(usize),
     /// A variable in a position with a default, which applies if the variable has no value.
     Defaulted(usize, Input),
@@ -114,6 +115,16 @@ impl Template {
         }
     }
 
+    /// Whether it contains `"$user.id"`.
+    pub(super) fn names_user(&self) -> bool {
+        match self {
+            Template::Variable(at) => *at == USER,
+            Template::Constant(_) | Template::Defaulted(..) => false,
+            Template::List(elements) => elements.iter().any(Template::names_user),
+            Template::Object(fields) => fields.iter().any(|(_, field)| field.names_user()),
+        }
+    }
+
     /// The field of an object.
     pub(crate) fn field(&self, name: &str) -> Option<&Template> {
         match self {
@@ -166,6 +177,9 @@ impl Templates<'_> {
         match (ty, value) {
             (_, Value::Variable(name)) => Template::Variable(self.variable(name)),
             (_, Value::Null) => Template::Constant(Input::Null),
+            (Type::Named(name) | Type::NonNullNamed(name), Value::String(text)) if name == "ID" && text == USER_ID => {
+                Template::Variable(USER)
+            }
             (Type::List(inner) | Type::NonNullList(inner), Value::List(elements)) => {
                 fold_list(elements.iter().map(|element| self.template(inner, element)).collect())
             }

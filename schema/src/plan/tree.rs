@@ -25,6 +25,8 @@ pub(crate) struct Plan {
     pub(crate) idempotency: Option<Template>,
     /// `__schema` or `__type` is selected.
     pub(crate) introspects: bool,
+    /// It has `me`, or `"$user.id"` in an argument.
+    pub(crate) names_user: bool,
     /// The selections of `_service`, by response key. Their roots are resolved like introspection.
     pub(crate) services: Vec<(String, Vec<Selected<ServiceField>>)>,
     /// It has an `xHistory` or a `restoreXs` field.

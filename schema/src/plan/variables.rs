@@ -1,10 +1,11 @@
 //! The values of an operation's variables: from JSON to inputs of their declared types.
 
+use crate::access::USER_ID;
 use crate::catalog::{Scalar, is_create_input};
 use crate::error::ApiErrorCollector;
 use crate::scalar::is_whole;
 use crate::suggest::{did_you_mean, nearest};
-use crate::{ApiError, Code, Input, PathItem, scalar, surrogate};
+use crate::{ApiError, Code, GlobalId, Input, PathItem, scalar, surrogate};
 use apollo_compiler::Schema;
 use apollo_compiler::ast::{self, Type};
 use apollo_compiler::executable::{Operation, Selection, SelectionSet, VariableDefinition};
@@ -12,14 +13,23 @@ use apollo_compiler::response::{JsonMap, JsonValue};
 use apollo_compiler::schema::{ExtendedType, InputObjectType};
 use apollo_compiler::{Name, Node};
 use serde_json::{Map, Value};
+use std::borrow::Cow;
 
 use super::did_you_mean::{input_field, object_form};
 use super::template::Templates;
+
+/// The index under which `"$user.id"` is a variable of every operation.
+pub(super) const USER: usize = usize::MAX;
 
 /// Variable values, by their index in the operation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variables {
     values: Vec<Option<Input>>,
+    /// The value of [`USER`]. Without a user it stays that text, which is no record's id: a variable without a value
+    /// would drop its condition.
+    user: Option<Input>,
+    /// Whether a value contained `"$user.id"`.
+    pub(crate) names_user: bool,
     /// Probable typos in variable names.
     pub(crate) warnings: Vec<String>,
 }
@@ -27,7 +37,7 @@ pub(crate) struct Variables {
 impl Variables {
     /// The value of a variable, if it has one.
     pub(crate) fn get(&self, at: usize) -> Option<&Input> {
-        self.values.get(at).and_then(Option::as_ref)
+        if at == USER { self.user.as_ref() } else { self.values.get(at).and_then(Option::as_ref) }
     }
 
     /// Coerces the variables of a request.
@@ -39,22 +49,26 @@ impl Variables {
         schema: &Schema,
         operation: &Operation,
         json: Option<&str>,
+        user: Option<GlobalId>,
     ) -> Result<Variables, Vec<ApiError>> {
+        let user = Input::String(user.map_or_else(|| USER_ID.to_owned(), |id| id.to_string()));
+        let caller = Variables { user: Some(user), ..Variables::default() };
         let definitions = operation.variables.as_slice();
         if definitions.is_empty() && json.is_none() {
-            return Ok(Variables::default());
+            return Ok(caller);
         }
         let mut given = parse(json).map_err(|failure| {
             let cut = json.and_then(surrogate::find).and_then(|path| Some((path.first().and_then(named)?, path)));
             let Some((variable, path)) = cut else { return vec![failure] };
-            let failure = Coercion { schema, definitions, path }.failure(surrogate::HALF);
+            let failure =
+                Coercion { schema, definitions, path, caller: &caller, names_user: false }.failure(surrogate::HALF);
             let definition = definitions.iter().find(|definition| definition.name.as_str() == variable);
             let argument = definition.and_then(|definition| argument(&operation.selection_set, &definition.name));
             vec![placed(failure, argument.as_deref())]
         })?;
         let is_unknown = |name: &&str| !definitions.iter().any(|definition| definition.name == **name);
         let unknown: Vec<String> = given.keys().map(String::as_str).filter(is_unknown).map(str::to_owned).collect();
-        let mut coercion = Coercion { schema, definitions, path: Vec::new() };
+        let mut coercion = Coercion { schema, definitions, path: Vec::new(), caller: &caller, names_user: false };
         let mut values = Vec::with_capacity(definitions.len());
         let (mut failures, mut warnings) = (Vec::new(), Vec::new());
         for definition in definitions {
@@ -78,7 +92,8 @@ impl Variables {
                 }
             }
         }
-        if failures.is_empty() { Ok(Variables { values, warnings }) } else { Err(failures) }
+        let names_user = coercion.names_user;
+        if failures.is_empty() { Ok(Variables { values, warnings, names_user, ..caller }) } else { Err(failures) }
     }
 
     /// The variables that introspection can use, by name: its arguments and conditions are strings and Booleans.
@@ -162,6 +177,9 @@ struct Coercion<'a> {
     schema: &'a Schema,
     definitions: &'a [Node<VariableDefinition>],
     path: Vec<PathItem>,
+    /// Only the value of [`USER`].
+    caller: &'a Variables,
+    names_user: bool,
 }
 
 impl Coercion<'_> {
@@ -176,7 +194,9 @@ impl Coercion<'_> {
             (Some(value), _) => self.value(&definition.ty, value).map(Some),
             (None, Some(default)) => {
                 let templates = Templates { schema: self.schema, variables: self.definitions };
-                Ok(templates.template(&definition.ty, default).constant().cloned())
+                let template = templates.template(&definition.ty, default);
+                self.names_user |= template.names_user();
+                Ok(template.bind(self.caller).map(Cow::into_owned))
             }
             (None, None) if definition.ty.is_non_null() => Err(self.failure("has no value, but its type needs one")),
             (None, None) => Ok(None),
@@ -222,6 +242,10 @@ impl Coercion<'_> {
                     Err(self.failure(format!("{message} {}.{meant}", values.join(", "))))
                 }
             },
+            _ if name == "ID" && value.as_str() == Some(USER_ID) => {
+                self.names_user = true;
+                Ok(self.caller.get(USER).cloned().expect("the caller has this value"))
+            }
             _ => self.scalar(name, value),
         }
     }

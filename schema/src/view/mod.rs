@@ -21,6 +21,7 @@ mod write;
 
 use crate::catalog::{Catalog, Collection, Index};
 use crate::input_path::InputPath;
+use crate::login::UserIndex;
 use crate::migrate::Upgrades;
 use crate::record_key::RecordKey;
 use crate::{Input, PathItem, TransactionError};
@@ -170,8 +171,21 @@ impl<'a> View<'a> {
                 let index = IndexRef::new(key::index_id(key)?, collection);
                 self.unique(index, std::slice::from_ref(key)).await?.pop().flatten()
             }
+            RecordKey::Login(keys) => {
+                let index = IndexRef::new(key::index_id(&keys[0])?, collection);
+                self.unique(index, &keys[..]).await?.into_iter().flatten().next()
+            }
             RecordKey::NoMatch => None,
         })
+    }
+
+    /// The users that have a normalised login with capitals. They may be hidden.
+    pub(crate) async fn logins_with_capitals(
+        &mut self,
+        logins: UserIndex,
+        normal: &str,
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        Ok(logins.with_capitals(self.transaction, normal).await?)
     }
 
     /// The id of the record that an input of the collection's Key type identifies, if it exists.

@@ -8,7 +8,7 @@ use crate::catalog::{AccessOperation, Catalog, Collection, Field, Rule};
 use crate::filter::Filter;
 use std::sync::{Arc, OnceLock};
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, FieldId};
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// What one caller may do under one catalog.
 #[derive(Debug)]
@@ -18,8 +18,8 @@ pub struct Policy {
     arguments: Arc<Arguments>,
     /// Refusals name the rule that failed.
     pub(crate) diagnostics: bool,
-    /// The caller is signing up, and may set its login regardless of that field's rules.
-    pub(crate) signs_up: bool,
+    /// The id of a caller that is signing up. It may set its login regardless of that field's rules.
+    pub(crate) signs_up: Option<DocumentId>,
     /// In the order of the catalog's collections, each compiled on first use.
     collections: Vec<OnceLock<Box<CollectionPolicy>>>,
     /// Reading needs `HISTORY` as well as `READ`.
@@ -68,7 +68,7 @@ impl Policy {
             roles,
             arguments: arguments.into(),
             diagnostics: false,
-            signs_up: false,
+            signs_up: None,
             collections,
             is_past: false,
             past: OnceLock::new(),

@@ -140,7 +140,8 @@ impl<'a> WorkingSet<'a> {
     ) -> Result<(), TransactionError> {
         let policy = self.view.policy().expect("only a restricted caller has rules");
         let (compiled, operation) = (policy.of(permit.collection), permit.operation);
-        let account = self.catalog.account.filter(|account| policy.signs_up && account.collection == permit.collection);
+        let account =
+            self.catalog.account.filter(|account| policy.signs_up.is_some() && account.collection == permit.collection);
         let login = account.filter(|_| operation == AccessOperation::Create).and_then(|account| account.login);
         let mut guards: Vec<(Option<&Field>, &[BoundRule])> = vec![(None, &compiled.rules)];
         let is_given = |field: &&Field| fields.contains(&field.id) && login != Some(field.id);

@@ -294,6 +294,12 @@ impl<'a> Coercer<'a> {
         references: &mut Vec<Reference>,
     ) -> Result<Value, ApiError> {
         match field.kind {
+            FieldKind::Scalar(Scalar::Id)
+                if self.origin == Origin::Application && record_key::is_missing_user(self.catalog, input) =>
+            {
+                let message = format!("{owner}.{}: this caller is no user, so it has no $user.id.", field.name);
+                Err(path.fail(Code::BadUserInput, message))
+            }
             FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
                 .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name))),
             FieldKind::Enum(id) => enum_value(self.catalog, id, input, path),

@@ -91,18 +91,25 @@ impl Conflict {
         for (field, target) in &pending.draft.connects {
             fields.set(*field, working_set.find(target).map_or(Value::Null, Value::Uuid));
         }
-        let bytes = working_set.encode_document(pending.collection, fields, None, &pending.at.place())?;
-        let document = Document::trusted(&bytes);
-        let entries = entries::of_document(
-            working_set.catalog,
-            working_set.database,
-            pending.collection,
-            index,
-            pending.id,
-            document,
-        );
-        let entries = entries.map_err(|failure| pending.at.place().blame(failure))?;
-        Ok(entries.into_iter().map(|(key, _)| EntryKey { key, target: pending.collection.id }).collect())
+        // A login matches as it is spelled, and else in its normal form.
+        let as_given = working_set.catalog.login_of(pending.collection.id).map(|_| fields.clone());
+        working_set.normalize_login(pending.collection, None, &mut fields);
+        let mut keys = Vec::new();
+        for fields in as_given.into_iter().chain([fields]) {
+            let bytes = working_set.encode_document(pending.collection, fields, None, &pending.at.place())?;
+            let document = Document::trusted(&bytes);
+            let entries = entries::of_document(
+                working_set.catalog,
+                working_set.database,
+                pending.collection,
+                index,
+                pending.id,
+                document,
+            );
+            let entries = entries.map_err(|failure| pending.at.place().blame(failure))?;
+            keys.extend(entries.into_iter().map(|(key, _)| EntryKey { key, target: pending.collection.id }));
+        }
+        Ok(keys)
     }
 
     /// Applies the conflict policy to an existing record.

@@ -216,6 +216,7 @@ fn write<'f>(
         }
         let permit = working_set.permit(AccessOperation::Create, (collection.id, id), &draft.given, &place).await?;
         if let Some((_, path)) = &draft.id {
+            working_set.check_chosen_id(collection, id, &InputPath::Root(path))?;
             working_set.load_documents(collection.id, [id]).await?;
             if working_set.exists(collection.id, id) {
                 return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());

@@ -3,6 +3,7 @@
 //! Invariant: after each call every index entry has its document, and the transaction's own writes satisfy all constraints but those
 //! that are [`Deferred`].
 
+mod account;
 mod authorize;
 mod change;
 mod checks;
@@ -19,6 +20,7 @@ mod links;
 mod print;
 mod relation;
 mod restore;
+mod restore_deleted;
 mod revision;
 mod update;
 mod violation;

@@ -79,7 +79,10 @@ impl<'a> Restorer<'_, 'a> {
         let current = self.working_set.document(collection.id, id).await?;
         let unreadable = self.working_set.view.through(&mut self.old).unreadable_fields(collection, id).await?;
         let closed = if current.is_some() { self.closed_fields(id, &unreadable).await? } else { Vec::new() };
-        let mut values = self.values(old.document(), current.as_ref(), &closed, path).await?;
+        let revived =
+            if current.is_none() { self.working_set.revive(collection, &old, &unreadable).await? } else { None };
+        let source = revived.as_ref().map_or(old.document(), |revived| Document::trusted(&revived.document));
+        let mut values = self.values(source, current.as_ref(), &closed, path).await?;
         let operation = if current.is_some() { AccessOperation::Update } else { AccessOperation::Create };
         if !(if current.is_some() { collection.operations.update } else { collection.operations.create }) {
             let message =
@@ -87,6 +90,7 @@ impl<'a> Restorer<'_, 'a> {
             return Err(path.fail(Code::BadUserInput, message).into());
         }
         let mut given = self.given_fields(&values, current.as_ref(), &unreadable);
+        given.retain(|field| !revived.as_ref().is_some_and(|revived| revived.kept.contains(field)));
         let is_changed = current.is_none() || !given.is_empty();
         let missing = self.missing_links(id, operation, &mut given, path).await?;
         let permit = self.working_set.permit(operation, (collection.id, id), &given, path).await?;

@@ -85,7 +85,7 @@ impl<'a> WorkingSet<'a> {
         collection: &'c Collection,
         id: DocumentId,
         old: Option<&Cell>,
-        fields: DocumentBuilder,
+        mut fields: DocumentBuilder,
         path: &InputPath<'_>,
     ) -> Result<Revision<'c>, TransactionError> {
         let before = old.map(|cell| Document::trusted(&cell.value));
@@ -93,6 +93,7 @@ impl<'a> WorkingSet<'a> {
             let written = (cell.version != UNCOMMITTED).then_some(cell.version);
             Document::trusted(&cell.value).created().or(written)
         });
+        self.normalize_login(collection, before, &mut fields);
         let document = self.encode_document(collection, fields, created, path)?;
         let after = Document::trusted(&document);
         let seen = compute::read(collection, after);
@@ -130,6 +131,12 @@ impl<'a> WorkingSet<'a> {
         }
         if self.is_restricted() {
             Box::pin(self.refuse_taken_keys(&revision, path)).await?;
+        }
+        if self.catalog.login_of(revision.collection.id).is_some()
+            && let Some(index) = Box::pin(self.taken_login(&revision)).await?
+        {
+            let failure = self.unique_violation(revision.collection, index, &revision.document, path);
+            self.deferred.refuse(failure);
         }
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");

@@ -1,5 +1,6 @@
 //! Updating records: their fields, their references, and what is written through their relations.
 
+use super::account::is_other_login;
 use super::edit::{Changes, Edit};
 use super::relation::{Action, Change, One};
 use super::working_set::{WorkingSet, check_references};
@@ -76,7 +77,7 @@ pub(super) fn update_one<'f>(
         let mut fields = DocumentBuilder::from_document(before);
         if let Some(account) = working_set.catalog.account.filter(|account| account.collection == collection.id)
             && let Some((login, verified)) = account.login.zip(account.verified)
-            && draft.values.iter().any(|(field, value)| *field == login && *value != before.field(login).to_value())
+            && draft.values.iter().any(|(field, value)| *field == login && is_other_login(before.field(login), value))
         {
             // A new address is unverified, unless this write also sets `verified`.
             fields.set(verified, Value::Null);

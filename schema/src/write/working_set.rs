@@ -153,8 +153,10 @@ impl<'a> WorkingSet<'a> {
             guarded.extend(self.view.hides(target.collection).then_some(target));
             match &target.record {
                 RecordKey::Id(id) => documents.push((target.collection, *id)),
-                RecordKey::Unique(key) => entries.push(EntryKey { key: key.clone(), target: target.collection }),
-                RecordKey::NoMatch => {}
+                other => {
+                    let entry = |key: &Key| EntryKey { key: key.clone(), target: target.collection };
+                    entries.extend(other.entries().iter().map(entry));
+                }
             }
         }
         self.load(documents).await?;
@@ -193,8 +195,7 @@ impl<'a> WorkingSet<'a> {
     fn resolve(&self, target: &Target) -> Option<DocumentId> {
         match &target.record {
             RecordKey::Id(id) => self.exists(target.collection, *id).then_some(*id),
-            RecordKey::Unique(key) => self.entry(key),
-            RecordKey::NoMatch => None,
+            other => other.entries().iter().find_map(|key| self.entry(key)),
         }
     }
 

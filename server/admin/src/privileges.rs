@@ -22,7 +22,9 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
         | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")
-        | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject") => Privilege::Admin,
+        | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject" | "setPasswordHash") => {
+            Privilege::Admin
+        }
         ("Query", "databases")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
         | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves")

@@ -4,7 +4,8 @@ use super::big_int::BigInt;
 use super::context::{PAGE_MAX, database_of, session_of};
 use super::error::{coded, refused};
 use async_graphql::{Context, ID, Object, Result, SimpleObject};
-use vivarium_schema::auth::UserInfo;
+use vivarium_http::check_password_hash;
+use vivarium_schema::auth::{Secret, UserInfo};
 use vivarium_schema::{Code, GlobalId};
 
 /// A record of the `@account` collection.
@@ -14,6 +15,8 @@ pub struct User {
     id: ID,
     /// The name or address that the user signs in with.
     login: Option<String>,
+    /// The other users whose logins differ from this one only in case.
+    collides_with: Vec<ID>,
     /// The `sub` of the user's JWTs.
     subject: Option<String>,
     /// Whether the login is verified; null if the schema does not verify logins.
@@ -82,12 +85,21 @@ impl UserMutation {
     async fn sign_out_subject(&self, context: &Context<'_>, subject: String) -> Result<bool> {
         database_of(context)?.sign_out_subject(session_of(context)?, &subject).await.map(|()| true).map_err(refused)
     }
+
+    /// Sets a user's password to an argon2 hash in the PHC format, ends the user's sessions, and returns true.
+    async fn set_password_hash(&self, context: &Context<'_>, user: String, hash: String) -> Result<bool> {
+        let hash = Secret::new(hash);
+        check_password_hash(&hash).map_err(|failure| coded(failure.message, failure.code))?;
+        database_of(context)?.set_password(session_of(context)?, &user, &hash).await.map(|()| true).map_err(refused)
+    }
 }
 
 impl From<UserInfo> for User {
     fn from(info: UserInfo) -> User {
-        let UserInfo { id, login, subject, verified, blocked, has_password, sessions, created_at } = info;
+        let UserInfo { id, login, collides_with, subject, verified, blocked, has_password, sessions, created_at } =
+            info;
         let (id, created_micros) = (ID(id.to_string()), created_at.into());
-        User { id, login, subject, verified, has_password, blocked, sessions, created_micros }
+        let collides_with = collides_with.iter().map(|other| ID(other.to_string())).collect();
+        User { id, login, collides_with, subject, verified, has_password, blocked, sessions, created_micros }
     }
 }

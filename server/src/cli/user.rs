@@ -1,14 +1,20 @@
-//! `vivarium user`: list, block, unblock and sign out the users of a database.
+//! `vivarium user`: list, block, unblock and sign out the users of a database, and set their passwords.
 
 use super::schema::instant;
 use super::server_args::ServerArgs;
-use crate::terminal::{CliError, or_dash, output, table};
+use crate::terminal::{CliError, Exit, or_dash, output, table};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::io::{self, IsTerminal, Read};
+use std::path::Path;
+use vivarium_http::{check_password_hash, hash_password};
+use vivarium_schema::auth::Secret;
 
+/// More than the longest password, so that a longer input is refused and not cut.
+const INPUT_BYTES_MAX: u64 = 8 << 10;
 const USERS: &str = "query ($first: Int!, $after: String) { users(first: $first, after: $after) {
-  next users { id login subject verified hasPassword blocked sessions createdMicros } } }";
+  next users { id login collidesWith subject verified hasPassword blocked sessions createdMicros } } }";
 
 /// Manage the users of a database.
 #[derive(Subcommand)]
@@ -21,6 +27,8 @@ pub enum User {
     Unblock(Selection),
     /// End a user's sessions, and refuse the JWTs issued for the user so far
     SignOut(SignOut),
+    /// Set a user's password from standard input, and end the user's sessions
+    SetPassword(SetPassword),
 }
 
 #[derive(Args)]
@@ -58,6 +66,15 @@ pub struct SignOut {
     subject: bool,
 }
 
+#[derive(Args)]
+pub struct SetPassword {
+    #[command(flatten)]
+    user: Selection,
+    /// The input is an argon2 hash in the PHC format, from another system
+    #[arg(long)]
+    hash: bool,
+}
+
 #[derive(Deserialize)]
 struct UserPage {
     users: Vec<UserInfo>,
@@ -69,6 +86,7 @@ struct UserPage {
 struct UserInfo {
     id: String,
     login: Option<String>,
+    collides_with: Vec<String>,
     subject: Option<String>,
     verified: Option<bool>,
     has_password: bool,
@@ -85,6 +103,7 @@ impl User {
     pub fn run(self) -> Result<(), CliError> {
         match self {
             User::List(list) => list.run(),
+            User::SetPassword(set) => set.run(),
             User::Block(user) => user.change("blockUser(user: $user)", "blocked"),
             User::Unblock(user) => user.change("unblockUser(user: $user)", "unblocked"),
             User::SignOut(SignOut { user, subject: false }) => user.change("signOutUser(user: $user)", "signed out"),
@@ -107,6 +126,7 @@ impl List {
                 break;
             }
         }
+        let collisions: Vec<String> = users.iter().filter_map(UserInfo::collision).collect();
         if self.json {
             output::json(&users)?;
         } else {
@@ -115,6 +135,7 @@ impl List {
                 users.into_iter().map(UserInfo::row),
             ))?;
         }
+        collisions.iter().for_each(|collision| output::print_info(collision));
         if let Some(after) = after {
             output::print_info(&format!("There are more users. Raise --limit, or continue with --after {after}"));
         }
@@ -122,11 +143,46 @@ impl List {
     }
 }
 
+impl SetPassword {
+    /// The password is hashed here, so it never reaches the server.
+    fn run(self) -> Result<(), CliError> {
+        let SetPassword { user: Selection { user, server, json }, hash: is_hash } = self;
+        if io::stdin().is_terminal() {
+            let message = "A terminal would show the password. Pipe it in: vivarium user set-password USER < FILE";
+            return Err(CliError::new(Exit::Usage, message));
+        }
+        let mut text = String::new();
+        let read = io::stdin().take(INPUT_BYTES_MAX).read_to_string(&mut text);
+        read.map_err(|error| CliError::file("read", Path::new("-"), &error))?;
+        let line = text.strip_suffix('\n').map_or(text.as_str(), |line| line.strip_suffix('\r').unwrap_or(line));
+        let input = Secret::new(line.to_owned());
+        let hash = if is_hash { check_password_hash(&input).map(|()| input) } else { hash_password(&input) };
+        let hash = hash.map_err(|failure| CliError::new(Exit::Usage, failure.message))?;
+        let mutation = "mutation ($user: String!, $hash: String!) { setPasswordHash(user: $user, hash: $hash) }";
+        server.client()?.admin_field::<bool>(mutation, &json!({ "user": user, "hash": hash.expose() }))?;
+        if json {
+            return output::json(&json!({ "user": user, "result": "password set" }));
+        }
+        output::print_info(&format!("{user} has a new password, and is signed out."));
+        Ok(())
+    }
+}
+
 impl UserInfo {
+    fn collision(&self) -> Option<String> {
+        let login = self.login.as_ref().filter(|_| !self.collides_with.is_empty())?;
+        Some(format!(
+            "The login {login} of {} differs only in case from that of {}. Change or delete one of them.",
+            self.id,
+            self.collides_with.join(" and ")
+        ))
+    }
+
     fn row(self) -> [String; 5] {
         let state = match (self.blocked, self.verified) {
             (true, _) => "blocked",
             (false, Some(false)) => "unverified",
+            (false, _) if !self.has_password && self.subject.is_none() => "no password",
             (false, _) => "active",
         };
         let login = or_dash(self.login.or(self.subject));

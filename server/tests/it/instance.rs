@@ -98,6 +98,11 @@ impl Invocation {
         self.env("VIVARIUM_KEY", token)
     }
 
+    pub fn input(mut self, file: &std::path::Path) -> Invocation {
+        self.0.stdin(std::fs::File::open(file).unwrap());
+        self
+    }
+
     /// Expects an exit code. Returns standard output and standard error.
     #[track_caller]
     pub fn exit(mut self, code: i32) -> (String, String) {

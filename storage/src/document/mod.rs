@@ -95,7 +95,7 @@ impl<'a> Document<'a> {
 }
 
 /// Writes a document.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct DocumentBuilder {
     /// In ascending order of id, without nulls.
     fields: Vec<(FieldId, Value)>,
@@ -122,6 +122,10 @@ impl DocumentBuilder {
             (Ok(position), value) => self.fields[position].1 = value,
             (Err(position), value) => self.fields.insert(position, (field, value)),
         }
+    }
+    /// A field's value, unless it is null.
+    pub fn get(&self, field: FieldId) -> Option<&Value> {
+        self.fields.iter().find(|(id, _)| *id == field).map(|(_, value)| value)
     }
     /// The stored bytes, checksum included. `created` is `None` for a new document.
     ///

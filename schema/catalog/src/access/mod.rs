@@ -8,7 +8,7 @@ mod role_catalog;
 mod roles;
 
 pub use grant::{Grant, grants};
-pub use parameter::{Arguments, Parameter, field_input, parameters, substitute};
+pub use parameter::{Arguments, Parameter, USER_ID, field_input, parameters, substitute};
 pub use principal::{ADMIN, Claims, MONITOR, PUBLIC, Principal, USER};
 pub use role_catalog::role_catalog;
 pub use roles::{Coverage, Roles, all_roles};

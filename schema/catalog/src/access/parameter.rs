@@ -6,6 +6,9 @@ use crate::{GlobalId, Input, scalar};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{Document, ValueRef};
 
+/// Stands for the id of the caller's record: in rules and defaults, and where an operation expects an `ID`.
+pub const USER_ID: &str = "$user.id";
+
 /// A value that depends on the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Parameter<'a> {

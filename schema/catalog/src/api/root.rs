@@ -3,7 +3,7 @@
 use super::collection::page_arguments;
 use super::definition::{Definition, Form, Member, TypeNames};
 use super::{abstract_type, change, input, kv, shared};
-use crate::catalog::{Catalog, Collection};
+use crate::catalog::{Catalog, Collection, ME};
 
 /// The API description of a database without collections.
 const EMPTY: &str = "This database declares no collections yet. Write a schema, for example \
@@ -54,6 +54,10 @@ fn query(catalog: &Catalog, names: &TypeNames) -> Definition {
         if collection.has_history_field() {
             members.push(change::history(collection, by(collection), names));
         }
+    }
+    if let Some(users) = catalog.me() {
+        let description = "The caller's own record; null where there is none, or the rules hide it.";
+        members.push(Member::new(ME, &users.name).described(description).by(&users.name));
     }
     members.extend(catalog.abstract_types.iter().map(abstract_type::root));
     members.extend(kv::queries(catalog, names));

@@ -5,6 +5,9 @@ use crate::Input;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId};
 
+/// The root field of the caller's own record.
+pub const ME: &str = "me";
+
 /// One `@access` directive of a collection or a field. The rules of one type or field are alternatives.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Rule {
@@ -152,6 +155,16 @@ impl Catalog {
     /// The collection with `@account`.
     pub fn users(&self) -> Option<&Collection> {
         self.collection(self.account?.collection)
+    }
+
+    /// The field that users sign in with, if `collection` has it.
+    pub fn login_of(&self, collection: CollectionId) -> Option<FieldId> {
+        self.account.filter(|account| account.collection == collection)?.login
+    }
+
+    /// The collection of [`ME`], unless the API lacks that field. A declared name wins over it.
+    pub fn me(&self) -> Option<&Collection> {
+        self.users().filter(|users| users.operations.get && self.root_field_owner(ME).is_none())
     }
 
     /// The rules of all collections, fields and buckets.

@@ -15,7 +15,7 @@ mod natural_key;
 mod table;
 
 pub use crate::scalar::{Precision, Scalar};
-pub use access::{AccessOperation, Account, BucketRule, Restrictions, Rule};
+pub use access::{AccessOperation, Account, BucketRule, ME, Restrictions, Rule};
 pub use aggregation::{Aggregation, KeyForm};
 pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
@@ -89,6 +89,9 @@ pub struct Collection {
     pub description: Option<String>,
     /// Which root fields are generated.
     pub operations: Operations,
+    /// `@readOnly` on `id`: only admins choose the id of a new record.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_only_id: bool,
     /// Declared fields in SDL order, without `id`.
     pub fields: Vec<Field>,
     /// All indexes, those of relations included, ascending by id.

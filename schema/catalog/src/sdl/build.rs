@@ -91,6 +91,7 @@ pub(super) fn catalog(
                 plural: collection.plural.clone(),
                 description,
                 operations: collection.operations,
+                read_only_id: collection.read_only_id,
                 fields,
                 indexes: indexes.remove(&at).expect("every collection's indexes were made above"),
                 checks,

@@ -41,6 +41,7 @@ pub(super) struct CollectionShape {
     pub(super) singular: String,
     pub(super) plural: String,
     pub(super) operations: Operations,
+    pub(super) read_only_id: bool,
 }
 
 /// A field.
@@ -156,7 +157,9 @@ fn collection_shape(object: &Object<'_>, report: &mut Report<'_>) -> CollectionS
         delete: has("DELETE"),
         subscribe: has("SUBSCRIBE"),
     };
-    CollectionShape { singular, plural, operations }
+    let id = object.fields.iter().find(|field| field.definition.name == "id");
+    let read_only_id = id.is_some_and(|id| id.uses.one("readOnly").is_some());
+    CollectionShape { singular, plural, operations, read_only_id }
 }
 
 /// The singular and plural root fields: explicit, or derived from the type's name.
@@ -206,7 +209,7 @@ fn check_id(object: &Object<'_>, report: &mut Report<'_>) {
                 );
                 report.add(field.definition.name.location(), "id-field", message);
             }
-            if let Some(directive) = field.definition.directives.0.first() {
+            if let Some(directive) = field.definition.directives.0.iter().find(|each| each.name != "readOnly") {
                 let message = format!("{name}.id is generated, unique and never changes: remove @{}.", directive.name);
                 report.add(directive.location(), "id-field", message);
             }

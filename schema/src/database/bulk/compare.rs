@@ -4,6 +4,7 @@
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
 use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
+use crate::login::normalize_login;
 use crate::view::{IndexRef, LinkIndexes, View};
 use crate::{Input, TransactionError, scalar};
 use std::cmp::Ordering;
@@ -31,6 +32,9 @@ impl Comparison<'_> {
         for (name, given) in fields {
             let Some(field) = collection.field_named(name).filter(|field| !field.updated_at) else { continue };
             let same = match field.relation() {
+                None if self.view.catalog().login_of(collection.id) == Some(field.id) => {
+                    is_same_login(document.field(field.id), given)
+                }
                 None => is_same(self.view.catalog(), field, document.field(field.id), given),
                 Some(_) => self.leads_to(collection, field, (id, document), given).await?,
             };
@@ -90,6 +94,14 @@ impl Comparison<'_> {
             }
             _ => unreachable!("{} of {} is a relation", field.name, collection.name),
         })
+    }
+}
+
+/// Whether writing a login would leave the stored one as it is.
+fn is_same_login(stored: ValueRef<'_>, given: &Input) -> bool {
+    match (stored, given) {
+        (ValueRef::String(stored), Input::String(given)) => stored == given || stored == normalize_login(given),
+        (stored, given) => stored.is_null() && *given == Input::Null,
     }
 }
 

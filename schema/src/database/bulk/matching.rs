@@ -80,7 +80,7 @@ impl<'a> BatchImport<'a> {
     /// The existing record of each row.
     pub(super) async fn find(&mut self, rows: &[Row<'_>]) -> Result<Vec<Option<Found>>, TransactionError> {
         let cells = |row: &Row<'_>| {
-            let named = row.names.iter().filter_map(|name| name.cell(self.database, self.collection));
+            let named = row.names.iter().flat_map(|name| name.cells(self.database, self.collection));
             named.chain(row.sources.iter().map(|key| (Space::Meta, key.clone()))).collect::<Vec<_>>()
         };
         let wanted: Vec<(Space, Key)> = rows.iter().flat_map(cells).collect();
@@ -94,8 +94,9 @@ impl<'a> BatchImport<'a> {
         for row in rows {
             let mut ids = Vec::new();
             for name in &row.names {
-                let Some((space, key)) = name.cell(self.database, self.collection) else { continue };
-                ids.extend(name.found(there.get(&(space as u8, key)))?);
+                for (space, key) in name.cells(self.database, self.collection) {
+                    ids.extend(name.found(there.get(&(space as u8, key)))?);
+                }
             }
             named.push(ids);
             let sources = row.sources.iter().filter_map(|key| there.get(&(Space::Meta as u8, key.clone())));
@@ -156,9 +157,8 @@ impl<'a> BatchImport<'a> {
             let key =
                 RecordKey::of(catalog, self.database, (collection, index), (&name, &value), &InputPath::Root(&[]));
             let Ok(key) = key else { continue };
-            let Some((space, cell)) = key.cell(self.database, collection) else { continue };
-            let found = self.cells(space, vec![cell]).await?;
-            if let Some(id) = key.found(found.values().next())?
+            let found = self.cells(Space::Index, key.entries().to_vec()).await?;
+            if let Some(id) = key.found(key.entries().iter().find_map(|entry| found.get(entry)))?
                 && self.view().expired(collection.id, &[id]).await?.is_empty()
             {
                 let mark = source::begun_key(self.database, collection.id, id);

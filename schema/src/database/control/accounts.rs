@@ -63,18 +63,18 @@ impl Database {
         })
     }
 
-    /// Replaces a session's token. The old one works for another 30 seconds; any later use of it ends the session.
+    /// Replaces a session's token. The old one works for another 30 seconds, and a refresh of it then gives the current
+    /// one. Any later use of it ends the session.
     ///
     /// # Errors
     /// As [`Database::password_of_session`].
-    pub fn refresh<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
+    pub fn refresh<'f>(&'f self, token: &'f Secret) -> BoxFuture<'f, Result<SignedIn, TransactionError>> {
         Box::pin(async move {
+            let session = &Session::token(Token::parse(token.expose()).ok_or_else(needs_session)?);
             self.transact(self.control_options(), |attempt| {
                 Box::pin(async move {
                     let (id, mut account) = attempt.own_session(session).await?;
-                    let refreshed = account.refresh_session(&mut attempt.transaction, id, self.node().runtime())?;
-                    account.save(&mut attempt.transaction);
-                    Ok(refreshed)
+                    account.refresh_session(&mut attempt.transaction, (id, token), self.node().runtime())
                 })
             })
             .await
@@ -106,7 +106,11 @@ impl Database {
                     Ok(())
                 })
             })
-            .await
+            .await?;
+            if matches!(session.claim, Claim::Jwt(_)) {
+                credential::outwait_sign_out().await;
+            }
+            Ok(())
         })
     }
 
@@ -170,9 +174,13 @@ impl Attempt<'_> {
     async fn own_session(&mut self, session: &Session) -> Result<(u64, Account), TransactionError> {
         self.identify(session).await?;
         let Claim::Token(Token { kind: TokenKind::Session, digest }) = session.claim else {
-            return Err(ApiError::new(Code::Unauthenticated, "This needs a session token: sign in first.").into());
+            return Err(needs_session().into());
         };
         let found = SessionToken::resolve(&mut self.transaction, self.database.id(), digest).await?;
         Ok(found.map(|(token, account)| (token.session, account)).ok_or_else(invalid_token)?)
     }
+}
+
+fn needs_session() -> ApiError {
+    ApiError::new(Code::Unauthenticated, "This needs a session token: sign in first.")
 }

@@ -41,7 +41,8 @@ impl Database {
                         }
                         Some(account) => {
                             // Dry-run the sign-up as if the login were free, so that its errors reveal nothing about the login.
-                            self.rehearse_sign_up(normalized, data_json).await?;
+                            let stored = account.user.login(&attempt.catalog).unwrap_or(normalized);
+                            self.rehearse_sign_up((normalized, stored), data_json).await?;
                             attempt.offer_reset(account)?
                         }
                     };
@@ -117,11 +118,17 @@ impl Database {
         })
     }
 
-    /// Fails if a sign-up would fail even with a free login. Writes nothing.
-    async fn rehearse_sign_up(&self, login: &str, data_json: Option<&str>) -> Result<(), TransactionError> {
+    /// Fails if a sign-up would fail even if the login were free, which is taken in the spelling `stored`. Writes
+    /// nothing.
+    async fn rehearse_sign_up(
+        &self,
+        (login, stored): (&str, &str),
+        data_json: Option<&str>,
+    ) -> Result<(), TransactionError> {
         self.transact(self.control_options().nested().dry_run(), |attempt| {
             Box::pin(async move {
-                if let Some(entry) = attempt.directory().0.login_entry(login) {
+                for entry in [login, stored].map(|login| attempt.directory().0.login_entry(login)).into_iter().flatten()
+                {
                     attempt.transaction.delete(Space::Index, entry);
                 }
                 attempt.create_user(login, data_json).await.map(drop)

@@ -1,10 +1,10 @@
-//! Admin operations on users: list, block, unblock and sign out.
+//! Admin operations on users: list, block, unblock, sign out, and set a password.
 
 use crate::auth::account::Account;
 use crate::auth::user::User;
-use crate::auth::{self, MailKind, Scope, UserInfo, credential};
+use crate::auth::{self, MailKind, Scope, Secret, UserInfo, credential};
 use crate::database::transact::Attempt;
-use crate::{Database, GlobalId, Session, TransactionError};
+use crate::{ApiError, Code, Database, GlobalId, Session, TransactionError};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{Document, Space, key};
@@ -44,7 +44,7 @@ impl Database {
             for (row, cell) in attempt.transaction.scan_rows(Space::Document, &scan).await? {
                 Document::open(&cell.value)?;
                 let id = GlobalId { collection, document: key::document_id(&row)? };
-                users.push(attempt.describe(User { database: self.id(), id, cell })?);
+                users.push(attempt.describe(User { database: self.id(), id, cell }).await?);
             }
             Ok(users)
         })
@@ -105,28 +105,58 @@ impl Database {
                     Ok(())
                 })
             })
+            .await?;
+            credential::outwait_sign_out().await;
+            Ok(())
+        })
+    }
+
+    /// Sets a user's password, and invalidates its sessions and mailed tokens.
+    ///
+    /// # Errors
+    /// As [`Database::block_user`]; `NOT_FOUND` if the schema has no `@account(login:)`; `PRECONDITION_FAILED` for a
+    /// user without a login.
+    pub fn set_password<'f>(
+        &'f self,
+        session: &'f Session,
+        user: &'f str,
+        hash: &'f Secret,
+    ) -> BoxFuture<'f, Result<(), TransactionError>> {
+        Box::pin(async move {
+            self.transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    attempt.set_password(user, hash).await
+                })
+            })
             .await
         })
     }
 
     async fn manage_user(&self, session: &Session, name: &str, action: UserAction) -> Result<(), TransactionError> {
-        self.transact(self.control_options(), |attempt| {
-            Box::pin(async move {
-                attempt.require_admin(session, Scope::Database).await?;
-                attempt.manage_user(name, action).await?;
-                Ok(())
+        let has_signed_out_subject = self
+            .transact(self.control_options(), |attempt| {
+                Box::pin(async move {
+                    attempt.require_admin(session, Scope::Database).await?;
+                    attempt.manage_user(name, action).await
+                })
             })
-        })
-        .await
+            .await?;
+        if has_signed_out_subject {
+            credential::outwait_sign_out().await;
+        }
+        Ok(())
     }
 }
 
 impl Attempt<'_> {
-    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<(), TransactionError> {
+    /// Returns whether it has invalidated the JWTs of a subject.
+    async fn manage_user(&mut self, name: &str, action: UserAction) -> Result<bool, TransactionError> {
         let now = self.now;
         let (directory, transaction) = self.directory();
         let user = directory.find(transaction, name).await?;
         let mut account = Account::of(transaction, user)?;
+        let signs_out_subject = action != UserAction::Unblock && account.user.subject(directory.catalog).is_some();
         if action != UserAction::Unblock {
             account.end_sessions(transaction, |_| true);
             account.invalidate_mails(MailKind::Reset);
@@ -142,16 +172,35 @@ impl Attempt<'_> {
         account.state.blocked = blocked;
         account.save(transaction);
         // By id: the log cannot be edited, and must not keep the address of a deleted user.
-        self.audit(action, &account.user.id.to_string())
+        self.audit(action, &account.user.id.to_string())?;
+        Ok(signs_out_subject)
     }
 
-    fn describe(&mut self, user: User) -> Result<UserInfo, TransactionError> {
+    async fn set_password(&mut self, name: &str, hash: &Secret) -> Result<(), TransactionError> {
+        self.require_passwords()?;
+        let (directory, transaction) = self.directory();
+        let user = directory.find(transaction, name).await?;
+        if user.login(directory.catalog).is_none() {
+            let message = format!("The user {name} has no login to sign in with: give it one first.");
+            return Err(ApiError::new(Code::PreconditionFailed, message).into());
+        }
+        let mut account = Account::of(transaction, user)?;
+        account.set_password(hash);
+        account.end_sessions(transaction, |_| true);
+        account.save(transaction);
+        self.audit("user.set-password", &account.user.id.to_string())
+    }
+
+    async fn describe(&mut self, user: User) -> Result<UserInfo, TransactionError> {
+        let (directory, transaction) = self.directory();
+        let collides_with = directory.collisions(transaction, &user).await?;
         let account = Account::of(&mut self.transaction, user)?;
         let expiries = account.session_expiries(&self.transaction)?;
         let Account { user, state } = account;
         Ok(UserInfo {
             id: user.id,
             login: user.login(&self.catalog).map(str::to_owned),
+            collides_with,
             subject: user.subject(&self.catalog).map(str::to_owned),
             verified: user.verified(&self.catalog),
             blocked: state.blocked,

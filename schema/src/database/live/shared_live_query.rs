@@ -85,8 +85,7 @@ impl SharedLiveQuery {
         at_least: Version,
         transaction: OpenTransaction,
     ) -> Result<(Arc<SharedLiveQuery>, LiveResult), Interruption> {
-        let (key, sources) =
-            (LiveQueryKey::new(database, request, &ready.caller), &database.inner.subscriptions.sources);
+        let (key, sources) = (LiveQueryKey::new(database, request, &ready), &database.inner.subscriptions.sources);
         let known = sources.lock().get(&key).and_then(Weak::upgrade);
         // The caller is not authorized beyond the transaction's snapshot.
         let usable = at_least..=transaction.version();
@@ -134,8 +133,9 @@ impl Drop for SharedLiveQuery {
 }
 
 impl LiveQueryKey {
-    fn new(database: &Database, request: &Request, caller: &Authorization) -> LiveQueryKey {
-        let rights = caller.rights();
+    fn new(database: &Database, request: &Request, ready: &PreparedOperation) -> LiveQueryKey {
+        let (caller, mut rights) = (&ready.caller, ready.caller.rights());
+        rights.user.take_if(|_| !ready.names_user() || mutant("live-result-shared-across-users"));
         LiveQueryKey {
             request: fingerprint::verbatim(request),
             database: database.id(),

@@ -81,8 +81,12 @@ impl Host {
     }
 
     pub async fn sign_in(&self, login: &str) -> Result<Session, TransactionError> {
+        Ok(bearer(&self.session_token(login).await?))
+    }
+
+    pub async fn session_token(&self, login: &str) -> Result<Secret, TransactionError> {
         let password = self.main.password_of_login(login).await?.unwrap();
-        Ok(bearer(&self.main.sign_in(&password).await?.token))
+        Ok(self.main.sign_in(&password).await?.token)
     }
 
     pub async fn password(&self, login: &str) -> Option<String> {

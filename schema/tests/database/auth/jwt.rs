@@ -45,6 +45,10 @@ fn signing_out_a_subject_ends_its_earlier_tokens() {
         let undated = Session::jwt(Arc::new(Jwt { issued_at: None, ..claims(&host, "s") }));
         let pending = pending_write(&host.main, &undated).await;
         host.main.sign_out(&jwt).await.unwrap();
+        let this_second = host.node().runtime().now_micros() / 1_000_000 * 1_000_000;
+        assert!(
+            host.accepts(&Session::jwt(Arc::new(Jwt { issued_at: Some(this_second), ..claims(&host, "s") }))).await
+        );
         host.databases.clean_up().await.unwrap();
         assert!(!commits(pending).await && !host.accepts(&jwt).await && !host.accepts(&undated).await);
         assert!(host.accepts(&other).await && host.accepts(&issue(&host, "s")).await);

@@ -2,6 +2,7 @@
 
 use super::fixture::*;
 use std::time::Duration;
+use vivarium_schema::auth::Secret;
 use vivarium_schema::{Code, Session};
 
 #[test]
@@ -41,14 +42,15 @@ fn sessions_end_after_30_idle_days_and_90_in_all() {
     run(async {
         let host = Host::open(USERS).await;
         let idle = bearer(&host.sign_up(ANN).await.token);
-        let mut active = host.sign_in(ANN).await.unwrap();
+        let token = host.session_token(ANN).await.unwrap();
+        let mut active = bearer(&token);
         for days in [29, 58, 87] {
             host.travel_to(days * DAY);
             assert!(days == 29 || !host.accepts(&idle).await);
             assert!(host.accepts(&active).await, "day {days}");
             host.databases.clean_up().await.unwrap();
         }
-        active = bearer(&host.main.refresh(&active).await.unwrap().token);
+        active = bearer(&host.main.refresh(&token).await.unwrap().token);
         host.travel_to(90 * DAY);
         assert!(!host.accepts(&active).await);
         // The second sweep finds the last uses of the tokens that the first removed.
@@ -63,18 +65,49 @@ fn sessions_end_after_30_idle_days_and_90_in_all() {
 fn reusing_a_replaced_token_ends_its_session() {
     run(async {
         let host = Host::open(USERS).await;
-        let old = bearer(&host.sign_up(ANN).await.token);
-        let other = host.sign_in(ANN).await.unwrap();
-        let mut new = old.clone();
+        let mut token = host.sign_up(ANN).await.token;
+        let (old, other) = (bearer(&token), host.sign_in(ANN).await.unwrap());
         for _ in 0..3 {
-            new = bearer(&host.main.refresh(&new).await.unwrap().token);
+            token = host.main.refresh(&token).await.unwrap().token;
         }
+        let new = bearer(&token);
         assert!(host.accepts(&old).await);
         host.travel_to(Duration::from_secs(31));
         host.databases.clean_up().await.unwrap();
         assert!(host.accepts(&new).await && !host.accepts(&old).await);
         host.databases.clean_up().await.unwrap();
         assert!(!host.accepts(&new).await && host.accepts(&other).await);
+    });
+}
+
+#[test]
+fn all_refreshes_of_one_token_give_the_current_one() {
+    run(async {
+        let host = Host::open(USERS).await;
+        let old = host.sign_up(ANN).await.token;
+        let refresh = async |token: &Secret| host.main.refresh(token).await.unwrap().token;
+        let (first, second) = tokio::join!(refresh(&old), refresh(&old));
+        assert!(first.expose() == second.expose() && first.expose() != old.expose());
+        let third = refresh(&first).await;
+        let cells = host.credential_kinds().iter().filter(|kind| **kind == 4).count();
+        assert!(third.expose() != first.expose() && refresh(&old).await.expose() == third.expose());
+        assert_eq!((cells, host.credential_kinds().iter().filter(|kind| **kind == 4).count()), (3, 3));
+        host.travel_to(Duration::from_secs(31));
+        assert!(host.accepts(&bearer(&third)).await);
+        assert_eq!(code(host.main.refresh(&old).await), Code::Unauthenticated);
+    });
+}
+
+#[test]
+fn an_admin_sets_a_password_which_ends_all_sessions() {
+    run(async {
+        let (host, admin) = (Host::open(USERS).await, Session::admin());
+        let ann = host.sign_up(ANN).await;
+        assert_eq!(code(host.main.set_password(&bearer(&ann.token), ANN, &hash("own")).await), Code::Forbidden);
+        assert_eq!(code(host.main.set_password(&admin, "bob@example.com", &hash("new")).await), Code::NotFound);
+        host.main.set_password(&admin, "ANN@example.com", &hash("new")).await.unwrap();
+        assert!(!host.accepts(&bearer(&ann.token)).await && host.sign_in(ANN).await.is_ok());
+        assert_eq!(host.password(ANN).await.unwrap(), "new");
     });
 }
 

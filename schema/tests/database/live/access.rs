@@ -80,9 +80,10 @@ async fn an_expiry_ends_idle_subscriptions_without_any_commit() {
 #[tokio::test]
 async fn a_refresh_ends_the_connections_of_the_old_token_but_not_the_session() {
     let host = Host::open(USERS).await;
-    let (db, old, count) = (&host.main, bearer(&host.sign_up(ANN).await.token), "users { totalCount }");
+    let token = host.sign_up(ANN).await.token;
+    let (db, old, count) = (&host.main, bearer(&token), "users { totalCount }");
     let mut query = subscribe_as(db, &old, count, "1").await;
-    let new = bearer(&db.refresh(&old).await.unwrap().token);
+    let new = bearer(&db.refresh(&token).await.unwrap().token);
     host.travel_to(Duration::from_secs(31));
     assert_eq!([query.end().await, reason(&db.session_ended(&old).await)], [UNAUTHENTICATED; 2]);
     assert_error(&ask(db, &old.clone().established(), "{ __typename }").await, "UNAUTHENTICATED", "");

@@ -55,13 +55,19 @@ async fn fields_that_the_caller_cannot_read_or_write_keep_their_values() {
 }
 
 #[tokio::test]
-async fn a_refused_restore_does_not_reveal_whether_an_unreadable_field_is_set() {
+async fn a_deleted_record_comes_back_with_the_last_values_of_its_unreadable_fields() {
     let fields = r#"flag: Int @access(to: [READ, CREATE], role: "auditor")"#;
     let Host { main: db, .. } = &Host::open(&SCHEMA.replace("text: String", fields)).await;
-    for flag in ["flag: 1", "flag: null"] {
-        let then = create(db, "File", "a", flag).await;
+    for (then, last) in [("null", "null"), ("1", "1"), ("1", "null"), ("null", "2")] {
+        let version = create(db, "File", "a", &format!(r#"team: "old", flag: {then}"#)).await;
+        update(db, "File", "a", &format!(r#"team: "new", flag: {last}"#)).await;
         let file = &id(db, "file", "a").await;
         delete(db, "File", "a").await;
-        assert_error(&restore(db, &role("archivist"), "Files", &[file], then).await, "FORBIDDEN", "");
+        assert_eq!(values(&restore(db, &role("archivist"), "Files", &[file], version).await), "1");
+        assert_eq!(
+            values(&ask(db, &Session::admin(), "{ files { nodes { team flag } } }").await),
+            format!("old {last}")
+        );
+        delete(db, "File", "a").await;
     }
 }

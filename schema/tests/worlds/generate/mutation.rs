@@ -12,6 +12,7 @@ use crate::value::{Document, Id, Value, field};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use vivarium_oracle::scalar;
+use vivarium_schema::auth::normalize_login;
 
 /// The maximum depth of nested writes.
 const DEPTH: usize = 2;
@@ -448,7 +449,9 @@ fn one(generator: Generator<'_>, object: &Object, declared: &Field, rng: &mut Rn
         // Unique fields mostly get new values.
         (_, "serial") => return number(rng.below(5_000)),
         ("Note", "number") => return number(rng.below(12)),
-        ("Shelf", "code") | ("Label", "name") => {
+        // Under rules it is a login, which writes normalise.
+        ("Shelf", "code") => scalar::text(&normalize_login(&format!("{}{}", random_text(rng), rng.below(20)))),
+        ("Label", "name") => {
             let text = format!("{}{}", random_text(rng), rng.below(20));
             scalar::text(&text)
         }

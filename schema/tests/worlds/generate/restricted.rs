@@ -9,6 +9,7 @@ use crate::model::world::World;
 use crate::mutation::{Action, OnConflict, RelationWrite, ToMany, UpdateOperators, Write, WriteInput};
 use crate::query::{Operation, leaf};
 use crate::rng::Rng;
+use crate::rule::ACCOUNT;
 use crate::rule::Right::{self, Create, Delete, Read, Update};
 use crate::schema::{Field, Object, SCHEMA};
 use crate::value::{Id, Value};
@@ -144,7 +145,9 @@ impl<'a> Restricted<'a> {
                 && self.has_input(right, object, name)
                 && self.fit_relation(object.field(name), write)
         });
-        self.policy.offers(right, object) && (right == Update || required(input) == required_before)
+        // Every create here has an id, and only admins choose that of a user.
+        let is_allowed = self.policy.offers(right, object) && (right == Update || object.name != ACCOUNT);
+        is_allowed && (right == Update || required(input) == required_before)
     }
 
     fn has_input(&self, right: Right, object: &Object, name: &str) -> bool {

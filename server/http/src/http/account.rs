@@ -2,11 +2,11 @@
 //!
 //! Invariant: nothing from a request's body is logged, not even the login, which may be a misplaced password.
 
-use super::body;
 use super::context::{Limit, RequestContext};
 use super::graphql::{body_refusal, require_json};
 use super::response::{self, HttpError};
 use super::route::AccountAction;
+use super::{body, credential};
 use crate::auth::Caller;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
@@ -128,7 +128,10 @@ pub async fn handle(
         AccountAction::Password => accounts.set_password(accounts.read(request).await?).await,
         AccountAction::Mail => accounts.request_mail(accounts.read(request).await?),
         AccountAction::Verify => accounts.verify(accounts.read(request).await?).await,
-        AccountAction::Refresh => Ok(accounts.signed_in("refresh", &database.refresh(&caller.session).await?)),
+        AccountAction::Refresh => {
+            let token = credential::token_text(&request);
+            Ok(accounts.signed_in("refresh", &database.refresh(&token).await?))
+        }
         AccountAction::SignOut => {
             database.sign_out(&caller.session).await?;
             context.audit("sign-out", &caller.principal.name);

@@ -37,6 +37,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "unblockUser(user: 'x')",
             "signOutUser(user: 'x')",
             "signOutSubject(subject: 'x')",
+            "setPasswordHash(user: 'x', hash: '$argon2i$v=19$m=256,t=2,p=1$c29tZXNhbHQ$iekCn0Y3spW+sCcFanM2xA')",
         ],
     ),
     (

@@ -1,5 +1,6 @@
 //! Managing users, and seeing what a user or a role sees.
 
+use crate::app::login;
 use crate::instance::{Instance, TODOS, column};
 
 const ADA: &str = "ada+1@example.org";
@@ -42,4 +43,38 @@ fn an_admin_sees_the_grants_and_queries_as_another_caller() {
     let has_row = |parts: [&str; 4]| table.lines().any(|line| parts.iter().all(|part| line.contains(part)));
     assert!(has_row(["Todo", " user ", "DELETE", "$user.id"]), "{table}");
     assert!(column(&instance.cli("access --role public").json(), "role").is_empty());
+}
+
+#[test]
+fn a_password_is_set_from_standard_input() {
+    let instance = Instance::closed();
+    instance.declare("main", TODOS);
+    let ada = instance.session("sign-up", ADA);
+    let set = |arguments: &str, input: &str| {
+        instance.dir.write("input", input);
+        instance.cli(&format!("user set-password {arguments}")).input(&instance.dir.path("input"))
+    };
+    let signs_in = |password| instance.server.post("/auth/sign-in", None, &login(ADA, password)).status == 200;
+    set(ADA, "short\n").fail(2, "8 to 1024");
+    set("unknown", "long enough").fail(4, "unknown");
+    set(&format!("{ADA} --hash"), "long enough").fail(2, "argon2");
+    assert!(instance.accepts(&ada));
+    set(ADA, " with spaces \r\n").succeed();
+    assert!(!instance.accepts(&ada) && signs_in(" with spaces "));
+    // The test vector of the reference implementation.
+    let hash = "$argon2i$v=19$m=256,t=2,p=1$c29tZXNhbHQ$iekCn0Y3spW+sCcFanM2xBT63UP2sghkUoHLIUpWRS8\n";
+    set(&format!("{ADA} --hash"), hash).succeed();
+    assert!(signs_in("password") && !signs_in(" with spaces "));
+    assert_eq!(column(&instance.cli("audit --limit 2").json(), "action"), ["user.set-password"; 2]);
+}
+
+#[test]
+fn colliding_logins_and_missing_passwords_are_listed() {
+    let instance = Instance::closed();
+    instance.declare("main", "type User @collection { id: ID! name: String! @unique }");
+    instance.dir.write("User.csv", "name\nDee\ndee\n");
+    instance.cli("import User.csv").succeed();
+    instance.declare("main", r#"type User @collection @account(login: "name") { id: ID! name: String! @unique }"#);
+    let (table, remarks) = instance.cli("user list").exit(0);
+    assert!(table.contains("no password") && remarks.matches("differs only in case").count() == 2, "{table}{remarks}");
 }

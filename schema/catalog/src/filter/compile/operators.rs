@@ -1,6 +1,7 @@
 //! Compiles the operators on ids, scalars, lists and JSON, and coerces their operands.
 
 use super::{Compiled, Compiler, EmptyConditions, FilterOrigin, Part, all, kind};
+use crate::access::USER_ID;
 use crate::catalog::{Catalog, Field, FieldKind, Scalar};
 use crate::filter::comparison::{Operator, Test, TextOperator, folded, folded_text, sorted};
 use crate::filter::json::JsonTest;
@@ -69,7 +70,7 @@ impl Compiler<'_> {
     /// everything.
     fn refuse_table_key(&self, collection: CollectionId, value: &Input) -> Compiled<()> {
         let collection = self.target(collection);
-        let is_id = matches!(value, Input::String(text) if GlobalId::parse(text).is_some());
+        let is_id = matches!(value, Input::String(text) if text == USER_ID || GlobalId::parse(text).is_some());
         let key = collection.table_key().unwrap_or_default().iter().filter_map(|field| collection.field(*field));
         let names: Vec<&str> = key.map(|field| field.name.as_str()).collect();
         if is_id || names.is_empty() {

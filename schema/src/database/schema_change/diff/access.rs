@@ -25,6 +25,10 @@ pub(crate) fn changes(previous: &Catalog, next: &Catalog) -> Vec<(String, String
     }
     for collection in &next.collections {
         let known = previous.collection(collection.id);
+        if known.is_some_and(|known| known.read_only_id != collection.read_only_id) {
+            let who = if collection.read_only_id { "Only admins" } else { "All callers that create records" };
+            changes.push((format!("{}.id", collection.name), format!("{who} may choose the id of a new record.")));
+        }
         let sentences = compare(None, known.map_or(&[], |known| &known.rules), &collection.rules);
         changes.extend(sentences.map(|sentence| (collection.name.clone(), sentence)));
         for field in &collection.fields {

@@ -1,0 +1,83 @@
+//! Logins in other spellings than the normal one.
+
+use super::fixture::*;
+use serde_json::json;
+use vivarium_schema::{Code, Session};
+
+const PLAIN: &str = r#"type User @collection @history @access(to: [CREATE, READ], role: "user") {
+    id: ID! name: String! @unique age: Int verifiedAt: DateTime @access(to: [READ])
+}"#;
+
+/// Users whose logins were stored before the collection had `@account`.
+async fn with_stored(logins: &[&str], arguments: &str) -> Host {
+    let host = Host::open(PLAIN).await;
+    for login in logins {
+        mutate(&host.main, &format!(r#"createUser(data: {{ name: "{login}", verifiedAt: "2020-01-01T00:00:00Z" }})"#))
+            .await;
+    }
+    apply(&host.main, &PLAIN.replace("@history", &format!(r#"@history @account(login: "name"{arguments})"#))).await;
+    for login in logins {
+        host.main.set_password(&Session::admin(), login, &hash(login)).await.unwrap();
+    }
+    host
+}
+
+#[test]
+fn a_stored_login_with_capitals_signs_in_and_is_taken_in_every_spelling() {
+    run(async {
+        let host = with_stored(&["Émile", "Annie", "anN", "An", "ann b"], "").await;
+        for (typed, stored) in [("émile", "Émile"), (" ÉMILE", "Émile"), ("ann", "anN"), ("ANN", "anN"), ("an", "An")]
+        {
+            assert_eq!(host.password(typed).await.unwrap(), stored);
+            assert_eq!(code(host.main.sign_up(typed, &hash("x"), None).await), Code::UniqueViolation);
+        }
+        assert_eq!(host.password("anni").await, None);
+        host.sign_up("Zoë É").await;
+        assert_eq!(host.password("zoë é").await.unwrap(), "first");
+    });
+}
+
+#[test]
+fn colliding_logins_keep_their_users_and_are_reported() {
+    run(async {
+        let host = with_stored(&["Dee", "dee", "DEE", "Eve"], "").await;
+        for login in ["Dee", "dee", "DEE"] {
+            mutate(
+                &host.main,
+                &format!(r#"updateUser(by: {{ name: "{login}" }}, data: {{ name: "{login}", age: 1 }})"#),
+            )
+            .await;
+            assert_eq!(host.password(login).await.unwrap(), login);
+        }
+        let users = host.main.users(&Session::admin(), None, 10).await.unwrap();
+        for user in &users {
+            assert_eq!(user.collides_with.len(), if user.login.as_deref() == Some("Eve") { 0 } else { 2 });
+        }
+    });
+}
+
+#[test]
+fn another_spelling_keeps_a_login_verified_and_its_sign_up_reveals_nothing() {
+    run(async {
+        let host = with_stored(&["Ann"], r#", verified: "verifiedAt""#).await;
+        assert!(host.main.sign_up("ann", &hash("x"), None).await.is_ok());
+        mutate(&host.main, r#"updateUser(by: { name: "Ann" }, data: { name: "ANN" })"#).await;
+        let users = ask(&host.main, "{ users(where: { verifiedAt: { isNull: false } }) { nodes { name } } }").await;
+        assert_eq!(users["data"]["users"]["nodes"], json!([{ "name": "ann" }]));
+    });
+}
+
+#[test]
+fn the_errors_of_a_sign_up_speak_of_its_data() {
+    run(async {
+        let host = Host::open(USERS).await;
+        for (login, data, start) in [
+            (ANN, r#"{"nick":"a"}"#, "The data of a sign-up has no nick: it takes name."),
+            (ANN, r#"{"name":1}"#, "The member data.name does not fit."),
+            ("ann", "{}", "The login does not fit."),
+        ] {
+            let message = host.main.sign_up(login, &hash("x"), Some(data)).await.err().unwrap().into_failure().message;
+            assert!(message.starts_with(start), "{message}");
+        }
+    });
+}
