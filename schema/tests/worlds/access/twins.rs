@@ -146,12 +146,13 @@ impl<'a> Twins<'a> {
     }
 
     /// Whether both mutations failed with an error that depends on which visible records may be changed, and a rule that reads
-    /// hidden data decides that differently: the count beyond `maxAffected`, or whether a unique violation is deferred.
+    /// hidden data decides that differently: the count beyond `maxAffected`, whether a unique violation is deferred, or
+    /// whether the rule of the type or that of a field refuses.
     fn differ_by_write_rules(&self, [one, other]: &[Response; 2]) -> bool {
         let visible = self.twin.visible();
         let mut records =
             visible.records.iter().flat_map(|(name, records)| records.keys().map(|id| (SCHEMA.object(name), id)));
-        matches!(one.errors.first(), Some(Code::AffectedLimitExceeded | Code::UniqueViolation))
+        matches!(one.errors.first(), Some(Code::AffectedLimitExceeded | Code::UniqueViolation | Code::Forbidden))
             && one.errors.first() == other.errors.first()
             && records.any(|(object, id)| {
                 [Right::Update, Right::Delete].into_iter().any(|right| {
