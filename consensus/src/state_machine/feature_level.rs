@@ -26,8 +26,10 @@ impl FeatureLevel {
     pub const LIVE_DATA: FeatureLevel = FeatureLevel(3);
     /// Adds the shard map, stores that lack shards, and two-phase commits.
     pub const SHARDS: FeatureLevel = FeatureLevel(4);
+    /// Adds schemas with `@deprecated`, type extensions, or the `length` of a text in a check or a rule.
+    pub const EXTENDED_SDL: FeatureLevel = FeatureLevel(5);
     /// This release.
-    pub const CURRENT: FeatureLevel = FeatureLevel::SHARDS;
+    pub const CURRENT: FeatureLevel = FeatureLevel::EXTENDED_SDL;
 
     /// The key of the row with the level that a joining node must have. No member has the id 0.
     pub(crate) fn required_key() -> Key {
