@@ -26,7 +26,7 @@ pub use database::{
 };
 pub use transaction_error::TransactionError;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};
-pub use vivarium_catalog::{access, api, catalog, compute, filter, scalar, sdl};
+pub use vivarium_catalog::{access, api, catalog, compute, convert, filter, scalar, sdl};
 
 use vivarium_catalog::{enum_value, error, field_path, input_path, migrate, suggest};
 

@@ -6,6 +6,7 @@ pub mod access;
 pub mod api;
 pub mod catalog;
 pub mod compute;
+pub mod convert;
 pub mod copy_escape;
 pub mod enum_value;
 pub mod error;

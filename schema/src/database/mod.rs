@@ -254,6 +254,11 @@ impl Database {
             Some(cell) => (cell.version, read_catalog(&cell.value)?),
         };
         let compiled_schema = Arc::new(CompiledSchema::new(version, catalog, &self.inner.limits));
+        if current.catalog.version == 0 {
+            for warning in crate::sdl::stored_warnings(&compiled_schema.catalog) {
+                tracing::warn!(database = self.id().0, warning, "the stored schema needs a correction");
+            }
+        }
         self.inner.compiled_schema.store(compiled_schema.clone());
         Ok(compiled_schema)
     }

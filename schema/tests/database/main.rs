@@ -10,6 +10,7 @@ mod expiry;
 mod fixtures;
 mod history;
 mod kv;
+mod laws;
 mod live;
 mod mutations;
 mod queries;

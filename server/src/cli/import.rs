@@ -221,7 +221,7 @@ pub fn fetch_catalog(client: &Client) -> Result<Catalog, CliError> {
         let message = "The server has no schema yet. Apply one first: vivarium schema apply schema.graphql";
         return Err(CliError::new(Exit::Refused, message));
     }
-    sdl::declare(&declared.schema.sdl, None).map_err(|_| {
+    sdl::declare_stored(&declared.schema.sdl).map_err(|_| {
         let message =
             "The server's schema uses syntax that this release does not support. Use the server's own release.";
         CliError::new(Exit::Refused, message)

@@ -5,6 +5,7 @@ mod audit;
 mod backup;
 mod check;
 mod cluster;
+mod convert;
 mod database;
 mod demo;
 mod environment;

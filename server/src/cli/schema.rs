@@ -1,4 +1,4 @@
-//! `vivarium schema`: print, diff, apply, history, indexes and infer.
+//! `vivarium schema`: print, diff, apply, history, indexes, infer and convert.
 
 use super::schema_progress;
 use super::server_args::ServerArgs;
@@ -27,6 +27,8 @@ pub enum Schema {
     Indexes(Indexes),
     /// Infer a schema from CSV and JSON files
     Infer(super::infer::Infer),
+    /// Convert a GraphQL schema of Fauna, Dgraph or Amplify
+    Convert(super::convert::Convert),
 }
 
 #[derive(Args)]
@@ -112,6 +114,7 @@ impl Schema {
             Schema::History(history) => history.run(),
             Schema::Indexes(indexes) => indexes.run(),
             Schema::Infer(infer) => infer.run(),
+            Schema::Convert(convert) => convert.run(),
         }
     }
 }
@@ -260,7 +263,8 @@ fn refusal(result: ChangeResult, file: &Path, sdl: &str) -> CliError {
     CliError::new(Exit::Refused, message)
 }
 
-fn read(path: &Path) -> Result<String, CliError> {
+/// Reads a schema file, or standard input for `-`.
+pub(super) fn read(path: &Path) -> Result<String, CliError> {
     if path == Path::new("-") {
         let mut text = String::new();
         std::io::stdin()

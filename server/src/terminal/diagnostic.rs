@@ -31,6 +31,8 @@ impl From<&SchemaError> for Diagnostic {
 /// All errors of a text, each with its line.
 pub fn render(file: &str, text: &str, diagnostics: &[Diagnostic]) -> String {
     let mut out = String::new();
+    // In GraphQL a CR alone also ends a line.
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     for diagnostic in diagnostics {
         let number = diagnostic.line.to_string();
         let margin = " ".repeat(number.len());

@@ -16,6 +16,24 @@ fn with_input(arguments: &[&str], input: &str) -> (Option<i32>, String, String) 
 }
 
 #[test]
+fn a_schema_is_converted_without_a_server() {
+    let plain = "type Todo { title: String }";
+    let (code, sdl, summary) = with_input(&["schema", "convert", "-", "--from", "dgraph"], plain);
+    assert_eq!((code, sdl.contains("type Todo @collection {")), (Some(0), true), "{sdl}{summary}");
+    assert!(summary.contains("No rule was carried over"), "{summary}");
+    let wide = format!("type Wide {{ {} }}", String::from_iter((0..501).map(|at| format!("f{at}: Long "))));
+    for (input, expected, advice) in [
+        (plain, 2, "--from"),
+        (sdl.as_str(), 2, "already"),
+        ("collection Todo {\n  title: String\n}", 4, "schema infer"),
+        (wide.as_str(), 4, "does not compile yet"),
+    ] {
+        let (code, _, message) = with_input(&["schema", "convert", "-"], input);
+        assert_eq!((code, message.contains(advice)), (Some(expected), true), "{message}");
+    }
+}
+
+#[test]
 fn a_schema_is_compared_applied_printed_and_remembered() {
     let test_dir = TestDir::new();
     let server = Server::start(&["--data", &test_dir.text("data")]);

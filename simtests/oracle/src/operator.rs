@@ -25,6 +25,7 @@ pub enum Operator {
     StartsWith(String),
     EndsWith(String),
     Regex(String),
+    Length(Vec<Operator>),
     IsNull(bool),
 }
 
@@ -86,6 +87,7 @@ impl Operator {
             Operator::StartsWith(part) => case.fold(text()).starts_with(&case.fold(part)),
             Operator::EndsWith(part) => case.fold(text()).ends_with(&case.fold(part)),
             Operator::Regex(pattern) => regex(pattern, case).is_match(text()),
+            Operator::Length(operators) => all_on_count(operators, text().chars().count())?,
             Operator::IsNull(wanted) => !wanted,
         })
     }

@@ -104,7 +104,7 @@ impl Schema {
             Input::String(text) => Constant::Text(text.clone()),
             other => Constant::Text(input_json(other).to_string()),
         };
-        Some(match member.argument("default", "value")? {
+        Some(match &vivarium_schema::sdl::unescaped(member.argument("default", "value")?) {
             Input::List(items) if ty.element().is_some() => Constant::List(items.iter().map(element).collect()),
             one => element(one),
         })

@@ -91,14 +91,10 @@ impl Printer<'_> {
         let Input::Object(operators) = filter else { return None };
         let folds = filter.field("ignoreCase") == Some(&Input::Bool(true));
         let operators = operators.iter().filter(|(name, _)| name != "ignoreCase");
-        joined(
-            operators
-                .map(|(name, operand)| self.test(&self.table.columns[at], name, operand, folds).map(Condition::Test)),
-            "AND",
-        )
+        joined(operators.map(|(name, operand)| self.test(&self.table.columns[at], name, operand, folds)), "AND")
     }
 
-    fn test(&self, column: &Column, operator: &str, operand: &Input, folds: bool) -> Option<String> {
+    fn test(&self, column: &Column, operator: &str, operand: &Input, folds: bool) -> Option<Condition> {
         let name = quote(&column.sql.name);
         let (like, matches) = if folds { ("ILIKE", "~*") } else { ("LIKE", "~") };
         let pattern = |before: &str, text: &str, after: &str| {
@@ -114,10 +110,20 @@ impl Printer<'_> {
             ("endsWith", Input::String(text)) => pattern("%", text, ""),
             ("contains", Input::String(text)) => pattern("%", text, "%"),
             ("regex", Input::String(text)) => match length_bounds(text) {
-                Some((least, None)) => return Some(format!("length({name}) >= {least}")),
-                Some((least, Some(most))) => return Some(format!("length({name}) BETWEEN {least} AND {most}")),
+                Some((least, None)) => return Some(Condition::Test(format!("length({name}) >= {least}"))),
+                Some((least, Some(most))) => {
+                    return Some(Condition::Test(format!("length({name}) BETWEEN {least} AND {most}")));
+                }
                 None => format!("{matches} {}", literal(text)),
             },
+            ("length", Input::Object(tests)) => {
+                let test = |(operator, operand): &(String, Input)| {
+                    let (_, symbol) = COMPARISONS.iter().find(|(each, _)| each == operator)?;
+                    let Input::Int(length) = operand else { return None };
+                    Some(Condition::Test(format!("length({name}) {symbol} {length}")))
+                };
+                return joined(tests.iter().map(test), "AND");
+            }
             _ if folds => return None,
             ("in" | "notIn", Input::List(items)) if !items.is_empty() => {
                 let items: Option<Vec<_>> = items.iter().map(|item| column.literal(self.catalog, item)).collect();
@@ -128,7 +134,7 @@ impl Printer<'_> {
                 format!("{symbol} {}", column.literal(self.catalog, operand)?)
             }
         };
-        Some(format!("{name} {test}"))
+        Some(Condition::Test(format!("{name} {test}")))
     }
 }
 

@@ -6,9 +6,11 @@ mod parameter;
 mod principal;
 mod role_catalog;
 mod roles;
+mod warning;
 
 pub use grant::{Grant, grants};
 pub use parameter::{Arguments, Parameter, field_input, parameters, substitute};
 pub use principal::{ADMIN, Claims, MONITOR, PUBLIC, Principal, USER};
 pub use role_catalog::role_catalog;
 pub use roles::{Coverage, Roles, all_roles};
+pub(crate) use warning::warnings;

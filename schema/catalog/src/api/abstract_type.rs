@@ -18,9 +18,9 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
     let declared = |form, name: String, members| Definition::new(form, name, members).by(&abstract_type.name);
     let mut filters = logic(&abstract_type.where_type());
     filters.push(Member::new("id", "IDFilter"));
-    filters.extend(shared(catalog, abstract_type).filter_map(|field| field_filter(catalog, field)));
+    filters.extend(shared(catalog, abstract_type, |field| field_filter(catalog, field)));
     let mut keys = vec![Member::new("id", "SortDirection")];
-    keys.extend(shared(catalog, abstract_type).filter_map(|field| field_order(catalog, field)));
+    keys.extend(shared(catalog, abstract_type, |field| field_order(catalog, field)));
     vec![
         itself(catalog, abstract_type),
         declared(
@@ -38,8 +38,8 @@ pub(super) fn definitions(catalog: &Catalog, abstract_type: &AbstractType) -> Ve
 fn itself(catalog: &Catalog, abstract_type: &AbstractType) -> Definition {
     let mut definition = if abstract_type.interface {
         let mut members = vec![Member::new("id", "ID!")];
-        members.extend(shared(catalog, abstract_type).zip(&abstract_type.fields).map(|(field, declared)| {
-            let mut member = output_field(catalog, field);
+        let outputs = shared(catalog, abstract_type, |field| Some(output_field(catalog, field)));
+        members.extend(outputs.into_iter().zip(&abstract_type.fields).map(|(mut member, declared)| {
             member.description.clone_from(&declared.description);
             member
         }));
@@ -52,11 +52,12 @@ fn itself(catalog: &Catalog, abstract_type: &AbstractType) -> Definition {
     definition.by(&abstract_type.name)
 }
 
-/// The shared fields, taken from the first member: only their types matter.
-fn shared<'a>(catalog: &'a Catalog, abstract_type: &'a AbstractType) -> impl Iterator<Item = &'a Field> {
+/// The members for the shared fields. Their types are taken from the first collection.
+fn shared(catalog: &Catalog, abstract_type: &AbstractType, member: impl Fn(&Field) -> Option<Member>) -> Vec<Member> {
     let first = catalog.members(abstract_type).next().expect("a family has members");
-    abstract_type
-        .fields
-        .iter()
-        .map(|field| first.field_named(&field.name).expect("all members have the family's fields"))
+    let members = abstract_type.fields.iter().filter_map(|declared| {
+        let field = first.field_named(&declared.name).expect("all members have the family's fields");
+        Some(Member { deprecated: declared.deprecated.clone(), ..member(field)? })
+    });
+    members.collect()
 }

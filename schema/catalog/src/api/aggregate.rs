@@ -39,9 +39,9 @@ pub(super) fn definitions(catalog: &Catalog, collection: &Collection) -> Vec<Def
     }
     let by = |definition: Definition| definition.by(&collection.name);
     let aggregate = || Member::new("aggregate", format!("{}!", collection.aggregate_type()));
-    let key = |field: &Field| Some(Member::new(&field.name, field.key_form()?.type_name()));
+    let key = |field: &Field| Some(Member::of_field(field, field.key_form()?.type_name()));
     let group = vec![Member::new("key", format!("{}!", collection.group_values_type())), aggregate()];
-    let value = |field: &Field| Member::new(&field.name, value_type(catalog, field));
+    let value = |field: &Field| Member::of_field(field, value_type(catalog, field));
     let values = keys(collection).map(value).collect();
     let mut definitions = vec![
         by(Definition::new(Form::Object(&[]), collection.aggregate_type(), aggregated(collection))),
@@ -105,7 +105,7 @@ fn filter_of(aggregation: Aggregation) -> Option<Definition> {
 }
 
 fn aggregated(collection: &Collection) -> Vec<Member> {
-    let field = |field: &Field| Some(Member::new(&field.name, format!("{}!", field.aggregation()?.type_name())));
+    let field = |field: &Field| Some(Member::of_field(field, format!("{}!", field.aggregation()?.type_name())));
     let mut members = vec![Member::new("count", "Int!"), Member::new("id", "CountAggregate!")];
     members.extend(collection.fields.iter().filter_map(field));
     members
@@ -120,7 +120,7 @@ fn having(collection: &Collection) -> Vec<Member> {
     members.push(Member::new("count", "IntFilter"));
     let taken: Vec<String> = members.iter().map(|member| member.name.clone()).collect();
     let free = collection.fields.iter().filter(|field| !taken.contains(&field.name));
-    members.extend(free.filter_map(|field| Some(Member::new(&field.name, field.aggregation()?.filter_type()?))));
+    members.extend(free.filter_map(|field| Some(Member::of_field(field, field.aggregation()?.filter_type()?))));
     members
 }
 
@@ -133,5 +133,9 @@ fn order(collection: &Collection) -> Vec<Member> {
             names.push(sum);
         }
     }
-    names.into_iter().map(|name| Member::new(name, "SortDirection")).collect()
+    let member = |name: String| match collection.field_named(&name).filter(|_| name != "count") {
+        Some(field) => Member::of_field(field, "SortDirection"),
+        None => Member::new(name, "SortDirection"),
+    };
+    names.into_iter().map(member).collect()
 }

@@ -61,10 +61,11 @@ pub(super) fn embedded(catalog: &Catalog, embedded: &Embedded) -> Vec<Definition
 
 /// An enum and its filters.
 pub(super) fn enumeration(each: &EnumType) -> Vec<Definition> {
-    let values = each
-        .values
-        .iter()
-        .map(|value| Member { description: value.description.clone(), ..Member::new(&value.name, "") });
+    let values = each.values.iter().map(|value| Member {
+        description: value.description.clone(),
+        deprecated: value.deprecated.clone(),
+        ..Member::new(&value.name, "")
+    });
     let mut definition = Definition::new(Form::Enum, &each.name, values.collect()).by(&each.name);
     definition.description.clone_from(&each.description);
     let mut definitions = vec![definition];
@@ -97,7 +98,7 @@ pub(super) fn output_field(catalog: &Catalog, field: &Field) -> Member {
         }
         None => format!("{}{required}", value_type(catalog, field)),
     };
-    let mut member = Member::new(&field.name, of);
+    let mut member = Member::of_field(field, of);
     member.description.clone_from(&field.description);
     if field.is_to_many() {
         member.arguments = page_arguments(target(catalog, field));
@@ -211,7 +212,7 @@ pub(super) fn field_filter(catalog: &Catalog, field: &Field) -> Option<Member> {
         FieldKind::ToOne { .. } | FieldKind::OneToOne { .. } => target(catalog, field).where_type(),
         FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => target(catalog, field).list_filter_type(),
     };
-    Some(Member::new(&field.name, of))
+    Some(Member::of_field(field, of))
 }
 
 fn list_filter(name: &str, where_type: &str, declared: &str, more: Option<Member>) -> Definition {
@@ -245,5 +246,5 @@ pub(super) fn field_order(catalog: &Catalog, field: &Field) -> Option<Member> {
         FieldKind::ToOne { .. } | FieldKind::OneToOne { .. } => target(catalog, field).order_type(),
         FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => "CountOrder".to_owned(),
     };
-    Some(Member::new(&field.name, of))
+    Some(Member::of_field(field, of))
 }

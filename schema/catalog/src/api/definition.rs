@@ -1,5 +1,6 @@
 //! Type definitions of the API, and their printing as SDL.
 
+use crate::catalog::Field;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of a definition.
@@ -43,6 +44,8 @@ pub(super) struct Member {
     pub(super) of: String,
     /// The default in SDL syntax.
     pub(super) default: Option<String>,
+    /// Why it is deprecated.
+    pub(super) deprecated: Option<String>,
     /// The declared type that it is generated for, if that differs from its definition's.
     pub(super) declared_by: String,
 }
@@ -95,6 +98,13 @@ impl Definition {
     pub(super) fn is_declared(&self) -> bool {
         self.name == self.declared_by
     }
+    /// Whether a member may be marked as deprecated. GraphQL forbids that for a required input field. And most tools do
+    /// not fetch deprecated input fields, and reject an input type that then has none.
+    fn may_deprecate(&self, member: &Member) -> bool {
+        let is_required = |member: &Member| member.of.ends_with('!') && member.default.is_none();
+        let stays = |other: &Member| other.deprecated.is_none() || is_required(other);
+        !matches!(self.form, Form::Input | Form::OneOf) || !is_required(member) && self.members.iter().any(stays)
+    }
     fn references(&self) -> impl Iterator<Item = &str> {
         let own = self.members.iter().map(|member| member.of.as_str());
         let arguments =
@@ -110,6 +120,10 @@ impl Definition {
 impl Member {
     pub(super) fn new(name: impl Into<String>, of: impl Into<String>) -> Member {
         Member { name: name.into(), of: of.into(), ..Member::default() }
+    }
+    /// The member that stands for a declared field, and is deprecated with it.
+    pub(super) fn of_field(field: &Field, of: impl Into<String>) -> Member {
+        Member { deprecated: field.deprecated.clone(), ..Member::new(&field.name, of) }
     }
     pub(super) fn described(mut self, description: impl Into<String>) -> Member {
         self.description = Some(description.into());
@@ -200,6 +214,11 @@ fn write_definition(definition: &Definition, out: &mut String) {
             out.push_str(&member.name);
             write_arguments(&member.arguments, out);
             write_type(member, out);
+            if let Some(reason) = member.deprecated.as_ref().filter(|_| definition.may_deprecate(member)) {
+                out.push_str(" @deprecated(reason: ");
+                write_text(reason, out);
+                out.push(')');
+            }
             out.push('\n');
         }
         out.push('}');

@@ -74,6 +74,7 @@ fn comparison(of: &str) -> Vec<Member> {
 
 fn patterns() -> Vec<Member> {
     let mut members = ["contains", "startsWith", "endsWith", "regex"].map(|name| Member::new(name, "String")).to_vec();
+    members.push(Member::new("length", "IntFilter").described("The number of Unicode code points."));
     members.push(Member::new("ignoreCase", "Boolean").or("false"));
     members
 }

@@ -52,12 +52,12 @@ pub(super) fn edits(collection: &Collection) -> Vec<Member> {
 }
 
 fn increment(catalog: &Catalog, collection: &Collection) -> Option<Definition> {
-    let of = |field: &Field| Member::new(&field.name, written_type(catalog, field));
+    let of = |field: &Field| Member::of_field(field, written_type(catalog, field));
     edit(collection, collection.increment_type(), Field::takes_increments, of)
 }
 
 fn list_change(catalog: &Catalog, collection: &Collection) -> Option<Definition> {
-    let of = |field: &Field| Member::new(&field.name, format!("[{}!]", written_type(catalog, field)));
+    let of = |field: &Field| Member::of_field(field, format!("[{}!]", written_type(catalog, field)));
     edit(collection, collection.list_change_type(), Field::takes_list_changes, of)
 }
 
@@ -80,7 +80,7 @@ fn edit(
 fn patched_field(catalog: &Catalog, field: &Field) -> Member {
     let member = match field.kind {
         FieldKind::Scalar(Scalar::Json) if field.list.is_none() => {
-            return Member::new(&field.name, "JSON").described("RFC 7396 merge patch.");
+            return Member::of_field(field, "JSON").described("RFC 7396 merge patch.");
         }
         FieldKind::Embedded(id) if field.list.is_none() => {
             catalog.embedded(id).expect("a catalog resolves its own types").patch_type()
@@ -88,7 +88,7 @@ fn patched_field(catalog: &Catalog, field: &Field) -> Member {
         _ if field.list.is_some() => list_type(&written_type(catalog, field), field),
         _ => written_type(catalog, field),
     };
-    Member::new(&field.name, member)
+    Member::of_field(field, member)
 }
 
 /// `AddressPatch`.
@@ -113,7 +113,9 @@ fn keys(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
         let name = collection.key_field(catalog, index);
         let types = key_types(catalog, collection, index);
         if let [only] = types.as_slice() {
-            members.push(Member::new(name, *only));
+            let field = collection.field_at(catalog, &index.elements[0].path);
+            let deprecated = field.and_then(|field| field.deprecated.clone());
+            members.push(Member { deprecated, ..Member::new(name, *only) });
             continue;
         }
         let parts = collection.key_parts(catalog, index).into_iter().zip(types);
@@ -149,7 +151,7 @@ fn create(catalog: &Catalog, collection: &Collection, without: Option<&Field>) -
                 let required =
                     if field.required && !field.is_to_many() && !field.defaults_to_caller() { "!" } else { "" };
                 let of = format!("{}{required}", collection.relation_create_type(field));
-                Member { description: field.description.clone(), ..Member::new(&field.name, of) }
+                Member { description: field.description.clone(), ..Member::of_field(field, of) }
             }
             None => created_field(catalog, field),
         });
@@ -170,7 +172,7 @@ fn update(catalog: &Catalog, collection: &Collection) -> Option<[Definition; 2]>
             (None, Some(_)) => list_type(&written_type(catalog, field), field),
             (None, None) => written_type(catalog, field),
         };
-        Member { description: field.description.clone(), ..Member::new(&field.name, of) }
+        Member { description: field.description.clone(), ..Member::of_field(field, of) }
     });
     let update = Definition::new(Form::Input, collection.update_type(), members.collect());
     let update = update.described("Absent = unchanged, null = clear.").by(&collection.name);
@@ -184,7 +186,10 @@ fn update(catalog: &Catalog, collection: &Collection) -> Option<[Definition; 2]>
 fn conflict(catalog: &Catalog, collection: &Collection) -> Vec<Definition> {
     let values = |names: Vec<String>| names.into_iter().map(|name| Member::new(name, "")).collect::<Vec<_>>();
     let keys = values(collection.key_values(catalog).into_iter().map(|(name, _)| name).collect());
-    let fields = values(collection.field_values().into_iter().map(|(name, _)| name).collect());
+    let deprecation = |id| collection.field(id).and_then(|field| field.deprecated.clone());
+    let fields = collection.field_values().into_iter();
+    let fields =
+        Vec::from_iter(fields.map(|(name, id)| Member { deprecated: deprecation(id), ..Member::new(name, "") }));
     let mut members = vec![
         Member::new("key", format!("{}!", collection.unique_key_type())),
         Member::new("action", "ConflictAction!").or("ERROR"),
@@ -218,7 +223,7 @@ fn created_field(catalog: &Catalog, field: &Field) -> Member {
     let filled_elsewhere =
         matches!(field.default, Some(Default::Now | Default::Caller(_))) || field.auto_increment.is_some() || in_words;
     let required = if field.required && !filled_elsewhere { "!" } else { "" };
-    let mut member = Member::new(&field.name, format!("{of}{required}"));
+    let mut member = Member::of_field(field, format!("{of}{required}"));
     member.description.clone_from(&field.description);
     if in_words {
         let own = field.description.as_deref().map(|own| format!("{own} ")).unwrap_or_default();

@@ -114,7 +114,8 @@ pub(crate) fn clashes(catalog: &Catalog) -> Vec<NameCollision> {
     clashes
 }
 
-/// A warning for each key-value field and change stream that the API lacks because a declared type has its name.
+/// A warning for each key-value field and change stream that the API lacks because a declared type has its name,
+/// and for rules that are probably mistakes.
 pub fn warnings(catalog: &Catalog) -> Vec<String> {
     let buckets = kv::FIELDS.map(|name| (name.to_owned(), "key-value data".to_owned()));
     let streamed = catalog.collections.iter().filter(|each| each.operations.subscribe);
@@ -126,7 +127,7 @@ pub fn warnings(catalog: &Catalog) -> Vec<String> {
              choose another name with @collection(name:, plural:)."
         ))
     };
-    buckets.into_iter().chain(streams).filter_map(sentence).collect()
+    buckets.into_iter().chain(streams).filter_map(sentence).chain(crate::access::warnings(catalog)).collect()
 }
 
 fn type_clash(name: &str, declared_by: &str, wanted_by: &str) -> NameCollision {

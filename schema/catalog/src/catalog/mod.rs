@@ -135,6 +135,9 @@ pub struct SharedField {
     pub name: String,
     /// Its description in the interface.
     pub description: Option<String>,
+    /// `@deprecated`: the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deprecated: Option<String>,
 }
 
 /// Which root fields a collection has.
@@ -198,6 +201,9 @@ pub struct EnumValue {
     pub sql_name: Option<String>,
     /// The SDL's description.
     pub description: Option<String>,
+    /// `@deprecated`: the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deprecated: Option<String>,
 }
 
 /// A field of a collection or an embedded type.
@@ -209,6 +215,9 @@ pub struct Field {
     pub name: String,
     /// The SDL's description.
     pub description: Option<String>,
+    /// `@deprecated`: the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deprecated: Option<String>,
     /// Its type.
     pub kind: FieldKind,
     /// `!`: never null.

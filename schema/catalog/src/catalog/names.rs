@@ -359,6 +359,10 @@ impl Field {
             FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_) => None,
         }
     }
+    /// Whether it is one text, and so has the filter of `String`.
+    pub fn is_text(&self) -> bool {
+        self.list.is_none() && matches!(self.kind, FieldKind::Scalar(scalar) if scalar.filtered_as() == Scalar::String)
+    }
     /// Whether the API returns a connection.
     pub fn is_to_many(&self) -> bool {
         matches!(self.kind, FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. })

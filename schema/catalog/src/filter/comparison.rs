@@ -5,7 +5,6 @@ use super::predicate::Truth;
 use regex::Regex;
 use std::borrow::Cow;
 use std::cmp::Ordering;
-use std::ops::RangeInclusive;
 use vivarium_storage::{Value, ValueRef};
 
 /// All operators of one filter object. All must hold.
@@ -53,8 +52,8 @@ pub enum TextOperator {
     EndsWith(String),
     /// Matches this regular expression.
     Matches(Regex),
-    /// Has a character count in this range.
-    Length(RangeInclusive<usize>),
+    /// Its number of Unicode code points passes the test.
+    Length(Test),
 }
 
 impl Test {
@@ -117,7 +116,9 @@ impl TextOperator {
             TextOperator::StartsWith(part) => text.starts_with(part.as_str()),
             TextOperator::EndsWith(part) => text.ends_with(part.as_str()),
             TextOperator::Matches(regex) => regex.is_match(text),
-            TextOperator::Length(bounds) => bounds.contains(&text.chars().count()),
+            TextOperator::Length(test) => {
+                test.truth(ValueRef::Int(i64::try_from(text.chars().count()).unwrap_or(i64::MAX))) == Truth::True
+            }
         }
     }
 }

@@ -134,7 +134,8 @@ fn interface<'a>(
         report.add(id.map_or(name, |id| &id.name).location(), "interface", message);
     }
     let mut fields = Vec::new();
-    for field in definition.fields.iter().filter(|field| field.name != "id") {
+    for (field, uses) in definition.fields.iter().zip(&each.field_uses).filter(|(field, _)| field.name != "id") {
+        let deprecated = uses.deprecation();
         let mut fits = true;
         for member in &members {
             let object = &document.objects[*member];
@@ -154,6 +155,9 @@ fn interface<'a>(
                 Some(own) if own.uses.one("hidden").is_some() => {
                     format!("{owner}.{} is @hidden, and {name} shows it: remove one of them.", field.name)
                 }
+                Some(own) if own.uses.one("deprecated").is_some() && deprecated.is_none() => {
+                    format!("{owner}.{0} is @deprecated, and {name}.{0} is not: deprecate it there too.", field.name)
+                }
                 Some(_) => continue,
             };
             report.add(own.map_or(place, |own| own.definition.name.location()), "interface", message);
@@ -161,7 +165,7 @@ fn interface<'a>(
         }
         if fits {
             let description = field.description.as_ref().map(|text| text.to_string());
-            fields.push(SharedField { name: field.name.to_string(), description });
+            fields.push(SharedField { name: field.name.to_string(), description, deprecated });
         }
     }
     let description = definition.description.as_ref().map(|text| text.to_string());
@@ -179,5 +183,5 @@ fn common(shapes: &Shapes<'_>, members: &[ObjectAt]) -> Vec<SharedField> {
             same.is_some_and(|same| same.definition.ty == field.definition.ty && same.uses.one("hidden").is_none())
         })
     });
-    shared.map(|field| SharedField { name: field.name.to_string(), description: None }).collect()
+    shared.map(|field| SharedField { name: field.name.to_string(), description: None, deprecated: None }).collect()
 }

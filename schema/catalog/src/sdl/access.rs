@@ -44,6 +44,12 @@ pub(super) fn check_roles(each: DirectiveUse<'_>) -> Result<(), &'static str> {
 
 /// Reports the rules and defaults that cannot work.
 pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+    // An error in a named condition would be repeated for every rule that uses it.
+    let before = report.count();
+    check_conditions(catalog, shapes, ids, report);
+    if report.count() > before {
+        return;
+    }
     for (at, shape) in shapes.objects.iter().enumerate() {
         if shape.collection.is_none() {
             check_embedded(shapes, at, report);
@@ -128,12 +134,32 @@ fn check_rule(
     }
     for (argument, condition) in [("where", &rule.filter), ("check", &rule.check)] {
         let Some(condition) = condition else { continue };
-        let validate =
-            |sampled| Filter::validate_rule(catalog, collection, &sampled).map_err(|failure| failure.message);
-        if let Err(reason) = substitute(condition, &mut |parameter| sample(catalog, parameter)).and_then(validate) {
+        if let Err(reason) = validate(catalog, collection, condition) {
             refuse(argument, &reason);
         }
     }
+}
+
+/// Checks each `@condition`, whether or not a rule uses it.
+fn check_conditions(catalog: &Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
+    for (at, shape) in shapes.objects.iter().enumerate() {
+        for each in shape.object.uses.all("condition") {
+            let (Some(name), Some(filter)) = (each.text("name"), each.value("where")) else { continue };
+            let result = match shape.collection.as_ref().and_then(|_| catalog.collection(ids.collection(at))) {
+                Some(collection) => validate(catalog, collection, &default::input(filter)),
+                None => Err("only collections have conditions.".to_owned()),
+            };
+            if let Err(reason) = result {
+                let message = format!("The condition \"{name}\" of {} cannot be used: {reason}", shape.name);
+                report.add(each.place("where"), "condition", message);
+            }
+        }
+    }
+}
+
+fn validate(catalog: &Catalog, collection: &Collection, condition: &Input) -> Result<(), String> {
+    let sampled = substitute(condition, &mut |parameter| sample(catalog, parameter))?;
+    Filter::validate_rule(catalog, collection, &sampled).map_err(|failure| failure.message)
 }
 
 /// Why a field cannot have this rule.
@@ -170,7 +196,10 @@ fn check_default(catalog: &Catalog, field: &Field, parameter: &str) -> Result<()
 
 /// A sample value of a parameter's type.
 pub(super) fn sample(catalog: &Catalog, text: &str) -> Result<Input, String> {
-    let unknown = || format!("\"{text}\" is not $user.FIELD or $jwt.CLAIM. For the text itself, write \"${text}\".");
+    let unknown = || match text {
+        "$user" => "\"$user\" needs a field: the caller's id is \"$user.id\".".to_owned(),
+        _ => format!("\"{text}\" is not $user.FIELD or $jwt.CLAIM. For the text itself, write \"${text}\"."),
+    };
     let users = || catalog.users().ok_or_else(|| format!("{text} needs a collection with @account."));
     let id = DocumentId([0; 16]);
     let name = match Parameter::parse(text).ok_or_else(unknown)? {

@@ -8,7 +8,7 @@ use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
-use super::{access, account, bucket, default, lifetime, table};
+use super::{access, account, bucket, caller_value, default, lifetime, table};
 use crate::Input;
 use crate::catalog::{
     AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
@@ -117,6 +117,7 @@ pub(super) fn catalog(
     access::check(&catalog, shapes, numbers, report);
     account::check_escalation(&catalog, shapes, report);
     table::resolve(&mut catalog, shapes, numbers, report);
+    caller_value::check(&catalog, shapes, report);
     catalog
 }
 
@@ -274,11 +275,13 @@ impl Builder<'_, '_> {
                 .values
                 .iter()
                 .zip(&numbers.values)
-                .map(|(value, number)| EnumValue {
+                .zip(&shape.value_uses)
+                .map(|((value, number), uses)| EnumValue {
                     number: *number,
                     name: value.value.to_string(),
                     sql_name: None,
                     description: text(&value.description),
+                    deprecated: uses.deprecation(),
                 })
                 .collect(),
             sql_name: None,
@@ -299,6 +302,7 @@ impl Builder<'_, '_> {
             id: self.numbers.field(at),
             name: field.name.to_string(),
             description: field.definition.description.as_ref().map(|text| text.to_string()),
+            deprecated: uses.deprecation(),
             kind: self.kind(at, field),
             required: field.required,
             list: field.list.filter(|_| !matches!(field.kind, Shape::Record(_))),

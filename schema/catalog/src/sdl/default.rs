@@ -1,6 +1,7 @@
 //! Directives that fill or constrain a field: `@default`, `@updatedAt`, `@autoIncrement`, `@readOnly`, `@hidden`,
 //! `@precision`.
 
+use super::caller_value;
 use super::directive::DirectiveUse;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, Shape, Shapes};
@@ -25,11 +26,14 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
         let defaults_to_caller = caller_default(shapes, at).is_some();
         let fillers = fillers.iter().filter(|filler| !(defaults_to_caller && **filler == "default"));
         for (filler, each) in fillers.flat_map(|filler| uses.all(filler).map(move |each| (filler, each))) {
-            report.add(
-                each.place(""),
-                "behaviour-type",
-                format!("@{filler} works on values, and {name} is a relation: remove it."),
-            );
+            let message = match each.text("value") {
+                Some(text) if text.starts_with("$user") || text.starts_with("$jwt") => format!(
+                    "{name} is a relation. To refer to the caller, write @default(value: \"$user.id\"), and add \
+                     @account to the collection of users."
+                ),
+                _ => format!("@{filler} works on values, and {name} is a relation: remove it."),
+            };
+            report.add(each.place(""), "behaviour-type", message);
         }
         if let Some(each) = uses.one("readOnly")
             && field.required
@@ -180,8 +184,7 @@ pub(super) fn default(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>)
 pub(super) fn caller_default(shapes: &Shapes<'_>, at: FieldAt) -> Option<Default> {
     let text = shapes.field(at).uses.one("default")?.text("value")?;
     Parameter::parse(text)?;
-    let uses = |name| shapes.objects.iter().any(|shape| shape.object.uses.one(name).is_some());
-    (uses("access") || uses("account")).then(|| Default::Caller(text.to_owned()))
+    shapes.has_callers().then(|| Default::Caller(text.to_owned()))
 }
 
 /// Checks a default value against a field; `None` if an error was reported.
@@ -220,7 +223,7 @@ fn check_value(shapes: &Shapes<'_>, at: FieldAt, written: &Node<Value>, report: 
 fn check_element(shapes: &Shapes<'_>, at: FieldAt, written: &Node<Value>, report: &mut Report<'_>) -> Option<Input> {
     let field = shapes.field(at);
     let name = shapes.coordinate(at);
-    let input = input(written);
+    let input = caller_value::unescaped(&input(written));
     match field.kind {
         Shape::Scalar(scalar) => {
             if let Err(sentence) = scalar::coerce(scalar, precision(field), &input) {

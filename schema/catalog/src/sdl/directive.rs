@@ -1,9 +1,15 @@
 //! The SDL directives: their locations and arguments, and which are reserved for future releases.
 
 use super::report::Report;
+use crate::convert::advice;
 use apollo_compiler::Node;
 use apollo_compiler::ast::{Directive, DirectiveList, Value};
 use apollo_compiler::parser::SourceSpan;
+
+/// The reason of a `@deprecated` that gives none, as the specification has it.
+const DEPRECATION_DEFAULT: &str = "No longer supported";
+/// The catalog is stored as JSON, whose parser reads 128 levels. This leaves room for what surrounds a value.
+const STORED_DEPTH_MAX: usize = 112;
 
 /// Where a directive may appear.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -196,12 +202,18 @@ const RULES: &[Rule] = &[
         ],
     ),
     now("sql", &[Location::Enum, Location::EnumValue], &[("name", ArgumentType::Text, true)]),
+    now("deprecated", &[Location::Field, Location::EnumValue], &[("reason", ArgumentType::Text, false)]),
+    repeatable(
+        "condition",
+        &[Location::Object],
+        &[("name", ArgumentType::Text, true), ("where", ArgumentType::Predicate, true)],
+    ),
     later("search"),
     later("vector"),
-    later("deprecated"),
 ];
 
 /// The directives on one definition. Invalid ones were reported and are omitted.
+#[derive(Default)]
 pub(super) struct Directives<'a> {
     uses: Vec<DirectiveUse<'a>>,
 }
@@ -220,6 +232,10 @@ impl<'a> Directives<'a> {
     /// All uses of a repeatable directive.
     pub(super) fn all<'b>(&'b self, name: &'b str) -> impl Iterator<Item = DirectiveUse<'a>> + 'b {
         self.uses.iter().filter(move |each| each.directive.name == name).copied()
+    }
+    /// The reason that `@deprecated` gives.
+    pub(super) fn deprecation(&self) -> Option<String> {
+        self.one("deprecated").map(|each| each.text("reason").unwrap_or(DEPRECATION_DEFAULT).to_owned())
     }
     /// The old name that `@rename` gives.
     pub(super) fn renamed_from(&self) -> Option<&'a str> {
@@ -281,6 +297,10 @@ fn as_number(value: &Value) -> Option<i64> {
 pub(super) fn read<'a>(directives: &'a DirectiveList, on: Location, report: &mut Report<'_>) -> Directives<'a> {
     let mut uses: Vec<DirectiveUse<'a>> = Vec::new();
     for directive in &directives.0 {
+        if let Some(message) = advice::of_directive(directive) {
+            report.add(directive.location(), "foreign-schema", message);
+            continue;
+        }
         let Some(rule) = RULES.iter().find(|rule| rule.name == directive.name.as_str()) else {
             let known: Vec<String> = RULES
                 .iter()
@@ -337,6 +357,10 @@ fn arguments_fit(rule: &Rule, directive: &Node<Directive>, report: &mut Report<'
             let message = format!("@{} is given \"{name}\" twice: remove one of them.", rule.name);
             report.add(argument.name.location(), "directive-argument", message);
         }
+        if stored_depth(&argument.value) > STORED_DEPTH_MAX {
+            let message = format!("\"{name}\" of @{} is nested too deeply to be stored: simplify it.", rule.name);
+            report.add(argument.value.location(), "limit", message);
+        }
         if !takes.fits(&argument.value) {
             let message = format!(
                 "\"{name}\" of @{} takes {}, not {}.",
@@ -354,6 +378,15 @@ fn arguments_fit(rule: &Rule, directive: &Node<Directive>, report: &mut Report<'
         }
     }
     report.count() == before
+}
+
+/// The levels of JSON that a value has as a stored [`crate::Input`].
+fn stored_depth(value: &Value) -> usize {
+    match value {
+        Value::List(elements) => 2 + elements.iter().map(|element| stored_depth(element)).max().unwrap_or(0),
+        Value::Object(members) => 3 + members.iter().map(|(_, member)| stored_depth(member)).max().unwrap_or(0),
+        _ => 1,
+    }
 }
 
 impl ArgumentType {

@@ -6,6 +6,7 @@ use super::SchemaError;
 use super::directive::{self, DirectiveUse, Directives, Location};
 use super::report::Report;
 use crate::catalog::Scalar;
+use crate::convert::advice;
 use apollo_compiler::ast::{
     self, Definition, EnumTypeDefinition, InterfaceTypeDefinition, ObjectTypeDefinition, UnionTypeDefinition,
 };
@@ -38,6 +39,8 @@ pub(super) struct Document<'a> {
 pub(super) struct Interface<'a> {
     pub(super) definition: &'a Node<InterfaceTypeDefinition>,
     pub(super) uses: Directives<'a>,
+    /// One for each field, in order.
+    pub(super) field_uses: Vec<Directives<'a>>,
 }
 
 /// A union.
@@ -85,19 +88,22 @@ impl Object<'_> {
 ///
 /// # Errors
 /// All syntax errors.
-pub(super) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
+pub(crate) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
     if sdl.len() > SDL_BYTES_MAX {
         let message = format!("The schema has {} bytes; the limit is {SDL_BYTES_MAX}. Split the database.", sdl.len());
         return Err(vec![SchemaError { message, line: 1, column: 1, rule: "limit" }]);
     }
     // The parser rejects an empty text, but here it means a database without collections.
     let blank = sdl
-        .lines()
+        .split(['\n', '\r'])
         .all(|line| line.split('#').next().unwrap_or_default().replace(['\u{feff}', ','], "").trim().is_empty());
     if blank {
         return Ok(ast::Document::new());
     }
     ast::Document::parser().recursion_limit(RECURSION_MAX).parse_ast(sdl, "schema.graphql").map_err(|failed| {
+        if let Some(error) = advice::of_fsl(sdl) {
+            return vec![error];
+        }
         let mut report = Report::new(&failed.partial.sources);
         let mut lines = std::collections::BTreeSet::new();
         for diagnostic in failed.errors.iter() {
@@ -107,16 +113,28 @@ pub(super) fn parse(sdl: &str) -> Result<ast::Document, Vec<SchemaError>> {
                 let text = diagnostic.error.to_string();
                 let text = text.trim_start_matches("syntax error: ").trim_end_matches('.');
                 let location = diagnostic.error.location();
-                let hyphen = location.is_some_and(|span| {
-                    let (before, after) = sdl.split_at_checked(span.offset()).unwrap_or_default();
-                    before.ends_with('-') || after.starts_with('-')
-                });
-                let advice = if hyphen { " Names have letters, digits and _, but no -." } else { "" };
+                let around = location.and_then(|span| sdl.split_at_checked(span.offset()));
+                let advice = around.map_or("", |(before, after)| syntax_advice(before, after));
                 report.add(location, "syntax", format!("This cannot be read as SDL: {text}.{advice}"));
             }
         }
         report.stop_on_errors().expect_err("a document that does not parse has an error")
     })
+}
+
+/// What may have been meant at a syntax error, which lies between the two texts.
+fn syntax_advice(before: &str, after: &str) -> &'static str {
+    if before.trim_end().ends_with("@default(") {
+        if after.starts_with("\"$user") {
+            " Arguments have names, and the caller's id is $user.id: write @default(value: \"$user.id\")."
+        } else {
+            " Arguments have names: write @default(value: ...)."
+        }
+    } else if before.ends_with('-') || after.starts_with('-') {
+        " Names have letters, digits and _, but no -."
+    } else {
+        ""
+    }
 }
 
 /// Sorts definitions, checks names and directives.
@@ -205,6 +223,7 @@ fn sort_interface<'a>(interface: &'a Node<InterfaceTypeDefinition>, report: &mut
         report.add(name.location(), "limit", message);
     }
     let mut names = BTreeMap::new();
+    let mut field_uses = Vec::new();
     for definition in &interface.fields {
         field_name(name, &definition.name, report);
         let field = &definition.name;
@@ -216,15 +235,22 @@ fn sort_interface<'a>(interface: &'a Node<InterfaceTypeDefinition>, report: &mut
             let message = format!("{name}.{field} has arguments, but the fields of a schema are data: remove them.");
             report.add(argument.name.location(), "field-arguments", message);
         }
-        if let Some(directive) = definition.directives.0.first() {
-            let message = format!(
-                "@{} belongs on the field of each type that implements {name}: remove it from the interface.",
-                directive.name
-            );
+        let misplaced = definition.directives.0.iter().find(|each| each.name != "deprecated" || field == "id");
+        if let Some(directive) = misplaced {
+            let message = match directive.name.as_str() {
+                "deprecated" => format!("{name}.id is the identity of its records: remove @deprecated."),
+                other => format!(
+                    "@{other} belongs on the field of each type that implements {name}: remove it from the interface."
+                ),
+            };
             report.add(directive.location(), "interface", message);
+            field_uses.push(Directives::default());
+        } else {
+            field_uses.push(directive::read(&definition.directives, Location::Field, report));
         }
     }
-    Interface { definition: interface, uses: directive::read(&interface.directives, Location::AbstractType, report) }
+    let uses = directive::read(&interface.directives, Location::AbstractType, report);
+    Interface { definition: interface, uses, field_uses }
 }
 
 fn sort_enum<'a>(enum_type: &'a Node<EnumTypeDefinition>, report: &mut Report<'_>) -> Enum<'a> {
@@ -275,11 +301,8 @@ fn type_name<'a>(name: &'a Name, names: &mut BTreeMap<&'a str, ()>, report: &mut
             "reserved-name",
             format!("{name} is a built-in scalar: choose another name for this type."),
         );
-    } else if ["Query", "Mutation", "Subscription"].contains(&name.as_str()) {
-        let message = format!(
-            "{name} is generated, and custom root fields are not supported yet by this release: remove this type."
-        );
-        report.add(name.location(), "not-supported-yet", message);
+    } else if ROOT_TYPES.contains(&name.as_str()) {
+        report.add(name.location(), "not-supported-yet", custom_root(name));
     }
     if names.insert(name, ()).is_some() {
         report.add(
@@ -304,6 +327,13 @@ fn field_name(object: &Name, name: &Name, report: &mut Report<'_>) {
         report.add(name.location(), "reserved-name", message);
     }
 }
+
+fn custom_root(name: &str) -> String {
+    format!("{name} is generated, and custom root fields are not supported yet by this release: remove this type.")
+}
+
+/// The types of the root fields.
+pub(crate) const ROOT_TYPES: [&str; 3] = ["Query", "Mutation", "Subscription"];
 
 /// Scalar names reserved for future releases.
 pub(super) const RESERVED_SCALARS: [&str; 3] = ["GeoPoint", "GeoShape", "Vector"];
@@ -334,12 +364,11 @@ fn refuse(definition: &Definition, report: &mut Report<'_>) {
         Definition::OperationDefinition(_) | Definition::FragmentDefinition(_) => {
             ("definition", "This is an operation, not a schema: send it to /graphql instead.".to_owned())
         }
-        _ => (
-            "not-supported-yet",
-            format!(
-                "Extensions are not supported yet by this release: merge the extension of {name} into its definition."
-            ),
-        ),
+        Definition::ObjectTypeExtension(_) if ROOT_TYPES.contains(&name) => ("not-supported-yet", custom_root(name)),
+        // All other extensions were merged into their definitions.
+        _ => {
+            ("extension", format!("The schema declares no {name} of this kind to extend: declare it, or remove this."))
+        }
     };
     report.add(at, rule, message);
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a caller's fragments are parsed one by one and printed again, so none can declare more than its part.
 
-use super::document;
+use super::{document, extension};
 use crate::catalog::capitalize;
 use crate::{ApiError, Code};
 use apollo_compiler::ast::{Definition, DirectiveList, FieldDefinition, ObjectTypeDefinition};
@@ -78,15 +78,18 @@ impl NewCollection {
     }
 }
 
-/// The SDL without the definition of an object type; `None` if it has none of that name.
+/// The SDL without the definition of an object type and its extensions; `None` if it has none of that name.
 pub fn without_type(sdl: &str, name: &str) -> Option<String> {
-    let span = objects(sdl).find(|object| object.name == name)?.location()?;
-    let (before, after) = (sdl.get(..span.offset())?, sdl.get(span.end_offset()..)?);
-    Some(match (before.trim_end(), after.trim_start()) {
-        ("", after) => after.to_owned(),
-        (before, "") => format!("{before}\n"),
-        (before, after) => format!("{before}\n\n{after}"),
-    })
+    let definitions = document::parse(sdl).ok()?.definitions;
+    let is_part = |each: &&Definition| {
+        matches!(each, Definition::ObjectTypeDefinition(_) | Definition::ObjectTypeExtension(_))
+            && each.name().is_some_and(|own| own == name)
+    };
+    let mut rest: Option<String> = None;
+    for span in definitions.iter().filter(is_part).filter_map(Definition::location).rev() {
+        rest = Some(extension::cut(rest.as_deref().unwrap_or(sdl), span.offset()..span.end_offset()));
+    }
+    rest
 }
 
 /// The fields other than `id` of each object type, as [`NewCollection::fields`] takes them.
@@ -99,7 +102,10 @@ pub fn declared_fields(sdl: &str) -> BTreeMap<String, Vec<(String, String)>> {
 }
 
 fn objects(sdl: &str) -> impl Iterator<Item = Node<ObjectTypeDefinition>> {
-    let definitions = document::parse(sdl).into_iter().flat_map(|document| document.definitions);
+    let definitions = document::parse(sdl).into_iter().flat_map(|mut document| {
+        extension::merge(&mut document);
+        document.definitions
+    });
     definitions.filter_map(|definition| match definition {
         Definition::ObjectTypeDefinition(object) => Some(object),
         _ => None,

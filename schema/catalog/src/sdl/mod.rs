@@ -1,19 +1,24 @@
 //! Compiles SDL to a catalog, reporting every error with its source location.
 //!
-//! A document goes one way: `document` (parse, sort into types) -> `directive` (arguments) -> `shape` (what each field
-//! is) -> `relation` -> `ids` -> `build` (the catalog), each stage adding its errors.
+//! A document goes one way: parse -> `extension` and `condition` (inline both) -> `document` (sort into types) ->
+//! `directive` (arguments) -> `shape` (what each field is) -> `relation` -> `ids` -> `build` (the catalog), each stage
+//! adding its errors.
 
 mod abstract_type;
 mod access;
 mod account;
 mod bucket;
 mod build;
+mod caller_value;
 mod carry_over;
 mod computed;
+mod condition;
 mod default;
 mod directive;
-mod document;
+pub(crate) mod document;
 pub mod edit;
+pub(crate) mod extension;
+mod feature_level;
 mod ids;
 mod index;
 mod lifetime;
@@ -24,6 +29,10 @@ mod relation;
 mod report;
 mod shape;
 mod table;
+
+pub use caller_value::{escaped, stored_warnings, unescaped};
+pub use extension::without_extensions;
+pub use feature_level::is_extended;
 
 use crate::Catalog;
 use report::Report;
@@ -61,8 +70,37 @@ pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<Sch
     {
         return Ok(previous.clone());
     }
-    let parsed = document::parse(sdl)?;
-    let mut report = Report::new(&parsed.sources);
+    compile(sdl, previous, Origin::New).map(|(catalog, _)| catalog)
+}
+
+/// As [`declare`] without a predecessor, for a text that is applied already. It may have what only earlier releases
+/// accepted.
+///
+/// # Errors
+/// As [`declare`].
+pub fn declare_stored(sdl: &str) -> Result<Catalog, Vec<SchemaError>> {
+    compile(sdl, None, Origin::Stored).map(|(catalog, _)| catalog)
+}
+
+/// Where a text comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    New,
+    /// It was applied, perhaps by an earlier release.
+    Stored,
+}
+
+/// The catalog, and the errors that are only warnings for a stored text.
+fn compile(
+    sdl: &str,
+    previous: Option<&Catalog>,
+    origin: Origin,
+) -> Result<(Catalog, Vec<SchemaError>), Vec<SchemaError>> {
+    let mut parsed = document::parse(sdl)?;
+    let sources = parsed.sources.clone();
+    let mut report = Report::new(&sources);
+    extension::merge(&mut parsed);
+    condition::inline(&mut parsed, &mut report);
     let document = document::sort(&parsed, &mut report);
     let shapes = shape::resolve(&document, &mut report);
     let relations = relation::resolve(&shapes, previous::PreviousCatalog(previous), &mut report);
@@ -70,8 +108,9 @@ pub fn declare(sdl: &str, previous: Option<&Catalog>) -> Result<Catalog, Vec<Sch
     let carry = carry_over::resolve(&shapes, &relations, previous::PreviousCatalog(previous));
     let numbers = ids::assign(&shapes, (&relations, &carry), previous, &mut report);
     let catalog = build::catalog(sdl, &shapes, (&relations, &carry), &numbers, previous, &mut report);
+    let warnings = if origin == Origin::Stored { report.take(caller_value::RULE) } else { Vec::new() };
     report.stop_on_errors()?;
-    Ok(catalog)
+    Ok((catalog, warnings))
 }
 
 /// A stored catalog with its `@table`, `@column` and `@sql`, even if a member of an older release stored it without them.
@@ -79,7 +118,7 @@ pub fn with_sql_names(mut catalog: Catalog) -> Catalog {
     let is_declared = ["@table", "@column", "@sql"].iter().any(|name| catalog.sdl.contains(name));
     if is_declared && !table::is_used(&catalog) {
         let sdl = std::mem::take(&mut catalog.sdl);
-        if let Ok(declared) = declare(&sdl, Some(&catalog)) {
+        if let Ok((declared, _)) = compile(&sdl, Some(&catalog), Origin::Stored) {
             table::copy(&declared, &mut catalog);
         }
         catalog.sdl = sdl;

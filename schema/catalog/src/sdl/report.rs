@@ -22,6 +22,11 @@ impl<'a> Report<'a> {
         self.errors.push(SchemaError { message: message.into(), line: bounded(line), column: bounded(column), rule });
     }
 
+    /// Removes the errors of one rule, and returns them.
+    pub(super) fn take(&mut self, rule: &str) -> Vec<SchemaError> {
+        self.errors.extract_if(.., |error| error.rule == rule).collect()
+    }
+
     /// How many errors there are so far.
     pub(super) fn count(&self) -> usize {
         self.errors.len()

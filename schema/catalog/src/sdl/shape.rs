@@ -68,6 +68,11 @@ impl<'a> Shapes<'a> {
     pub(super) fn field(&self, (object, field): FieldAt) -> &FieldShape<'a> {
         &self.objects[object].fields[field]
     }
+    /// Whether a type has `@access` or `@account`.
+    pub(super) fn has_callers(&self) -> bool {
+        let uses = |name| self.objects.iter().any(|shape| shape.object.uses.one(name).is_some());
+        uses("access") || uses("account")
+    }
     /// `Customer.email`.
     pub(super) fn coordinate(&self, at: FieldAt) -> String {
         format!("{}.{}", self.objects[at.0].name, self.field(at).name)
@@ -296,6 +301,10 @@ fn unknown_type<'b>(
             "The scalar {type_name} of {object}.{field} is not supported yet by this release: remove the field for now."
         );
         report.add(type_name.location(), "not-supported-yet", message);
+        return;
+    }
+    if let Some(message) = crate::convert::advice::of_type(type_name) {
+        report.add(type_name.location(), "foreign-schema", message);
         return;
     }
     let scalars = Scalar::ALL.map(Scalar::name);

@@ -27,6 +27,10 @@ pub(super) async fn check_applicable(
         let reason = "Older releases ignore @history, @ttl and @bucket.";
         feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
     }
+    if crate::sdl::is_extended(target) {
+        let reason = "Older releases do not understand @deprecated, type extensions, or the length of a text.";
+        feature_level::require(node, transaction, FeatureLevel::EXTENDED_SDL, reason).await.map_err(refused)?;
+    }
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! Access rules, by example. `worlds` tests them with random rules and callers.
 
 mod callers;
+mod conditions;
 mod fields;
 pub mod fixture;
 mod indexes;

@@ -200,7 +200,7 @@ impl Generator<'_> {
         let mut operators: Vec<Operator> = Vec::new();
         for _ in 0..count {
             let one = |rng: &mut Rng| self.operand(object, declared, rng);
-            let operator = match rng.below(if filtered == "String" { 15 } else { 11 }) {
+            let operator = match rng.below(if filtered == "String" { 17 } else { 11 }) {
                 0 | 1 => Operator::Eq(one(rng)),
                 2 => Operator::Ne(one(rng)),
                 3 => Operator::In(self.operands(object, declared, rng)),
@@ -211,6 +211,7 @@ impl Generator<'_> {
                 7 | 8 => Operator::Gte(one(rng)),
                 9 => Operator::Lt(one(rng)),
                 10 => Operator::Lte(one(rng)),
+                15 | 16 => Operator::Length(self.counts(rng)),
                 place => {
                     let part = match self.known(object, declared, rng).map(|scalar| scalar.comparable) {
                         Some(Comparable::Text(text)) if rng.percent(70) => part(&text, rng),

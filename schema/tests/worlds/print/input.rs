@@ -166,6 +166,7 @@ fn scalar_filter(of: &str, operators: &[Operator], ignore_case: Option<bool>) ->
             Operator::StartsWith(part) => ("startsWith", text(part)),
             Operator::EndsWith(part) => ("endsWith", text(part)),
             Operator::Regex(pattern) => ("regex", text(pattern)),
+            Operator::Length(operators) => ("length", scalar_filter("Int", operators, None)),
             Operator::IsNull(wanted) => ("isNull", boolean(*wanted)),
         }
     };

@@ -7,4 +7,5 @@ mod guards;
 mod keys;
 mod management;
 mod reads;
+mod sdl;
 mod writes;

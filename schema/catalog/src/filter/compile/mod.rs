@@ -320,9 +320,13 @@ impl<'a> Compiler<'a> {
         let Input::Object(fields) = input else { return Err(self.not_an_object(input)) };
         let fields: &Fields = fields;
         if fields.is_empty() && self.empty == EmptyConditions::Refused {
+            let is_some = self.path.last() == Some(&PathItem::Name("some".to_owned()));
             return Err(self.failure(match self.source {
                 FilterOrigin::Client => "The filter is empty: give a condition, or leave the filter out.",
                 // Dropping the condition would grant more access.
+                FilterOrigin::Rule | FilterOrigin::RuleTemplate if is_some => {
+                    "The filter is empty: give a condition. For `some: {}`, write count: { gte: 1 }."
+                }
                 FilterOrigin::Rule | FilterOrigin::RuleTemplate => {
                     "The filter is empty: give a condition. For `none: {}`, write count: { eq: 0 }."
                 }

@@ -8,7 +8,6 @@ use crate::filter::predicate::{ListTest, Predicate};
 use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
 use crate::{ApiError, GlobalId, Input, PathItem, scalar};
 use regex::RegexBuilder;
-use std::ops::RangeInclusive;
 use vivarium_storage::{CollectionId, FieldId, Value};
 
 /// Maximum bytes of a compiled regex: linear in its text unless repetitions are nested.
@@ -93,8 +92,13 @@ impl Compiler<'_> {
                     .within_name("ignoreCase", |compiler| Err(compiler.failure("ignoreCase is true or false.")));
             }
         };
-        let mut operators = self.each_field(input, |compiler, name, value| {
-            if name == "ignoreCase" { Ok(None) } else { compiler.operator(operand, name, value, fold).map(Some) }
+        let mut operators = self.each_field(input, |compiler, name, value| match name {
+            "ignoreCase" => Ok(None),
+            "length" if operand.is_text() => {
+                let test = compiler.test(&Operand::Scalar(Scalar::Int), value)?;
+                Ok(test.map(|test| Operator::Text(TextOperator::Length(test))))
+            }
+            _ => compiler.operator(operand, name, value, fold).map(Some),
         })?;
         operators.retain(Option::is_some);
         if operators.is_empty() {
@@ -215,8 +219,8 @@ impl Compiler<'_> {
                 if self.regexes > REGEXES_MAX {
                     return Err(self.failure(format!("The filter has more than {REGEXES_MAX} regexes.")));
                 }
-                if let Some(bounds) = length_bounds(text).filter(|_| !fold) {
-                    return Ok(TextOperator::Length(bounds));
+                if let Some(test) = length_test(text).filter(|_| !fold) {
+                    return Ok(TextOperator::Length(test));
                 }
                 let mut builder = RegexBuilder::new(text);
                 let limited = builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_BYTES_MAX);
@@ -292,14 +296,18 @@ impl Compiler<'_> {
     }
 }
 
-/// The bounds of a regex that only limits the length, as the check of a `varchar` does. The writer compiles checks for
+/// The test of a regex that only limits the length, as the check of a `varchar` does. The writer compiles checks for
 /// each call, and this one grows with its bound.
-fn length_bounds(regex: &str) -> Option<RangeInclusive<usize>> {
+fn length_test(regex: &str) -> Option<Test> {
     /// Releases without this shortcut compile the regex, and must not find it too large.
-    const BOUND_MAX: usize = 1_000;
-    let bound = |digits: &str| digits.parse().ok().filter(|bound| *bound <= BOUND_MAX && !digits.starts_with('+'));
+    const BOUND_MAX: i64 = 1_000;
+    let bound = |digits: &str| {
+        digits.parse::<i64>().ok().filter(|bound| *bound <= BOUND_MAX && !digits.starts_with(['+', '-']))
+    };
     let (least, most) = regex.strip_prefix("(?s)^.{")?.strip_suffix("}$")?.split_once(',')?;
-    Some(bound(least)?..=if most.is_empty() { usize::MAX } else { bound(most)? }).filter(|bounds| !bounds.is_empty())
+    let (least, most) = (bound(least)?, if most.is_empty() { i64::MAX } else { bound(most)? });
+    let operators = vec![Operator::GreaterOrEqual(Value::Int(least)), Operator::LessOrEqual(Value::Int(most))];
+    (least <= most).then_some(Test { operators, folded: false })
 }
 
 /// The type of an operand.
@@ -309,6 +317,13 @@ pub(super) enum Operand<'a> {
 }
 
 impl Operand<'_> {
+    fn is_text(&self) -> bool {
+        match self {
+            Operand::Field(field) => field.is_text(),
+            Operand::Scalar(scalar) => scalar.filtered_as() == Scalar::String,
+        }
+    }
+
     fn coerce(&self, catalog: &Catalog, input: &Input) -> Result<Value, String> {
         let kind = match self {
             Operand::Field(field) => field.kind,

@@ -208,7 +208,17 @@ impl Differ<'_> {
         self.add(coordinate, safety, format!("Changes the type from {before} to {after}.{what}"));
     }
 
+    /// A field or an enum value whose `@deprecated` may have changed.
+    pub(super) fn deprecation(&mut self, coordinate: &str, before: Option<&str>, after: Option<&str>) {
+        match after {
+            _ if before == after => {}
+            Some(reason) => self.add(coordinate, Safety::Safe, format!("Deprecates it: {reason:?}. It still works.")),
+            None => self.add(coordinate, Safety::Safe, "Removes @deprecated."),
+        }
+    }
+
     fn behaviour(&mut self, coordinate: &str, old: &Field, field: &Field) {
+        self.deprecation(coordinate, old.deprecated.as_deref(), field.deprecated.as_deref());
         let switches = [
             ("@hidden", old.hidden, field.hidden, Safety::Breaking),
             ("@readOnly", old.read_only, field.read_only, Safety::Breaking),

@@ -228,6 +228,11 @@ impl Differ<'_> {
             for field in abstract_type.fields.iter().filter(|field| !has(&known.fields, &field.name)) {
                 self.add(format!("{}.{}", abstract_type.name, field.name), Safety::Safe, "Adds the field.");
             }
+            for field in &abstract_type.fields {
+                let Some(old) = known.fields.iter().find(|old| old.name == field.name) else { continue };
+                let coordinate = format!("{}.{}", abstract_type.name, field.name);
+                self.deprecation(&coordinate, old.deprecated.as_deref(), field.deprecated.as_deref());
+            }
             for field in known.fields.iter().filter(|field| !has(&abstract_type.fields, &field.name)) {
                 self.add(format!("{}.{}", abstract_type.name, field.name), Safety::Breaking, "Removes the field.");
             }
@@ -242,6 +247,9 @@ impl Differ<'_> {
         }
         for value in &each.values {
             let coordinate = format!("{}.{}", each.name, value.name);
+            if let Some(old) = known.value(value.number) {
+                self.deprecation(&coordinate, old.deprecated.as_deref(), value.deprecated.as_deref());
+            }
             match known.value(value.number) {
                 None => self.add(coordinate, Safety::Safe, "Adds the value."),
                 Some(old) if old.name != value.name => {

@@ -78,6 +78,16 @@ fn document(catalog: &Catalog, database: &str, server: &str) -> Value {
     })
 }
 
+/// Marks a property or a parameter as deprecated, if there is a reason, and appends that to its description.
+fn deprecated(mut object: Value, reason: Option<&str>) -> Value {
+    if let Some(reason) = reason {
+        let own = object["description"].as_str().map(|own| format!("{own}\n\n")).unwrap_or_default();
+        object["description"] = format!("{own}Deprecated: {reason}").into();
+        object["deprecated"] = true.into();
+    }
+    object
+}
+
 /// Adds a description, if there is one.
 fn described(mut object: Value, description: Option<&str>) -> Value {
     if let Some(description) = description {

@@ -1,7 +1,7 @@
 //! The query parameters and request headers in the OpenAPI document.
 
-use super::described;
 use super::schemas::{Schemas, scalar};
+use super::{deprecated, described};
 use crate::http::rest::filter::{Operand, filtered_as};
 use crate::http::rest::parameters::RESERVED;
 use crate::http::rest::shape::Shape;
@@ -54,14 +54,15 @@ pub fn named(names: &[&str]) -> Vec<Value> {
 pub fn filters<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> Vec<Value> {
     let mut filters = with_operators("id", &operators(Scalar::Id), &scalar(Scalar::Id));
     for field in collection.fields.iter().filter(|field| field.is_queryable()) {
-        let name = &field.name;
+        let (name, first) = (&field.name, filters.len());
         match Shape::of(schemas.catalog, field) {
             Shape::Plain => filters.extend(plain(schemas, name, field)),
             _ if field.list.is_some() || field.is_to_many() => {}
             shape => {
                 if let Shape::Embedded(embedded) = shape {
                     for member in embedded.fields.iter().filter(|member| member.is_queryable()) {
-                        filters.extend(plain(schemas, &format!("{name}.{}", member.name), member));
+                        let own = plain(schemas, &format!("{name}.{}", member.name), member).into_iter();
+                        filters.extend(own.map(|filter| deprecated(filter, member.deprecated.as_deref())));
                     }
                 } else {
                     let name = if RESERVED.contains(&name.as_str()) { format!("{name}.id") } else { name.clone() };
@@ -71,6 +72,9 @@ pub fn filters<'a>(schemas: &mut Schemas<'a>, collection: &'a Collection) -> Vec
                     filters.push(query(&format!("{name}.isNull"), scalar(Scalar::Boolean)));
                 }
             }
+        }
+        for filter in &mut filters[first..] {
+            *filter = deprecated(filter.take(), field.deprecated.as_deref());
         }
     }
     filters

@@ -1,7 +1,7 @@
 //! The JSON Schemas of records and inputs. They have the names of the GraphQL types, which cannot collide; a name that
 //! GraphQL lacks has a `-`, which no declared name has.
 
-use super::described;
+use super::{deprecated, described};
 use crate::http::rest::input::{Write, is_reset};
 use crate::http::rest::shape::{Shape, is_server_set};
 use serde_json::{Map, Value, json};
@@ -119,7 +119,14 @@ impl<'a> Schemas<'a> {
             }
             Component::Enum(each) => {
                 let names = Vec::from_iter(each.values.iter().map(|value| &value.name));
-                described(json!({ "type": "string", "enum": names }), each.description.as_deref())
+                // JSON Schema cannot deprecate one value of an enum.
+                let notes = each
+                    .values
+                    .iter()
+                    .filter_map(|value| Some(format!("{} is deprecated: {}", value.name, value.deprecated.as_ref()?)));
+                let paragraphs = Vec::from_iter(each.description.clone().into_iter().chain(notes));
+                let description = (!paragraphs.is_empty()).then(|| paragraphs.join("\n\n"));
+                described(json!({ "type": "string", "enum": names }), description.as_deref())
             }
         }
     }
@@ -261,7 +268,8 @@ impl Object {
     }
 
     fn add(&mut self, field: &Field, schema: Value) {
-        self.properties.insert(field.name.clone(), described(schema, field.description.as_deref()));
+        let schema = described(schema, field.description.as_deref());
+        self.properties.insert(field.name.clone(), deprecated(schema, field.deprecated.as_deref()));
     }
 
     /// An open schema, for responses, which gain members when the schema grows.

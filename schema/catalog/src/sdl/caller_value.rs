@@ -1,0 +1,115 @@
+//! Texts that begin with `$` outside of rules: `$$` in a default, and `$user` or `$jwt` where they would be plain text.
+
+use super::report::Report;
+use super::shape::Shapes;
+use super::{Origin, compile, default};
+use crate::Input;
+use crate::access::Parameter;
+use crate::catalog::{Catalog, Default, Field};
+
+/// The rule of these errors. Earlier releases accepted such schemas, so a stored one only gets a warning.
+pub(super) const RULE: &str = "caller-value";
+
+/// The value that a written default stands for: a string that begins with `$$` loses one `$`.
+pub fn unescaped(written: &Input) -> Input {
+    map_strings(written, &|text| if text.starts_with("$$") { text[1..].to_owned() } else { text.to_owned() })
+}
+
+/// The inverse of [`unescaped`]: how a value is written as a default.
+pub fn escaped(value: &Input) -> Input {
+    let needs_escape = |text: &str| text.starts_with("$$") || names_caller(text);
+    map_strings(value, &|text| if needs_escape(text) { format!("${text}") } else { text.to_owned() })
+}
+
+/// What a catalog that an earlier release stored does differently from what its text means today.
+pub fn stored_warnings(catalog: &Catalog) -> Vec<String> {
+    let is_suspect = |input: &Input| find_string(input, &|text| text.starts_with('$')).is_some();
+    let checks = catalog.collections.iter().flat_map(|each| &each.checks);
+    let mut checks = checks.chain(catalog.embedded.iter().flat_map(|each| &each.checks));
+    if !checks.any(|check| is_suspect(&check.predicate)) && !defaults(catalog).any(|(_, value)| is_suspect(value)) {
+        return Vec::new();
+    }
+    let Ok((today, errors)) = compile(&catalog.sdl, None, Origin::Stored) else { return Vec::new() };
+    let mut warnings = Vec::from_iter(errors.into_iter().map(|error| error.message));
+    for (coordinate, stored) in defaults(catalog) {
+        if defaults(&today).any(|(other, value)| other == coordinate && value != stored) {
+            warnings.push(format!(
+                "The default of {coordinate} begins with $$, which means one $ from the next schema change on. To keep \
+                 both, write $$$."
+            ));
+        }
+    }
+    warnings
+}
+
+/// In a schema with rules, reports the values of the caller that nothing would replace.
+pub(super) fn check(catalog: &Catalog, shapes: &Shapes<'_>, report: &mut Report<'_>) {
+    if !catalog.has_rules() && catalog.account.is_none() {
+        return;
+    }
+    for shape in &shapes.objects {
+        let of_fields = shape.fields.iter().flat_map(|field| field.uses.all("check"));
+        for each in shape.object.uses.all("check").chain(of_fields) {
+            let Some(filter) = each.value("expr").map(|value| default::input(value)) else { continue };
+            let Some(text) = find_string(&filter, &names_caller) else { continue };
+            let message = format!(
+                "A @check of {} does not know the caller, so \"{text}\" is plain text in it: put the condition into \
+                 @access(check:).",
+                shape.name
+            );
+            report.add(each.place("expr"), RULE, message);
+        }
+    }
+    for at in shapes.places() {
+        let Some(written) = shapes.field(at).uses.one("default").and_then(|each| each.value("value")) else { continue };
+        let value = default::input(written);
+        let Some(text) = find_string(&value, &names_caller) else { continue };
+        let advice = match &value {
+            _ if default::caller_default(shapes, at).is_some() => continue,
+            Input::String(_) if Parameter::parse(text).is_some() => "Such a default needs a type with @access.",
+            Input::String(_) => "Name a field or a claim, as in \"$user.id\" or \"$jwt.sub\".",
+            _ => "A value of the caller must be the whole default.",
+        };
+        let message = format!(
+            "\"{text}\" is plain text in the default of {}. {advice} For the text itself, write \"${text}\".",
+            shapes.coordinate(at)
+        );
+        report.add(written.location(), RULE, message);
+    }
+}
+
+fn names_caller(text: &str) -> bool {
+    matches!(text.split('.').next(), Some("$user" | "$jwt"))
+}
+
+/// The fixed defaults, each with its field as `Type.field`.
+fn defaults(catalog: &Catalog) -> impl Iterator<Item = (String, &Input)> {
+    let types = catalog.collections.iter().map(|each| (&each.name, &each.fields));
+    let types = types.chain(catalog.embedded.iter().map(|each| (&each.name, &each.fields)));
+    types.flat_map(|(owner, fields)| {
+        fields.iter().filter_map(move |Field { name, default, .. }| match default {
+            Some(Default::Value(value)) => Some((format!("{owner}.{name}"), value)),
+            _ => None,
+        })
+    })
+}
+
+fn find_string<'a>(input: &'a Input, test: &dyn Fn(&str) -> bool) -> Option<&'a str> {
+    match input {
+        Input::String(text) => test(text).then_some(text.as_str()),
+        Input::List(items) => items.iter().find_map(|item| find_string(item, test)),
+        Input::Object(members) => members.iter().find_map(|(_, member)| find_string(member, test)),
+        _ => None,
+    }
+}
+
+fn map_strings(input: &Input, map: &dyn Fn(&str) -> String) -> Input {
+    match input {
+        Input::String(text) => Input::String(map(text)),
+        Input::List(items) => Input::List(items.iter().map(|item| map_strings(item, map)).collect()),
+        Input::Object(members) => {
+            Input::Object(members.iter().map(|(name, member)| (name.clone(), map_strings(member, map))).collect())
+        }
+        other => other.clone(),
+    }
+}

@@ -1,0 +1,72 @@
+//! `vivarium schema convert`.
+
+use crate::terminal::diagnostic::{self, Diagnostic};
+use crate::terminal::{CliError, Exit, output};
+use clap::{Args, ValueEnum};
+use std::path::PathBuf;
+use vivarium_schema::convert::{Product, Refusal, convert};
+
+/// Convert a GraphQL schema of Fauna, Dgraph or Amplify.
+#[derive(Args)]
+pub struct Convert {
+    /// The other product's schema file; `-` for standard input
+    file: PathBuf,
+    /// The product; by default the file's directives tell
+    #[arg(long, value_name = "PRODUCT")]
+    from: Option<Source>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Source {
+    Fauna,
+    Dgraph,
+    Amplify,
+}
+
+impl Convert {
+    /// Prints the SDL. It needs no server.
+    ///
+    /// # Errors
+    /// When the file is unreadable or not such a schema, or the printed result does not compile yet.
+    pub fn run(self) -> Result<(), CliError> {
+        let text = super::schema::read(&self.file)?;
+        let product = self.from.map(|source| match source {
+            Source::Fauna => Product::Fauna,
+            Source::Dgraph => Product::Dgraph,
+            Source::Amplify => Product::Amplify,
+        });
+        let converted = convert(&text, product).map_err(|refusal| self.refused(&text, refusal))?;
+        output::data(&converted.sdl)?;
+        let (product, tasks) = (converted.product.name(), converted.tasks);
+        output::print_info(&format!(
+            "Converted from {product}. No rule was carried over. Comments that begin with \"To do\": {tasks}."
+        ));
+        if converted.errors.is_empty() {
+            return Ok(());
+        }
+        let errors = converted.errors.iter().map(|error| format!("\nLine {}: {}", error.line, error.message));
+        Err(CliError::new(Exit::Refused, format!("The result does not compile yet.{}", String::from_iter(errors))))
+    }
+
+    fn refused(&self, text: &str, refusal: Refusal) -> CliError {
+        let name = self.file.display().to_string();
+        let (exit, message) = match refusal {
+            Refusal::Syntax(errors) => {
+                let diagnostics = Vec::from_iter(errors.iter().map(Diagnostic::from));
+                (Exit::Refused, diagnostic::render(&name, text, &diagnostics))
+            }
+            Refusal::UnknownProduct => (
+                Exit::Usage,
+                format!("{name} does not show which product it is for: pass --from fauna, dgraph or amplify."),
+            ),
+            Refusal::AlreadyConverted => (
+                Exit::Usage,
+                format!("{name} is a Vivarium schema already: apply it. If it is another product's, pass --from."),
+            ),
+            Refusal::NoCollection(product) => {
+                (Exit::Refused, format!("{name} has no type in which {} stores records.", product.name()))
+            }
+        };
+        CliError::new(exit, message)
+    }
+}
