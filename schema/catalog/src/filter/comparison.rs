@@ -2,10 +2,10 @@
 
 use super::case_fold::fold;
 use super::predicate::Truth;
-use regex::Regex;
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
+use vivarium_pattern::Pattern;
 use vivarium_storage::{Value, ValueRef};
 
 /// All operators of one filter object. All must hold.
@@ -52,7 +52,7 @@ pub enum TextOperator {
     /// Has this suffix.
     EndsWith(String),
     /// Matches this regular expression.
-    Matches(Regex),
+    Matches(Pattern),
     /// Has a character count in this range.
     Length(RangeInclusive<usize>),
 }

@@ -105,3 +105,20 @@ fn an_expired_record_is_no_row() {
         assert_eq!(session.rows("SELECT count(*) FROM offers WHERE until < now() - interval '1 minute'"), "0");
     }
 }
+
+#[test]
+fn a_counted_unicode_class_works_in_checks_filters_and_sql() {
+    let schema = r#"type Member @collection { id: ID! name: String @check(expr: { regex: "^\\w{3,64}$" }) }"#;
+    let server = SqlServer::with(schema, "");
+    let mut session = server.session("INSERT INTO members (name) VALUES ('Émile_名'), ('ann')");
+    session.fails("INSERT INTO members (name) VALUES ('a€b')", "23514");
+    assert_eq!(
+        session.rows(r"SELECT substring(name, '^\w{2,64}_(\w{1,64})') FROM members WHERE name ~ '^\w{4,64}$'"),
+        "名"
+    );
+    assert!(session.query("SELECT 'a' ~ '^.{0,50000}$'").report(b'E', b'H').contains("length()"));
+    let query = "query($pattern: String) { members(where: { name: { regex: $pattern } }) { totalCount } }";
+    let ask = |pattern: &str| server.ask(query, serde_json::json!({ "pattern": pattern }));
+    assert_eq!(ask(r"^\w{4,255}$")["data"]["members"]["totalCount"], 1);
+    assert!(ask("^a.{0,50000}$")["errors"][0]["message"].as_str().unwrap().contains("operator length"));
+}

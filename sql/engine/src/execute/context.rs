@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use regex::Regex;
+use vivarium_pattern::Pattern;
 
 use super::{common::Spool, scan::Searches, subquery::SubqueryResult};
 use crate::{DataSource, Error, Result, Row, SqlState, Value, value::row_size};
@@ -24,7 +24,7 @@ pub(crate) struct Context {
     pub(super) answers: Mutex<BTreeMap<usize, Arc<SubqueryResult>>>,
     pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
     pub(super) searches: Mutex<BTreeMap<(usize, usize), Searches>>,
-    pub patterns: Mutex<BTreeMap<String, Arc<Regex>>>,
+    pub patterns: Mutex<BTreeMap<String, Arc<Pattern>>>,
     memory: Arc<Memory>,
     steps: AtomicUsize,
 }

@@ -1,8 +1,8 @@
-//! `LIKE`, `SIMILAR TO` and regular expressions. The `regex` crate runs the last two, without backtracking.
+//! `LIKE`, `SIMILAR TO` and regular expressions. `vivarium_pattern` runs the last two, without backtracking.
 
 use std::sync::Arc;
 
-use regex::{Captures, Regex, RegexBuilder};
+use vivarium_pattern::{self as pattern, Match, Options, Pattern};
 
 use super::{Body::*, Call, Definition, column};
 use crate::{
@@ -25,15 +25,19 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("regexp_count(text, text) int4", Strict(count)),
     (
         "substring(text, text) text",
-        Strict(|call| Ok(flagged(call, 2)?.0.captures(call.text(0)?).and_then(|found| groups(&found).next()).into())),
+        Strict(|call| {
+            Ok(flagged(call, 2)?.0.search(call.text(0)?).at(0).and_then(|found| groups(&found).next()).into())
+        }),
     ),
     (
         "regexp_substr(text, text) text",
-        Strict(|call| Ok(flagged(call, 2)?.0.find(call.text(0)?).map(|found| found.as_str()).into())),
+        Strict(|call| Ok(flagged(call, 2)?.0.search(call.text(0)?).at(0).and_then(|found| found.groups[0]).into())),
     ),
     (
         "regexp_match(text, text, text?) _text",
-        Strict(|call| Ok(flagged(call, 2)?.0.captures(call.text(0)?).map(|found| Value::array(groups(&found))).into())),
+        Strict(|call| {
+            Ok(flagged(call, 2)?.0.search(call.text(0)?).at(0).map(|found| Value::array(groups(&found))).into())
+        }),
     ),
     ("regexp_matches(text, text, text?) _text", Set(all_matches)),
     ("regexp_replace(text, text, text, text?) text", Strict(replace)),
@@ -61,7 +65,7 @@ fn matches(call: &Call) -> Result<Value> {
     Ok((regex.is_match(call.text(0)?) != call.name().starts_with('!')).into())
 }
 
-fn compile(call: &Call, pattern: String) -> Result<Arc<Regex>> {
+fn compile(call: &Call, pattern: String) -> Result<Arc<Pattern>> {
     let mut patterns = lock(&call.context.patterns);
     if let Some(regex) = patterns.get(&pattern) {
         return Ok(regex.clone());
@@ -73,15 +77,20 @@ fn compile(call: &Call, pattern: String) -> Result<Arc<Regex>> {
     if pattern.len() > PATTERN_BYTES_MAX / 64 {
         return Err(invalid("it is too long"));
     }
-    let regex =
-        RegexBuilder::new(&pattern).size_limit(PATTERN_BYTES_MAX).nest_limit(50).build().map_err(
-            |error| match error.to_string().lines().last().unwrap_or_default().trim_start_matches("error: ") {
+    let options = Options { ignore_case: false, bytes_max: PATTERN_BYTES_MAX, depth_max: 50 };
+    let regex = Pattern::new(&pattern, options).map_err(|error| match error {
+        pattern::Error::TooLarge => invalid("it is too large").with_hint(
+            "A count such as {0,5000} repeats what precedes it. Write * or + in its place, and test length().",
+        ),
+        pattern::Error::Invalid(message) => {
+            match message.lines().last().unwrap_or_default().trim_start_matches("error: ") {
                 reason if reason.contains("not supported") => {
                     Error::unsupported("a back reference or look-around in a pattern")
                 }
                 reason => invalid(reason),
-            },
-        )?;
+            }
+        }
+    })?;
     if patterns.len() == PATTERNS_MAX {
         patterns.pop_last();
     }
@@ -89,7 +98,7 @@ fn compile(call: &Call, pattern: String) -> Result<Arc<Regex>> {
 }
 
 /// Compiles the second argument with the flags in argument `at`, and returns how many matches they request.
-fn flagged(call: &Call, at: usize) -> Result<(Arc<Regex>, usize)> {
+fn flagged(call: &Call, at: usize) -> Result<(Arc<Pattern>, usize)> {
     let (mut pattern, mut count) = ("(?s)".to_owned(), 1);
     for flag in call.text_or(at, "")?.chars() {
         match flag {
@@ -217,17 +226,19 @@ fn similar(call: &Call) -> Result<Value> {
 }
 
 /// Returns the groups of a match, or the match itself if the pattern has none.
-fn groups<'a>(found: &'a Captures) -> impl Iterator<Item = Value> + 'a {
-    found.iter().skip(usize::from(found.len() > 1)).map(|group| group.map(|group| group.as_str()).into())
+fn groups<'a>(found: &'a Match) -> impl Iterator<Item = Value> + 'a {
+    found.groups.iter().skip(usize::from(found.groups.len() > 1)).map(|group| (*group).into())
 }
 
 /// Returns the matches in a text. As in PostgreSQL, an empty one may follow right after another.
-fn each_match<'a>(regex: &'a Regex, text: &'a str, call: &'a Call) -> impl Iterator<Item = Result<Captures<'a>>> {
-    let after = |last: &Captures| {
-        let next = text.ceil_char_boundary(last.get_match().end() + usize::from(last[0].is_empty()));
-        (next > last.get_match().start()).then(|| regex.captures_at(text, next)).flatten()
+fn each_match<'a>(regex: &'a Pattern, text: &'a str, call: &'a Call) -> impl Iterator<Item = Result<Match<'a>>> {
+    let search = regex.search(text);
+    let first = search.at(0);
+    let after = move |last: &Match| {
+        let next = text.ceil_char_boundary(last.range.end + usize::from(last.range.is_empty()));
+        (next > last.range.start).then(|| search.at(next)).flatten()
     };
-    std::iter::successors(regex.captures(text), after).map(|found| call.context.step().map(|()| found))
+    std::iter::successors(first, after).map(|found| call.context.step().map(|()| found))
 }
 
 fn count(call: &Call) -> Result<Value> {
@@ -247,14 +258,14 @@ fn replace(call: &Call) -> Result<Value> {
     let (mut out, mut end) = (String::new(), 0);
     for found in each_match(&regex, text, call).take(count) {
         let found = found?;
-        out += &text[end..found.get_match().start()];
-        end = found.get_match().end();
+        out += &text[end..found.range.start];
+        end = found.range.end;
         let mut characters = call.text(2)?.chars();
         while let Some(c) = characters.next() {
             match (c, if c == '\\' { characters.next() } else { None }) {
-                (_, Some('&')) => out += &found[0],
+                (_, Some('&')) => out += &text[found.range.clone()],
                 (_, Some(digit @ '1'..='9')) => {
-                    out += found.get(digit as usize - '0' as usize).map_or("", |group| group.as_str())
+                    out += found.groups.get(digit as usize - '0' as usize).copied().flatten().unwrap_or_default()
                 }
                 (_, Some('\\') | None) => out.push(c),
                 (_, Some(other)) => out.extend([c, other]),
@@ -268,9 +279,10 @@ fn replace(call: &Call) -> Result<Value> {
 fn split(call: &Call) -> Result<Vec<Value>> {
     let (text, regex, mut end) = (call.text(0)?, flagged(call, 2)?.0, 0);
     // An empty match separates nothing at either end, or right after another match.
-    let parts = regex.find_iter(text).take_while(|_| call.context.step().is_ok()).filter_map(|found| {
-        let separates = !found.is_empty() || (found.start() > end && found.end() < text.len());
-        separates.then(|| text[std::mem::replace(&mut end, found.end())..found.start()].into())
+    let search = regex.search(text);
+    let parts = search.ranges().take_while(|_| call.context.step().is_ok()).filter_map(|found| {
+        let separates = !found.is_empty() || (found.start > end && found.end < text.len());
+        separates.then(|| text[std::mem::replace(&mut end, found.end)..found.start].into())
     });
     let mut parts = bounded(parts.map(Ok))?;
     parts.push(text[end..].into());

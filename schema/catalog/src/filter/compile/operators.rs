@@ -7,12 +7,15 @@ use crate::filter::json::JsonTest;
 use crate::filter::predicate::{ListTest, Predicate};
 use crate::filter::rule::{ANY_CLAIM, ANY_TEXT};
 use crate::{ApiError, GlobalId, Input, PathItem, scalar};
-use regex::RegexBuilder;
 use std::ops::RangeInclusive;
+use vivarium_pattern::{Error, Options, Pattern};
 use vivarium_storage::{CollectionId, FieldId, Value};
 
 /// Maximum bytes of a compiled regex: linear in its text unless repetitions are nested.
 const REGEX_BYTES_MAX: usize = 1 << 20;
+
+/// Maximum nesting in a regex: the default of the `regex` crate.
+const REGEX_DEPTH_MAX: u32 = 250;
 
 /// Maximum characters in a regex.
 const REGEX_LENGTH_MAX: usize = 1000;
@@ -218,12 +221,14 @@ impl Compiler<'_> {
                 if let Some(bounds) = length_bounds(text).filter(|_| !fold) {
                     return Ok(TextOperator::Length(bounds));
                 }
-                let mut builder = RegexBuilder::new(text);
-                let limited = builder.size_limit(REGEX_BYTES_MAX).dfa_size_limit(REGEX_BYTES_MAX);
-                let regex = limited.case_insensitive(fold).build();
-                TextOperator::Matches(
-                    regex.map_err(|error| self.failure(format!("The regex cannot be compiled: {error}")))?,
-                )
+                let options = Options { ignore_case: fold, bytes_max: REGEX_BYTES_MAX, depth_max: REGEX_DEPTH_MAX };
+                TextOperator::Matches(Pattern::new(text, options).map_err(|error| match error {
+                    Error::Invalid(reason) => self.failure(format!("The regex cannot be compiled: {reason}")),
+                    Error::TooLarge => self.failure(
+                        "The regex is too large, because a count such as {0,5000} repeats what precedes it. Write * \
+                         or + in its place, and limit the length with the operator length.",
+                    ),
+                })?)
             }
         })
     }
