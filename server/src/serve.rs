@@ -123,6 +123,10 @@ async fn serve(
     let signals = tokio::spawn(exit_on_signal(signals, opened));
     let node = listener.refuse_during(open(&settings, options), &settings.http).await?;
     drop(opening);
+    if let Some(mode) = DataFolder::exposed_mode(&settings.data) {
+        let (path, mode) = (settings.data.display(), format!("{mode:o}"));
+        tracing::warn!(%path, mode, "other users of this machine can read the data folder: close it with `chmod 700`");
+    }
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
     let metrics = listener.metrics();
@@ -372,6 +376,14 @@ pub fn folder_failure(dir: &Path, error: &vivarium_consensus::Error) -> CliError
             format!(
                 "The data folder {dir} holds a node, but its file `FORMAT` is missing. Nothing was changed. Copy that file from \
              another data folder of the release that last served this one; `vivarium cluster init` on a new folder makes one."
+            )
+        }
+        vivarium_consensus::Error::Storage(Storage::Foreign { detail, .. })
+            if detail.ends_with("is not a log segment") =>
+        {
+            format!(
+                "In the folder log/ of {dir}, {detail}. Nothing was changed. Move it elsewhere, or give it its name \
+                 back if it is a segment that was renamed."
             )
         }
         vivarium_consensus::Error::Storage(Storage::Foreign { detail, .. }) => format!(

@@ -9,6 +9,7 @@ mod error;
 mod folder;
 pub mod key;
 pub mod runtime;
+mod stray;
 pub mod value;
 pub mod wal;
 mod zeros;

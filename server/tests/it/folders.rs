@@ -3,8 +3,10 @@
 use crate::harness::cluster::{free_address, until};
 use crate::harness::{NOTES, Server, TestDir, fail, files, request, run, succeed};
 use serde_json::json;
+use std::fs::Permissions;
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -311,4 +313,67 @@ fn a_stop_finishes_what_is_under_way_and_a_second_signal_does_not_wait() {
     assert_eq!(server.end().0.code(), Some(130));
     let server = test_dir.serve();
     assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], 3);
+}
+
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
+#[test]
+fn a_new_data_folder_is_private_and_a_start_warns_of_one_that_is_not() {
+    const WARNING: &str = "other users of this machine can read the data folder";
+    let test_dir = TestDir::new();
+    let (data, backup) = (test_dir.path("data"), test_dir.text("backup"));
+    assert!(!test_dir.serve().stop().1.contains(WARNING));
+    succeed(&["backup", "--data", &test_dir.text("data"), "--out", &backup]);
+    for name in ["empty", "empty-too"] {
+        std::fs::create_dir(test_dir.path(name)).unwrap();
+        std::fs::set_permissions(test_dir.path(name), Permissions::from_mode(0o755)).unwrap();
+        test_dir.write(&format!("{name}/Thumbs.db"), "");
+    }
+    for name in ["new/restored", "empty"] {
+        succeed(&["restore", &backup, "--data", &test_dir.text(name)]);
+    }
+    succeed(&["cluster", "init", "--data", &test_dir.text("empty-too")]);
+    assert_eq!(["data", "new/restored", "empty", "empty-too"].map(|name| mode(&test_dir.path(name))), [0o700; 4]);
+
+    std::fs::set_permissions(&data, Permissions::from_mode(0o755)).unwrap();
+    assert!(test_dir.serve().stop().1.contains(WARNING));
+    assert_eq!(mode(&data), 0o755);
+}
+
+#[test]
+fn files_of_file_managers_stop_nothing_and_are_not_deleted() {
+    let test_dir = TestDir::new();
+    let (data, server) = (test_dir.path("data"), test_dir.serve());
+    create(&server, 1);
+    server.stop();
+    let folders = ["", "log", "store", "store/keyspaces", "store/keyspaces/1", "store/keyspaces/1/tables"];
+    let names = [".DS_Store", "._0.jnl", "._00000001.log", "._FORMAT.new", "Thumbs.db", "@eaDir/index"];
+    let strew = |paths: &[PathBuf]| {
+        for path in paths {
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, "stray").unwrap();
+        }
+    };
+    let strays = Vec::from_iter(folders.iter().flat_map(|folder| names.map(|name| data.join(folder).join(name))));
+    let own = ["store/0 copy.jnl", "store/keyspaces/1/tables/notes.txt", "store/keyspaces/2/tables/notes.txt"];
+    strew(&strays);
+    own.iter().for_each(|name| std::fs::write(data.join(name), "mine").unwrap());
+    succeed(&["check", "--data", &test_dir.text("data")]);
+    for number in 2..4 {
+        let server = test_dir.serve();
+        create(&server, number);
+        assert_eq!(server.data("{ notes { totalCount } }", json!({}))["notes"]["totalCount"], number);
+        assert!(!server.stop().1.contains("damaged"));
+        strew(&strays);
+    }
+    for name in ["0 copy.jnl", "notes.txt", "notes.txt.2"] {
+        assert_eq!(std::fs::read_to_string(data.join("store/stray").join(name)).unwrap(), "mine");
+    }
+    succeed(&["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("backup")]);
+
+    test_dir.write("data/log/00000001 copy.log", "");
+    let (_, words) = refused(&["--data", &test_dir.text("data")]);
+    assert!(words.contains("00000001 copy.log is not a log segment") && words.contains("Move it"), "{words}");
 }

@@ -194,6 +194,7 @@ pub(super) struct Rows {
 impl Tables {
     /// Opens or creates the tables in `dir`.
     pub fn open(dir: &Path, options: TableOptions) -> Result<Tables> {
+        super::foreign_files::move_aside(dir)?;
         let keyspaces = keyspaces::sync_folders(dir)?;
         let journal = if mutant("journal-repair-skipped") {
             journal_repair::Journal::default()

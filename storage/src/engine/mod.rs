@@ -11,6 +11,7 @@ mod corruption;
 mod counts;
 mod earlier;
 mod fjall;
+mod foreign_files;
 mod header;
 mod journal_repair;
 mod keyspaces;

@@ -5,8 +5,10 @@
 //! docs/internals/format.md.
 
 use crate::disk::{io, sync_parent, write_atomically};
+use crate::stray::is_stray;
 use crate::{Error, Result};
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::{DirBuilder, File, OpenOptions, Permissions, TryLockError};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 mod install;
@@ -33,8 +35,10 @@ const IDENTITY_FILE: &str = "identity";
 const SECRET_FILE: &str = "secret";
 const PEERS_FILE: &str = "peers";
 const JOIN_ID_FILE: &str = "card";
-/// Entries that are ignored when checking whether a folder is empty.
-const IGNORED: [&str; 5] = [LOCK_FILE, "FORMAT.new", "RESTORING.new", "lost+found", ".DS_Store"];
+/// Entries that are ignored when checking whether a folder is empty, besides those of file managers.
+const IGNORED: [&str; 3] = [LOCK_FILE, "FORMAT.new", "RESTORING.new"];
+/// The permissions of the group and of all others.
+const OTHERS: u32 = 0o077;
 
 /// A data folder that this process holds until it is dropped.
 #[derive(Debug)]
@@ -52,8 +56,7 @@ impl DataFolder {
     /// written by a release that this one cannot read, [`Error::Io`].
     pub fn open(dir: &Path) -> Result<DataFolder> {
         if !dir.exists() {
-            std::fs::create_dir_all(dir).map_err(io("create", dir))?;
-            sync_parent(dir)?;
+            create(dir)?;
         }
         let ours = dir.join(FORMAT_FILE).exists();
         if !ours && restoring::is_in_progress(dir) {
@@ -68,6 +71,7 @@ impl DataFolder {
         if ours {
             check_format(dir)?;
         } else {
+            make_private(dir);
             write_atomically(&dir.join(FORMAT_FILE), format_text().as_bytes())?;
         }
         Ok(DataFolder { dir: dir.into(), _lock: Some(lock) })
@@ -90,6 +94,11 @@ impl DataFolder {
     /// [`Error::Io`].
     pub fn is_vacant(dir: &Path) -> Result<bool> {
         Ok(!dir.exists() || first_entry(dir)?.is_none())
+    }
+    /// The mode of `dir`, if users other than its owner have access to it.
+    pub fn exposed_mode(dir: &Path) -> Option<u32> {
+        let mode = dir.metadata().ok()?.permissions().mode() & 0o7777;
+        (mode & OTHERS != 0).then_some(mode)
     }
     /// True when `dir` holds a node's files but has lost its `FORMAT` file.
     pub fn has_lost_format(dir: &Path) -> bool {
@@ -121,12 +130,34 @@ impl DataFolder {
     }
 }
 
+/// Creates a folder that only its owner has access to. Missing parents get the usual mode.
+fn create(dir: &Path) -> Result<()> {
+    if let Some(parent) = dir.parent().filter(|parent| !parent.as_os_str().is_empty() && !parent.exists()) {
+        std::fs::create_dir_all(parent).map_err(io("create", parent))?;
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(io("create", dir))?;
+    sync_parent(dir)
+}
+
+/// Closes an existing folder to other users before it gets data. A mounted volume may belong to someone else.
+fn make_private(dir: &Path) {
+    if let Some(mode) = DataFolder::exposed_mode(dir)
+        && let Err(error) = std::fs::set_permissions(dir, Permissions::from_mode(mode & !OTHERS))
+    {
+        tracing::debug!(path = %dir.display(), %error, "could not close the folder to other users");
+    }
+}
+
+fn is_ignored(name: &str) -> bool {
+    IGNORED.contains(&name) || is_stray(name)
+}
+
 /// The first entry that makes a folder non-empty.
 fn first_entry(dir: &Path) -> Result<Option<String>> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(dir).map_err(io("list", dir))? {
         let name = entry.map_err(io("list", dir))?.file_name().to_string_lossy().into_owned();
-        if !IGNORED.contains(&name.as_str()) {
+        if !is_ignored(&name) {
             names.push(name);
         }
     }

@@ -3,8 +3,8 @@
 //! Invariant: the folder has no `FORMAT` until it is complete and durable. An interrupted attempt leaves `RESTORING`,
 //! and the next attempt deletes its files.
 
-use super::{DataFolder, FORMAT_FILE, IGNORED, acquire_lock, first_entry, format_text};
-use crate::disk::{io, sync_folder, sync_parent, write_atomically};
+use super::{DataFolder, FORMAT_FILE, acquire_lock, create, first_entry, format_text, is_ignored, make_private};
+use crate::disk::{io, sync_folder, write_atomically};
 use crate::{Error, Result};
 use std::path::Path;
 
@@ -36,14 +36,14 @@ impl RestoreMarker {
     pub fn begin(dir: &Path) -> Result<RestoreMarker> {
         let created = !dir.exists();
         if created {
-            std::fs::create_dir_all(dir).map_err(io("create", dir))?;
-            sync_parent(dir)?;
+            create(dir)?;
         }
         refuse_foreign_entries(dir)?;
         let lock = acquire_lock(dir)?;
         // The previous lock holder may have finished meanwhile.
         refuse_foreign_entries(dir)?;
         let folder = DataFolder { dir: dir.into(), _lock: Some(lock) };
+        make_private(dir);
         clear(dir)?;
         write_atomically(&dir.join(RESTORING_FILE), format_text().as_bytes())?;
         Ok(RestoreMarker { folder, created, ended: false })
@@ -89,7 +89,7 @@ fn refuse_foreign_entries(dir: &Path) -> Result<()> {
         let names = std::fs::read_dir(dir).map_err(io("list", dir))?;
         let names = names.map(|entry| Ok(entry.map_err(io("list", dir))?.file_name().to_string_lossy().into_owned()));
         let names = names.collect::<Result<Vec<String>>>()?;
-        let own = |name: &str| name == RESTORING_FILE || RESTORED_ENTRIES.contains(&name) || IGNORED.contains(&name);
+        let own = |name: &str| name == RESTORING_FILE || RESTORED_ENTRIES.contains(&name) || is_ignored(name);
         names.into_iter().find(|name| !own(name))
     } else {
         first_entry(dir)?

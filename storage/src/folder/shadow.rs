@@ -18,6 +18,7 @@ impl DataFolder {
     /// [`crate::Error::Io`].
     pub fn shadow(&self, to: &Path) -> Result<()> {
         let dir = std::path::absolute(&self.dir).map_err(io("find", &self.dir))?;
+        super::make_private(to);
         for path in list(&dir)? {
             let name = name(&path);
             if name == LOCK_FILE || name == "removed" || name.contains(".damaged") {
@@ -66,11 +67,12 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     std::fs::copy(from, to).map(drop).map_err(io("copy", from))
 }
 
-/// The entries of a folder, sorted by name.
+/// The entries of a folder, sorted by name, without those of file managers.
 fn list(dir: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(dir).map_err(io("list", dir))?;
     let mut paths =
         entries.map(|entry| Ok(entry.map_err(io("list", dir))?.path())).collect::<Result<Vec<PathBuf>>>()?;
+    paths.retain(|path| !crate::stray::is_stray(&name(path)));
     paths.sort_unstable();
     Ok(paths)
 }

@@ -4,6 +4,7 @@
 
 use super::record::{BLOCK, u32_at, u64_at};
 use crate::disk::{io, sync_folder};
+use crate::stray::is_stray;
 use crate::zeros::is_zero;
 use crate::{Error, Result};
 use std::fs::{File, OpenOptions};
@@ -88,6 +89,9 @@ fn list_and(dir: &Path, unfinished: impl Fn(&Path) -> Result<()>) -> Result<Vec<
     for entry in entries {
         let path = entry.map_err(io("list", dir))?.path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        if is_stray(name) {
+            continue;
+        }
         if name.ends_with(".new") {
             unfinished(&path)?;
             continue;
@@ -95,6 +99,7 @@ fn list_and(dir: &Path, unfinished: impl Fn(&Path) -> Result<()>) -> Result<Vec<
         let number = name.strip_suffix(".log").filter(|digits| digits.len() == 8);
         match number.and_then(|digits| u32::from_str_radix(digits, 16).ok()) {
             Some(number) => numbers.push(number),
+            // It may be a segment that was renamed, without which the log would lose commits.
             None => return Err(Error::Foreign { path: dir.into(), detail: format!("{name} is not a log segment") }),
         }
     }
