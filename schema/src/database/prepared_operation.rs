@@ -17,6 +17,7 @@ use crate::query::Planner;
 use crate::query::read::analysis::Analysis;
 use crate::view::Statistics;
 use crate::{ApiError, Code};
+use apollo_compiler::executable::{Operation, Selection, SelectionSet};
 use apollo_compiler::introspection;
 use apollo_compiler::validation::Valid;
 use std::sync::Arc;
@@ -108,7 +109,7 @@ impl PreparedOperation {
     /// The results of `__schema`, `__type` and `_service`, by response key.
     pub(super) fn introspection(&self) -> Result<Vec<(String, Vec<u8>)>, ApiError> {
         let services = self.plan.services.iter().map(|(key, fields)| (key.clone(), self.service(fields)));
-        if !self.plan.introspects {
+        if self.plan.introspection.is_empty() {
             return Ok(services.collect());
         }
         let failed = |message: String| ApiError::new(Code::BadUserInput, message);
@@ -116,8 +117,15 @@ impl PreparedOperation {
         // They were coerced by our own rules, which keep all digits.
         let values = Valid::assume_valid(self.variables.plain(&operation.variables));
         let (document, implementers) = (&self.prepared.document, &self.caller.api.implementers);
-        let answer = introspection::partial_execute(schema, implementers, document, operation, &values)
+        // Given the other root fields, the library would coerce their arguments too, without their variables.
+        let selections = self.plan.introspection.iter().cloned().map(Selection::Field).collect();
+        let selection_set = SelectionSet { ty: operation.selection_set.ty.clone(), selections };
+        let operation = Operation { selection_set, ..Operation::clone(operation) };
+        let answer = introspection::partial_execute(schema, implementers, document, &operation, &values)
             .map_err(|error| failed(error.message().to_string()))?;
+        if let Some(failure) = answer.errors.into_iter().map(|error| failed(error.message)).reduce(ApiError::and) {
+            return Err(failure);
+        }
         let text = |value| serde_json::to_vec(value).expect("introspection answers JSON");
         let answers = answer.data.iter().flatten().map(|(key, value)| (key.as_str().to_owned(), text(value)));
         Ok(services.chain(answers).collect())

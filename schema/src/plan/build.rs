@@ -34,7 +34,7 @@ pub(super) struct Builder<'d> {
     pub(super) within: Vec<usize>,
     /// The current records were reached by a reference, so several parents may share one.
     pub(super) shared: bool,
-    introspects: bool,
+    introspection: Vec<Node<Field>>,
     services: Vec<(String, Vec<Selected<ServiceField>>)>,
     pub(super) reads_past: bool,
     pub(super) past_slots: Vec<Range<usize>>,
@@ -73,7 +73,7 @@ impl<'d> Builder<'d> {
             followed: Vec::new(),
             within: Vec::new(),
             shared: false,
-            introspects: false,
+            introspection: Vec::new(),
             services: Vec::new(),
             reads_past: false,
             past_slots: Vec::new(),
@@ -107,7 +107,7 @@ impl<'d> Builder<'d> {
             level: self.untyped(level),
             age_max: directive("consistency", "maxStaleness").map(|value| self.untyped(value)),
         });
-        let Builder { slots, followed, introspects, services, reads_past, past_slots, .. } = self;
+        let Builder { slots, followed, introspection, services, reads_past, past_slots, .. } = self;
         let (mutation, subscription) = (operation.is_mutation(), operation.is_subscription());
         Ok(Plan {
             mutation,
@@ -117,7 +117,7 @@ impl<'d> Builder<'d> {
             followed,
             consistency,
             idempotency,
-            introspects,
+            introspection,
             services,
             reads_past,
             past_slots,
@@ -146,7 +146,7 @@ impl<'d> Builder<'d> {
                     let fields = self.members(SERVICE_TYPE, &field.selections(), kind)?;
                     self.services.push((field.key.to_owned(), fields));
                 } else {
-                    self.introspects = true;
+                    self.introspection.extend(field.fields.iter().copied().cloned());
                 }
                 Root::Introspection
             }

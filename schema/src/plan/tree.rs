@@ -23,8 +23,8 @@ pub(crate) struct Plan {
     pub(crate) consistency: Option<Freshness>,
     /// `@idempotent(key:)`.
     pub(crate) idempotency: Option<Template>,
-    /// `__schema` or `__type` is selected.
-    pub(crate) introspects: bool,
+    /// The selections of `__schema` and `__type`.
+    pub(crate) introspection: Vec<apollo_compiler::Node<apollo_compiler::executable::Field>>,
     /// The selections of `_service`, by response key. Their roots are resolved like introspection.
     pub(crate) services: Vec<(String, Vec<Selected<ServiceField>>)>,
     /// It has an `xHistory` or a `restoreXs` field.

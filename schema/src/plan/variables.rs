@@ -84,7 +84,7 @@ impl Variables {
     /// The variables that introspection can use, by name: its arguments and conditions are strings and Booleans.
     pub(crate) fn plain(&self, definitions: &[Node<VariableDefinition>]) -> JsonMap {
         let plain = |(at, definition): (usize, &Node<VariableDefinition>)| {
-            let value: JsonValue = match self.get(at)? {
+            let value: JsonValue = match self.get(at)?.source() {
                 Input::Null => JsonValue::Null,
                 Input::Bool(value) => (*value).into(),
                 Input::String(text) => text.as_str().into(),

@@ -26,3 +26,31 @@ fn an_empty_json_variable_cannot_select_all_records_for_a_write() {
         assert!(error["message"].as_str().unwrap().contains("matches every record"), "{error}");
     });
 }
+
+#[test]
+fn introspection_is_answered_whatever_the_other_root_fields_are_given() {
+    run(async {
+        let server = Server::open(SCHEMA).await;
+        let item = r#"__type(name: "Item") { name }"#;
+        for (declarations, other, variables) in [
+            ("($ids: [ID!]!)", "nodes(ids: $ids) { id }", json!({ "ids": [] })),
+            ("($price: Decimal!)", "items(where: { price: { in: [$price] } }) { totalCount }", json!({ "price": 1 })),
+            ("($order: ItemOrder!)", "items(orderBy: [$order]) { totalCount }", json!({ "order": { "price": "ASC" } })),
+        ] {
+            for selection in [format!("{other} {item}"), format!("... on Query {{ {item} {other} }}")] {
+                let data = server.data(&format!("query{declarations} {{ {selection} }}"), variables.clone()).await;
+                assert_eq!(data["__type"], json!({ "name": "Item" }), "{selection}");
+            }
+        }
+    });
+}
+
+#[test]
+fn an_error_of_introspection_is_reported() {
+    run(async {
+        let server = Server::open(SCHEMA).await;
+        let query = r#"query($with: Boolean = true) { __type(name: "Item") { name @include(if: $with) } }"#;
+        let error = server.error(query, json!({ "with": null })).await;
+        assert!(error["message"].as_str().unwrap().contains("null"), "{error}");
+    });
+}
