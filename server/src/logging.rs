@@ -1,6 +1,7 @@
 //! Sets up tracing to standard error, as text or JSON.
 
 use crate::terminal::{CliError, Exit};
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, IsTerminal, Write};
 use tracing_subscriber::EnvFilter;
 use vivarium_http::config::{LogFormat, LogSettings};
@@ -11,17 +12,46 @@ const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 /// Known log targets: this program's modules, and the libraries that log.
 const SOURCES: [&str; 9] = ["vivarium", "audit", "raft", "fjall", "lsm_tree", "sfa", "poem", "h2", "tungstenite"];
 
-/// Standard error without secrets. The subscriber writes each event in one call, so no token is split.
-struct RedactedStderr;
+/// Standard error without secrets, and with one line for each event. The subscriber writes each event in one call, so
+/// no token is split.
+#[derive(Clone, Copy)]
+struct RedactedStderr {
+    has_colors: bool,
+}
 
 impl Write for RedactedStderr {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        io::stderr().write_all(redact::secrets(&String::from_utf8_lossy(event)).as_bytes())?;
+        let text = String::from_utf8_lossy(event);
+        io::stderr().write_all(self.line(&redact::secrets(&text)).as_bytes())?;
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
         io::stderr().flush()
+    }
+}
+
+impl RedactedStderr {
+    /// Escapes what could begin a line or move a terminal's cursor. The escapes are also those of JSON.
+    fn line(self, event: &str) -> String {
+        let (event, mut line) = (event.strip_suffix('\n').unwrap_or(event), String::with_capacity(event.len()));
+        let is_color = |rest: &str| {
+            rest.strip_prefix("\x1b[").is_some_and(|rest| {
+                rest.trim_start_matches(|it: char| it.is_ascii_digit() || it == ';').starts_with('m')
+            })
+        };
+        for (at, character) in event.char_indices() {
+            match character {
+                '\n' => line.push_str("\\n"),
+                '\r' => line.push_str("\\r"),
+                '\x1b' if self.has_colors && is_color(&event[at..]) => line.push(character),
+                _ if character.is_control() || matches!(character, '\u{2028}' | '\u{2029}') => {
+                    line.push_str(&format!("\\u{:04x}", u32::from(character)));
+                }
+                _ => line.push(character),
+            }
+        }
+        line + "\n"
     }
 }
 
@@ -34,15 +64,26 @@ pub fn install(settings: &LogSettings) -> Result<(), CliError> {
     // These libraries trace the bytes that they transfer, tokens included.
     let silenced = ["ureq=off", "tungstenite=off"].map(|directive| directive.parse().expect("the directive is valid"));
     let filter = silenced.into_iter().fold(filter, EnvFilter::add_directive);
+    let has_colors = matches!(settings.format, LogFormat::Text) && io::stderr().is_terminal();
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(|| RedactedStderr)
+        .with_writer(move || RedactedStderr { has_colors })
         // These would go to standard error too, and panic if it is closed.
         .log_internal_errors(false);
     match settings.format {
         LogFormat::Json => subscriber.json().flatten_event(true).init(),
-        LogFormat::Text => subscriber.with_ansi(io::stderr().is_terminal()).init(),
+        LogFormat::Text => subscriber.with_ansi(has_colors).init(),
     }
+    // The message of a panic may quote a request.
+    std::panic::set_hook(Box::new(|panic| {
+        let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+        let event = format!("thread '{}' {panic}", thread.name().unwrap_or("<unnamed>"));
+        // Standard error may be closed.
+        let _ = RedactedStderr { has_colors: false }.write_all(event.as_bytes());
+        if backtrace.status() == BacktraceStatus::Captured {
+            let _ = writeln!(io::stderr(), "{backtrace}");
+        }
+    }));
     Ok(())
 }
 
@@ -66,6 +107,14 @@ fn filter(text: &str) -> Result<EnvFilter, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_event_is_one_line_and_keeps_only_its_colors() {
+        let event = "\x1b[2;3ma\nb\r\x0b\u{85}\u{2029}\x1b[1Ec\n";
+        let rest = "a\\nb\\r\\u000b\\u0085\\u2029\\u001b[1Ec\n";
+        assert_eq!(RedactedStderr { has_colors: true }.line(event), format!("\x1b[2;3m{rest}"));
+        assert_eq!(RedactedStderr { has_colors: false }.line(event), format!("\\u001b[2;3m{rest}"));
+    }
 
     #[test]
     fn an_unknown_log_filter_is_refused() {

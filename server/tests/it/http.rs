@@ -591,3 +591,26 @@ fn http2_connections_announce_a_stream_limit() {
     let max_concurrent_streams = [0, 3, 0, 0, 0, 100];
     assert!(settings.chunks(6).any(|setting| setting == max_concurrent_streams), "{settings:?}");
 }
+
+#[test]
+fn a_path_without_a_route_is_not_found_by_any_method() {
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    for method in ["GET", "POST", "DELETE"] {
+        for (path, advice) in
+            [("/auth/login", "/auth/sign-in"), ("/db/main/auth/login", "/auth/sign-in"), ("/api", "/graphql")]
+        {
+            let reply = server.request(method, path, &[], b"");
+            assert!(reply.status == 404 && reply.text().contains(advice), "{method} {path}: {}", reply.text());
+        }
+    }
+}
+
+#[test]
+fn no_text_of_a_request_begins_a_line_of_the_log() {
+    let test_dir = TestDir::new();
+    let server = Server::start(&["--data", &test_dir.text("data"), "--log-filter", "vivarium=debug"]);
+    let request = json!({ "query": "query a { __typename }", "operationName": "x\nFAKE\rFAKE\u{2028}FAKE" });
+    server.post("/admin/graphql", None, &request);
+    assert!(server.await_log("control plane error").contains(r"x\nFAKE\rFAKE\u2028FAKE"));
+}

@@ -54,6 +54,12 @@ async fn dispatch(service: &HttpService, request: &mut Request) -> Response {
     };
     let (route, cors) = (context.route, &service.options().cors);
     let origin = cors.allowed_origin(request.headers()).filter(|_| route.is_for_apps());
+    // The browser withholds the response from the page, so only the log can tell why.
+    let is_refused = origin.is_none() && (cors::is_preflight(request) || !cors.admits(request));
+    if let Some(page) = request.headers().get(header::ORIGIN).filter(|_| is_refused) {
+        let page = String::from_utf8_lossy(page.as_bytes());
+        context.audit("origin.refused", &format!("{page} at {}", route.path));
+    }
     let mut response = if cors::is_preflight(request) {
         if origin.is_some() { cors::grant(request) } else { refuse_preflight(&context) }
     } else if route.is_get_only() && !is_get(request) {
@@ -143,15 +149,14 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
 
 /// The playground, which is the same for all callers and holds no data.
 fn static_file(service: &HttpService, request: &Request) -> Response {
-    if !is_get(request) {
-        return only_get(request);
-    }
-    let file = match request.uri().path() {
-        "/" => Some(playground::home(service.nonce())),
-        path => path.strip_prefix("/playground/").and_then(|path| playground::below(path, request, || service.nonce())),
+    let path = request.uri().path();
+    let file = match path.strip_prefix("/playground/") {
+        None if path != "/" => None,
+        _ if !is_get(request) => Some(only_get(request)),
+        None => Some(playground::home(service.nonce())),
+        Some(path) => playground::below(path, request, || service.nonce()),
     };
-    let advice = "Not found. Try /graphql, /schema.graphql, /openapi.json, /admin/graphql, /health/ready, /metrics, or / in a browser.\n";
-    file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, advice))
+    file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, format!("Not found. Try {}.\n", Route::alternatives(path))))
 }
 
 fn refuse_preflight(context: &RequestContext<'_>) -> Response {

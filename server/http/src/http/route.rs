@@ -103,6 +103,16 @@ impl Route {
         (!is_global || split_database(path).1 == path).then_some((Route { path: known, privilege, handler }, database))
     }
 
+    /// The paths to suggest in place of one that has no route.
+    pub fn alternatives(path: &str) -> String {
+        if split_database(path).1.split('/').nth(1) == Some("auth") {
+            let paths = ROUTES.iter().map(|(known, ..)| *known).filter(|known| known.starts_with("/auth/"));
+            return Vec::from_iter(paths).join(", ");
+        }
+        "/graphql, /schema.graphql, /openapi.json, /admin/graphql, /health/ready, /metrics, or / in a browser"
+            .to_owned()
+    }
+
     /// A path of this route, split at the slash that follows the route.
     pub fn split(self, path: &str) -> (&str, &str) {
         let (base, below) = path.split_at(path.len() - split_database(path).1.len() + self.path.len());

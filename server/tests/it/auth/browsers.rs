@@ -85,3 +85,13 @@ fn in_development_tools_are_admins_and_apps_obey_the_rules() {
         assert!(!is_admin(&server, &[proxied]), "{proxied:?}");
     }
 }
+
+#[test]
+fn a_refused_origin_is_logged() {
+    let app = App::start("http.origins = [\"https://app.example\"]");
+    preflight(&app, "/graphql", "https://app.example");
+    preflight(&app, "/graphql", "https://other.example");
+    assert!(app.await_log("origin.refused").contains("https://other.example at /graphql"));
+    app.call("/rest/notices", None, &[("origin", "https://third.example")], None);
+    assert!(app.await_log("https://third.example at /rest").contains("origin.refused"));
+}
