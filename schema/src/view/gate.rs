@@ -6,7 +6,8 @@
 use super::policy::CollectionPolicy;
 use super::{Policy, Record, View};
 use crate::TransactionError;
-use crate::catalog::{AccessOperation, Collection, FieldKind};
+use crate::access::Coverage;
+use crate::catalog::{AccessOperation, Collection, Field, FieldKind};
 use crate::filter::Filter;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DocumentId, FieldId, ValueRef};
@@ -109,15 +110,29 @@ impl<'a> View<'a> {
         collection: &Collection,
         id: DocumentId,
     ) -> Result<Vec<FieldId>, TransactionError> {
-        let (Some(policy), mut unreadable) = (self.policy, Vec::new()) else { return Ok(Vec::new()) };
-        for field in &collection.fields {
-            let is_shown = match policy.of(collection.id).masks.iter().find(|(masked, _)| *masked == field.id) {
-                Some((_, rule)) => !self.satisfying(rule, &[id]).await?.is_empty(),
-                None => policy.shows(collection, field),
-            };
-            unreadable.extend((field.hidden || !is_shown).then_some(field.id));
-        }
+        let Some(policy) = self.policy else { return Ok(Vec::new()) };
+        let is_closed =
+            |field: &&Field| field.hidden || policy.hides_all(collection.id) || policy.reads(field) == Coverage::None;
+        let all = Vec::from_iter(collection.fields.iter().map(|field| field.id));
+        let mut unreadable = self.masked_fields(collection.id, id, &all).await?;
+        unreadable.extend(collection.fields.iter().filter(is_closed).map(|field| field.id));
         Ok(unreadable)
+    }
+
+    /// Those of `fields` that the `where` of their rules makes null on a stored record.
+    pub(crate) async fn masked_fields(
+        &mut self,
+        collection: CollectionId,
+        id: DocumentId,
+        fields: &[FieldId],
+    ) -> Result<Vec<FieldId>, TransactionError> {
+        let (Some(policy), mut masked) = (self.policy, Vec::new()) else { return Ok(Vec::new()) };
+        for (field, rule) in &policy.of(collection).masks {
+            if fields.contains(field) && self.satisfying(rule, &[id]).await?.is_empty() {
+                masked.push(*field);
+            }
+        }
+        Ok(masked)
     }
 
     async fn mask_fields(&mut self, policy: &CollectionPolicy, records: &mut [Record]) -> Result<(), TransactionError> {

@@ -134,6 +134,11 @@ impl Policy {
         !self.hides_all(collection.id) && self.roles.reads(&self.catalog, field) == Coverage::All
     }
 
+    /// On which of the visible records the field can be read.
+    pub(crate) fn reads(&self, field: &Field) -> Coverage {
+        self.roles.reads(&self.catalog, field)
+    }
+
     /// Whether a create or an update may set the field, subject to the conditions of its rules.
     pub(crate) fn writes(&self, field: &Field, operation: AccessOperation) -> bool {
         self.roles.writes(&self.catalog, field, operation)

@@ -3,7 +3,7 @@
 //! Nothing is read here: values that depend on other records are passed on as a [`Draft`]'s references.
 
 use super::relation::{self, Action, One, Related};
-use super::{Origin, violation};
+use super::{Origin, hidden, violation};
 use crate::access::Arguments;
 use crate::catalog::{Catalog, Collection, Default, Embedded, Field, FieldKind, Scalar, TypeId};
 use crate::enum_value::enum_value;
@@ -27,6 +27,8 @@ pub(super) struct Draft {
     pub(super) given: Vec<FieldId>,
     /// Values as they are stored. Null clears.
     pub(super) values: Vec<(FieldId, Value)>,
+    /// The inputs of those values that may stand for hidden ones, or omit hidden members.
+    pub(super) sources: Vec<Source>,
     /// This record's references, with targets identified by key.
     pub(super) connects: Vec<(FieldId, Target)>,
     /// References inside embedded values, whose targets must exist.
@@ -39,6 +41,14 @@ pub(super) struct Draft {
     pub(super) changes: Vec<relation::Change>,
     /// The errors of invalid fields. The others are still coerced, so that all errors are reported at once.
     pub(super) errors: Option<Box<ApiError>>,
+}
+
+/// The input of a field, for an update to compare with what its caller reads.
+#[derive(Clone, Debug)]
+pub(super) struct Source {
+    pub(super) field: FieldId,
+    pub(super) input: Input,
+    pub(super) path: Vec<PathItem>,
 }
 
 /// A record identified by a key.
@@ -153,7 +163,7 @@ impl<'a> Coercer<'a> {
     }
 
     /// Coerces a field that the input specifies.
-    fn given(
+    pub(super) fn given(
         &self,
         (collection, field): (&Collection, &Field),
         is_new: bool,
@@ -167,7 +177,11 @@ impl<'a> Coercer<'a> {
             return Err(path.fail(Code::BadUserInput, message));
         }
         draft.given.extend(self.caller.map(|_| field.id));
+        let is_compared = self.is_compared(field, input);
+        draft.sources.extend(is_compared.then(|| Source { field: field.id, input: input.clone(), path: path.items() }));
         match field.kind {
+            // A required field may read as null, so only the record tells whether this is an error.
+            _ if is_compared && !is_new && *input == Input::Null => draft.values.push((field.id, Value::Null)),
             FieldKind::ToOne { .. } => {
                 let change = |one| relation::Change { field: field.id, path: path.items(), action: Action::One(one) };
                 match relation::one(*self, Related::of(*self, field, is_new), input, path)? {
@@ -190,6 +204,17 @@ impl<'a> Coercer<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Whether an input of a field may fail to give parts of the stored value, which an update then keeps.
+    fn is_compared(&self, field: &Field, input: &Input) -> bool {
+        if *input == Input::Null {
+            return self.caller.is_some() && field.is_stored();
+        }
+        let may_be_kept = |member: &Field| {
+            member.hidden || !member.is_written() || self.caller.is_some() && member.relation().is_some()
+        };
+        self.origin == Origin::Application && hidden::has_member(self.catalog, field, &may_be_kept)
     }
 
     /// Handles a field that a Create input omits.
@@ -381,7 +406,7 @@ pub(super) fn now(field: &Field, now_micros: i64) -> Value {
     }
 }
 
-fn null(owner: &str, field: &Field, path: &InputPath<'_>) -> Result<Value, ApiError> {
+pub(super) fn null(owner: &str, field: &Field, path: &InputPath<'_>) -> Result<Value, ApiError> {
     if field.required {
         return Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required and cannot be null.", field.name)));
     }

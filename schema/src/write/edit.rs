@@ -2,13 +2,15 @@
 //!
 //! Invariant: only one argument may change a field, except that `pull` may be followed by `push`.
 
-use super::coerce::{Coercer, Draft, fields_of, refuse_unknown};
+use super::coerce::{self, Coercer, Draft, Source, fields_of, refuse_unknown};
+use super::hidden::Hidden;
 use crate::catalog::{Collection, Embedded, Field, FieldKind, Scalar};
 use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
 use crate::{ApiError, Code, Input, PathItem, scalar};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, DocumentBuilder, FieldId, Value};
 
 /// The arguments of an update.
@@ -62,7 +64,7 @@ pub(super) struct Changes {
     increments: Vec<(FieldId, Value)>,
     pushes: BTreeMap<FieldId, Vec<Value>>,
     pulls: BTreeMap<FieldId, Vec<Value>>,
-    merges: Vec<(FieldId, Merge)>,
+    merges: Vec<(Source, Merge)>,
     /// The part that changes each field. The name is empty if the fields are at `base` itself.
     parts: BTreeMap<FieldId, &'static str>,
     /// The first part that is given.
@@ -194,9 +196,12 @@ impl Changes {
         self.draft.given.extend(coercer.caller.map(|_| field.id));
         match part {
             "increment" => self.increments.push((field.id, operand(collection, field, input, path)?)),
+            "merge" if *input == Input::Null => {
+                coercer.given((collection, field), false, input, path, &mut self.draft)?;
+            }
             "merge" => {
                 let merge = Merge::read(coercer, &collection.name, field, input, path, &mut self.draft)?;
-                self.merges.push((field.id, merge));
+                self.merges.push((Source { field: field.id, input: input.clone(), path: path.items() }, merge));
             }
             _ => {
                 let values = coercer.value(&collection.name, field, input, path, &mut self.draft.references)?;
@@ -228,14 +233,66 @@ impl Changes {
         }
     }
 
-    /// Changes the fields of one record.
+    /// The fields whose new values depend on what the caller reads of the stored ones.
+    pub(super) fn compared_fields(&self) -> Vec<FieldId> {
+        self.draft
+            .sources
+            .iter()
+            .chain(self.merges.iter().map(|(source, _)| source))
+            .map(|source| source.field)
+            .collect()
+    }
+
+    /// The fields that are set to null, and that the caller reads as null. They are not written.
+    pub(super) fn null_over_null(
+        &self,
+        collection: &Collection,
+        before: Document<'_>,
+        hidden: &Hidden<'_>,
+    ) -> Vec<FieldId> {
+        let nulls = self.draft.sources.iter().filter(|source| source.input == Input::Null);
+        let fields = nulls.filter_map(|source| collection.field(source.field));
+        fields
+            .filter(|field| hidden.reads_null(field, &before.field(field.id).to_value()))
+            .map(|field| field.id)
+            .collect()
+    }
+
+    /// The value that `data` sets a field to, with the hidden parts of the stored one.
     ///
     /// # Errors
-    /// `BAD_USER_INPUT` with `inputPath` if an increment overflows, or if a merge into null lacks required fields.
+    /// `BAD_USER_INPUT` with `inputPath` for null in a required field, and as [`Hidden::carry_over`].
+    pub(super) fn value(
+        &self,
+        collection: &Collection,
+        before: Document<'_>,
+        hidden: &Hidden<'_>,
+        (id, value): &(FieldId, Value),
+    ) -> Result<Value, ApiError> {
+        let Some(source) = self.draft.sources.iter().find(|source| source.field == *id) else {
+            return Ok(value.clone());
+        };
+        let field = collection.field(*id).expect("a change is of one of the collection's fields");
+        let path = InputPath::Root(&source.path);
+        let value = match &source.input {
+            Input::Null => coerce::null(&collection.name, field, &path),
+            input => hidden
+                .carry_over(field, &before.field(*id).to_value(), value.clone(), Some(input))
+                .map_err(|failure| path.blame(failure)),
+        };
+        value.map_err(|failure| failure.of_field(&field.name))
+    }
+
+    /// Applies the operators to the fields of one record.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` with `inputPath` if an increment overflows, or if a merge into null lacks required fields;
+    /// `FORBIDDEN` for a merge into a value that rules hide.
     pub(super) fn apply(
         &self,
         collection: &Collection,
         before: Document<'_>,
+        hidden: &Hidden<'_>,
         fields: &mut DocumentBuilder,
     ) -> Result<(), ApiError> {
         let field_of = |id| collection.field(id).expect("a change is of one of the collection's fields");
@@ -261,8 +318,16 @@ impl Changes {
                 fields.set(id, Value::List(list));
             }
         }
-        for (id, merge) in &self.merges {
-            fields.set(*id, merge.applied(before.field(*id).to_value())?);
+        for (Source { field: id, input, path }, merge) in &self.merges {
+            let (field, stored, path) = (field_of(*id), before.field(*id).to_value(), InputPath::Root(path));
+            // Whether such a merge succeeds would tell what the value has. A patch that is no object replaces it.
+            let is_partial = matches!(merge, Merge::Members { .. } | Merge::Json(Value::Map(_)));
+            if is_partial && hidden.is_unreadable(field) && !mutant("merge-reaches-hidden-value") {
+                let message = collection.merge_refusal(field) + " Replace the whole value.";
+                return Err(path.fail(Code::Forbidden, message).with("type", collection.name.as_str()));
+            }
+            let merged = hidden.carry_over(field, &stored, merge.applied(stored.clone())?, Some(input));
+            fields.set(*id, merged.map_err(|failure| path.blame(failure).of_field(&field.name))?);
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ pub(crate) mod delete;
 mod edit;
 pub mod entries;
 mod expired;
+mod hidden;
 mod links;
 mod print;
 mod relation;

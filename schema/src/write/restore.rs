@@ -79,7 +79,7 @@ impl<'a> Restorer<'_, 'a> {
         let current = self.working_set.document(collection.id, id).await?;
         let unreadable = self.working_set.view.through(&mut self.old).unreadable_fields(collection, id).await?;
         let closed = if current.is_some() { self.closed_fields(id, &unreadable).await? } else { Vec::new() };
-        let mut values = self.values(old.document(), current.as_ref(), &closed, path).await?;
+        let mut values = self.values(id, old.document(), current.as_ref(), &closed, path).await?;
         let operation = if current.is_some() { AccessOperation::Update } else { AccessOperation::Create };
         if !(if current.is_some() { collection.operations.update } else { collection.operations.create }) {
             let message =
@@ -180,9 +180,11 @@ impl<'a> Restorer<'_, 'a> {
         Ok(closed)
     }
 
-    /// The old values of all but the closed fields. A reference whose target is gone becomes null under `SET_NULL`, and is refused otherwise.
+    /// The old values of all but the closed fields. A reference whose target is gone becomes null under `SET_NULL`, and
+    /// is refused otherwise. One whose target is hidden is never written: the record keeps its own, or is refused.
     async fn values(
         &mut self,
+        id: DocumentId,
         old: Document<'_>,
         current: Option<&Cell>,
         closed: &[FieldId],
@@ -192,6 +194,7 @@ impl<'a> Restorer<'_, 'a> {
         let is_restored = |field: &&Field| field.is_stored() && field.computed.is_none() && !field.updated_at;
         let restored = collection.fields.iter().filter(is_restored).filter(|field| !closed.contains(&field.id));
         let mut values: Values = restored.map(|field| (field.id, old.field(field.id).to_value())).collect();
+        let mut unreachable = Vec::new();
         for reference in foreign_keys(catalog)
             .into_iter()
             .filter(|key| key.collection.id == collection.id && !closed.contains(&key.path[0]))
@@ -207,9 +210,31 @@ impl<'a> Restorer<'_, 'a> {
                 if reference.on_delete != OnDelete::SetNull {
                     return Err(path.blame(self.dangling(&reference.path, reference.target, target)).into());
                 }
-                if let Some(value) = values.get_mut(&reference.path[0]) {
+                if self.exists(reference.target, target).await? && !mutant("restore-takes-hidden-for-gone") {
+                    unreachable.push((reference.path.clone(), reference.target, target));
+                } else if let Some(value) = values.get_mut(&reference.path[0]) {
                     clear_below(value, &reference.path[1..], &[target].into());
                 }
+            }
+        }
+        let current = current.map(|cell| Document::trusted(&cell.value));
+        if let Some(current) = current.filter(|_| self.working_set.is_restricted()) {
+            let fields = Vec::from_iter(values.keys().copied());
+            let hidden = self.working_set.hidden((collection, id), &fields, &[old]).await?;
+            for field in &collection.fields {
+                let Some(value) = values.remove(&field.id) else { continue };
+                let value = hidden.carry_over(field, &current.field(field.id).to_value(), value, None);
+                values.insert(field.id, value.map_err(|failure| path.blame(failure))?);
+            }
+        }
+        for (reference, target, other) in unreachable {
+            let Some(value) = values.get_mut(&reference[0]) else { continue };
+            let mut without = value.clone();
+            clear_below(&mut without, &reference[1..], &[other].into());
+            match current {
+                _ if without == *value => {}
+                Some(current) if reference.len() == 1 => *value = current.field(reference[0]).to_value(),
+                _ => return Err(path.blame(self.dangling(&reference, target, other)).into()),
             }
         }
         Ok(values)
@@ -222,7 +247,7 @@ impl<'a> Restorer<'_, 'a> {
             Some(field) => violation::dangling(&collection.name, field, working_set.collection(target), id),
             None => ApiError::new(
                 Code::ReferenceViolation,
-                format!("This {} refers to a record that is gone.", collection.name),
+                format!("This {} refers to a record that is gone, or that the access rules hide.", collection.name),
             ),
         };
         failure.message.push_str(" Restore that record first.");
@@ -300,6 +325,11 @@ impl<'a> Restorer<'_, 'a> {
             }
         }
         Ok(missing)
+    }
+
+    /// Whether a record exists, though rules may hide it.
+    async fn exists(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, TransactionError> {
+        Ok(!self.working_set.view.without_rules().visible(collection, &[id]).await?.is_empty())
     }
 
     async fn is_visible(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, TransactionError> {

@@ -1,6 +1,7 @@
 //! Updating records: their fields, their references, and what is written through their relations.
 
 use super::edit::{Changes, Edit};
+use super::hidden::Hidden;
 use super::relation::{Action, Change, One};
 use super::working_set::{WorkingSet, check_references};
 use super::{change, create, delete, violation};
@@ -8,7 +9,7 @@ use crate::TransactionError;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::input_path::InputPath;
 use vivarium_storage::runtime::{BoxFuture, sometimes};
-use vivarium_storage::{Document, DocumentBuilder, DocumentId, Value, ValueRef};
+use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef};
 
 /// An update of one record, which may update others.
 pub(super) type Updating<'f> = BoxFuture<'f, Result<(), TransactionError>>;
@@ -43,7 +44,9 @@ pub(super) fn update_one<'f>(
 ) -> Updating<'f> {
     Box::pin(async move {
         let (draft, base) = (&changes.draft, InputPath::Root(changes.base()));
-        let permit = working_set.permit(AccessOperation::Update, (collection.id, id), &draft.given, &base).await?;
+        let (hidden, unwritten) = Box::pin(compare(working_set, collection, id, changes)).await?;
+        let given = Vec::from_iter(draft.given.iter().copied().filter(|field| !unwritten.contains(field)));
+        let permit = working_set.permit(AccessOperation::Update, (collection.id, id), &given, &base).await?;
         draft.errors.iter().for_each(|errors| working_set.deferred.refuse(errors.as_ref().clone()));
         for reference in &draft.references {
             working_set.load_documents(reference.target, [reference.id]).await?;
@@ -74,15 +77,19 @@ pub(super) fn update_one<'f>(
             deletable.push(working_set.permit_delete(target.id, ids, &InputPath::Whole(&change.path)).await?);
         }
         let mut fields = DocumentBuilder::from_document(before);
+        let values = || draft.values.iter().filter(|(field, _)| !unwritten.contains(field));
         if let Some(account) = working_set.catalog.account.filter(|account| account.collection == collection.id)
             && let Some((login, verified)) = account.login.zip(account.verified)
-            && draft.values.iter().any(|(field, value)| *field == login && *value != before.field(login).to_value())
+            && values().any(|(field, value)| *field == login && *value != before.field(login).to_value())
         {
             // A new address is unverified, unless this write also sets `verified`.
             fields.set(verified, Value::Null);
         }
-        for (field, value) in &draft.values {
-            fields.set(*field, value.clone());
+        for given in values() {
+            match changes.value(collection, before, &hidden, given) {
+                Ok(value) => fields.set(given.0, value),
+                Err(failure) => working_set.deferred.refuse(failure),
+            }
         }
         for (field, target) in &draft.connects {
             if let Some(id) = working_set.find_or_defer(target)? {
@@ -92,7 +99,7 @@ pub(super) fn update_one<'f>(
         for (field, id) in made {
             fields.set(field, Value::Uuid(id));
         }
-        changes.apply(collection, before, &mut fields)?;
+        changes.apply(collection, before, &hidden, &mut fields)?;
         let located = |mut abort| {
             if let TransactionError::Failed(failure) = &mut abort {
                 changes.locate(collection, failure);
@@ -121,6 +128,20 @@ pub(super) fn update_one<'f>(
         change::apply(working_set, collection, id, &draft.changes).await?;
         Ok(())
     })
+}
+
+/// What the caller cannot read of the fields that it changes, and those that it leaves as they are by writing null.
+async fn compare<'a>(
+    working_set: &mut WorkingSet<'a>,
+    collection: &Collection,
+    id: DocumentId,
+    changes: &Changes,
+) -> Result<(Hidden<'a>, Vec<FieldId>), TransactionError> {
+    let fields = changes.compared_fields();
+    let hidden = working_set.hidden((collection, id), &fields, &[]).await?;
+    let stored = if fields.is_empty() { None } else { working_set.document(collection.id, id).await? };
+    let unwritten = stored.map(|cell| changes.null_over_null(collection, Document::trusted(&cell.value), &hidden));
+    Ok((hidden, unwritten.unwrap_or_default()))
 }
 
 /// The referenced records that are updated or deleted through this record's own references.

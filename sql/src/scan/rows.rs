@@ -3,12 +3,17 @@
 use super::TableSource;
 use super::pushdown::push_down;
 use crate::session::sqlstate::of_failure;
+use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use vivarium_schema::catalog::{Field, FieldKind};
 use vivarium_schema::database::interactive;
 use vivarium_schema::view::Record;
-use vivarium_sql_engine::{Explained, Result, Row, Scan};
-use vivarium_storage::{DocumentId, FieldId, ValueRef};
+use vivarium_sql_engine::{Explained, Result, Row, Scan, Value};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, ValueRef};
+
+/// The records that are held in memory at once to tell whether references to them are visible.
+const TARGETS_AT_ONCE: usize = 1_000;
 
 /// A scan that has been planned, as an iterator of batches.
 pub(crate) struct TableScan {
@@ -83,6 +88,10 @@ impl TableSource {
                 Start::Field(path) => id_of(value_at(record, path)),
             };
             match (&column.start, &column.content, column.steps.is_empty()) {
+                (Start::Field(path), Content::Value(field), true) if matches!(field.kind, FieldKind::Embedded(_)) => {
+                    let lists = Vec::from_iter(origins.iter().map(|(record, _)| value_at(record, path)));
+                    rows.iter_mut().zip(self.embedded_lists(field, &lists)?).for_each(|(row, list)| row.push(list));
+                }
                 (Start::Field(path), Content::Value(_), true) => {
                     self.append(&mut rows, column, origins.iter().map(|(record, _)| value_at(record, path)))?;
                 }
@@ -90,6 +99,29 @@ impl TableSource {
             }
         }
         Ok(rows)
+    }
+
+    /// Lists of embedded values, whose references are null if the record is hidden from the caller.
+    fn embedded_lists(&self, field: &Field, lists: &[ValueRef<'_>]) -> Result<Vec<Value>> {
+        let convert = |is_visible: &mut dyn FnMut(CollectionId, DocumentId) -> bool| -> Result<Vec<Value>> {
+            lists.iter().map(|list| embedded_list(&self.schema.catalog, field, *list, is_visible)).collect()
+        };
+        let mut targets: BTreeMap<CollectionId, BTreeSet<DocumentId>> = BTreeMap::new();
+        let without_targets = convert(&mut |target, id| {
+            targets.entry(target).or_default().insert(id);
+            false
+        })?;
+        let mut visible = BTreeSet::new();
+        for (target, ids) in targets {
+            for ids in Vec::from_iter(ids.into_iter().map(Some)).chunks(TARGETS_AT_ONCE) {
+                visible.extend(self.records(target, ids)?.iter().flatten().map(|record| (target, record.id)));
+            }
+        }
+        if visible.is_empty() {
+            Ok(without_targets)
+        } else {
+            convert(&mut |target, id| visible.contains(&(target, id)))
+        }
     }
 
     /// Appends a column that is resolved from an id. It is null if the record is hidden from the caller.
@@ -113,11 +145,7 @@ impl TableSource {
         self.append(rows, column, ids.into_iter().map(|id| id.map_or(ValueRef::Null, ValueRef::Uuid)))
     }
 
-    fn records(
-        &self,
-        collection: vivarium_storage::CollectionId,
-        ids: &[Option<DocumentId>],
-    ) -> Result<Vec<Option<Record>>> {
+    fn records(&self, collection: CollectionId, ids: &[Option<DocumentId>]) -> Result<Vec<Option<Record>>> {
         let wanted: Vec<DocumentId> = ids.iter().flatten().copied().collect();
         let mut found = self.wait(async |transaction| transaction.get(collection, &wanted).await)?.into_iter();
         Ok(ids.iter().map(|id| id.and_then(|_| found.next()?)).collect())

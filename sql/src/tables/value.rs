@@ -9,7 +9,7 @@ use vivarium_schema::catalog::{Check, ColumnType, Default, EnumValue, Field, Fie
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{Error, Interval, NO_MODIFIER, Result, SqlState, Type, Utc, Value};
-use vivarium_storage::{DocumentId, ValueRef};
+use vivarium_storage::{CollectionId, DocumentId, ValueRef};
 
 const DAY_MICROS: i64 = 86_400_000_000;
 /// The years 1 to 9999, in days since 1970.
@@ -30,7 +30,7 @@ impl Column {
             }
             (Content::Id(_), _) => Err(self.mistyped()),
             (Content::Value(field), stored) => match (field.kind, self.sql.ty.element(), stored) {
-                (FieldKind::Embedded(_), ..) => Value::jsonb(field_json(catalog, field, stored)),
+                (FieldKind::Embedded(_), ..) => embedded_list(catalog, field, stored, &mut |_, _| false),
                 (_, Some(ty), ValueRef::List(items)) => {
                     let items = items.iter().map(|item| self.element_to_sql(catalog, field, ty, item));
                     Ok(Value::array(items.collect::<Result<Vec<_>>>()?))
@@ -297,22 +297,40 @@ fn json_value(ty: Type, json: Json) -> Result<Value> {
     if ty == Type::Json { Ok(json.to_string().into()) } else { Value::jsonb(json) }
 }
 
+/// A list of embedded values as `jsonb`. `is_visible` decides about the targets of references that rules may hide.
+pub(crate) fn embedded_list(
+    catalog: &Catalog,
+    field: &Field,
+    stored: ValueRef<'_>,
+    is_visible: &mut dyn FnMut(CollectionId, DocumentId) -> bool,
+) -> Result<Value> {
+    if stored.is_null() { Ok(Value::Null) } else { Value::jsonb(field_json(catalog, field, stored, is_visible)) }
+}
+
 /// A value as GraphQL returns it, without the members that the role cannot read.
-fn field_json(catalog: &Catalog, field: &Field, stored: ValueRef<'_>) -> Json {
+fn field_json(
+    catalog: &Catalog,
+    field: &Field,
+    stored: ValueRef<'_>,
+    is_visible: &mut dyn FnMut(CollectionId, DocumentId) -> bool,
+) -> Json {
     match (field.kind, stored) {
         (FieldKind::Scalar(Scalar::Json), _) => stored_json(Scalar::Json, stored),
-        (_, ValueRef::List(items)) => items.iter().map(|item| field_json(catalog, field, item)).collect(),
+        (_, ValueRef::List(items)) => items.iter().map(|item| field_json(catalog, field, item, is_visible)).collect(),
         (FieldKind::Scalar(scalar), _) => stored_json(scalar, stored),
         (FieldKind::Enum(id), ValueRef::Int(number)) => {
             catalog.enum_type(id).and_then(|each| each.value(number)).map(|value| value.name.as_str()).into()
         }
         (FieldKind::Embedded(id), ValueRef::Record(record)) => {
             let members = catalog.embedded(id).into_iter().flat_map(|each| &each.fields).filter(|each| !each.hidden);
-            members.map(|member| (member.name.clone(), field_json(catalog, member, record.field(member.id)))).collect()
+            let json = |member: &Field| {
+                (member.name.clone(), field_json(catalog, member, record.field(member.id), is_visible))
+            };
+            members.map(json).collect()
         }
-        // Rules may hide the target, which only a lookup could tell.
-        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) if !field.restrictions.nullable => {
-            GlobalId { collection: target, document }.to_string().into()
+        (FieldKind::ToOne { target, .. }, ValueRef::Uuid(document)) => {
+            let is_shown = !field.restrictions.nullable || is_visible(target, document);
+            is_shown.then(|| GlobalId { collection: target, document }.to_string()).into()
         }
         _ => Json::Null,
     }

@@ -204,20 +204,31 @@ impl Target<'_> {
         Ok(members)
     }
 
-    /// Whether an embedded value is absent because all its columns are null.
+    /// Whether an embedded value is absent because all its columns are null, and they show all of it.
     fn is_void(&self, field: &Field, path: &[FieldId], leaves: &Leaves<'_>, after: Option<&[&Value]>) -> bool {
         let is_inside = |column: &Column| matches!(&column.start, Start::Field(own) if own.starts_with(path));
         !field.required
             && match after {
                 None => leaves.iter().all(|(leaf, input)| !leaf.starts_with(path) || *input == Input::Null),
-                // A value that rules mask reads as null, although it may not be.
                 Some(after) => {
                     let mut columns = self.table.columns.iter().zip(after).filter(|(column, _)| is_inside(column));
-                    columns.all(|(column, value)| {
-                        value.is_null() && self.outer_field(column).is_some_and(Field::is_queryable)
-                    })
+                    // Null in a required member can only mean that the whole value goes, with what it hides.
+                    let is_required = |member: &Field, path: &[FieldId]| member.required && leaves.contains_key(path);
+                    let may_hide = |member: &Field, _: &[FieldId]| member.hidden || member.restrictions.nullable;
+                    columns.all(|(_, value)| value.is_null())
+                        && (!self.has_member(field, path, &may_hide) || self.has_member(field, path, &is_required))
                 }
             }
+    }
+
+    /// Whether `test` holds of a member of the embedded value at `path`, or of the values inside it.
+    fn has_member(&self, field: &Field, path: &[FieldId], test: &impl Fn(&Field, &[FieldId]) -> bool) -> bool {
+        let (FieldKind::Embedded(id), None) = (field.kind, field.list) else { return false };
+        let embedded = self.source.schema.catalog.embedded(id).expect("a catalog resolves its own types");
+        embedded.fields.iter().any(|member| {
+            let path = [path, &[member.id]].concat();
+            test(member, &path) || self.has_member(member, &path, test)
+        })
     }
 
     pub fn fields(&self) -> &[Field] {

@@ -6,7 +6,7 @@ use crate::session::sqlstate::{of_abort, of_failure};
 use crate::tables::{Filled, Start, Table};
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_schema::{ApiError, Code, TransactionError};
-use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Type, Utc, Value};
 use vivarium_storage::DocumentId;
 
 /// The number of records that are read back in one batch.
@@ -43,9 +43,10 @@ impl Target<'_> {
     pub fn update(&self, rows: &[Row], changes: &[Cells]) -> Result<Vec<DocumentId>> {
         let mut changes = changes.to_vec();
         for (row, cells) in rows.iter().zip(&mut changes) {
-            // A value that rules hide reads as null. Writing the row back must not erase it.
-            for (cell, before) in cells.iter_mut().zip(row) {
-                cell.take_if(|cell| cell.is_null() && before.is_null());
+            // A column may show less than is stored: null for the members of a null value, a `real` without all
+            // digits, a `jsonb` without the order of its members. So only the columns that change are written.
+            for ((cell, before), column) in cells.iter_mut().zip(row).zip(&self.table.columns) {
+                cell.take_if(|cell| is_same(column.sql.ty, cell, before));
             }
             // A reference is one field, however many columns show it.
             for key in &self.table.foreign_keys {
@@ -164,4 +165,9 @@ impl Target<'_> {
         let found = self.table.indexes.iter().find(|index| index.id == id && (id.is_some() || name == "id"));
         found.map(|index| index.name.as_str())
     }
+}
+
+/// Equality alone would take 1.50 for 1.5.
+fn is_same(ty: Type, one: &Value, other: &Value) -> bool {
+    one == other && (one.is_null() || one.to_text(ty, &Utc).ok() == other.to_text(ty, &Utc).ok())
 }

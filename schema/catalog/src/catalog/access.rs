@@ -139,6 +139,11 @@ impl Field {
 }
 
 impl Collection {
+    /// Why a caller may not merge into a value that rules hide.
+    pub fn merge_refusal(&self, field: &Field) -> String {
+        format!("You may not read {} of this {}, so you may not change a part of it.", field.name, self.name)
+    }
+
     /// The fields that a field's value comes from: itself, or those that it is computed from.
     pub fn sources<'a>(&'a self, field: &'a Field) -> Vec<&'a Field> {
         let Some(computed) = &field.computed else { return vec![field] };

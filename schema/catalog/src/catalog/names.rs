@@ -334,10 +334,14 @@ impl Field {
         let stored = matches!(self.kind, FieldKind::Scalar(_) | FieldKind::Enum(_) | FieldKind::Embedded(_));
         stored && self.list.is_some() && self.is_updated() && !self.restrictions.opaque
     }
-    /// Whether `merge` changes the field.
+    /// Whether `merge` changes the field. The writer refuses it on the records where rules hide the value.
     pub fn takes_merges(&self) -> bool {
+        self.is_updated_in_parts() && !(self.hidden && self.restrictions.opaque)
+    }
+    /// Whether a merge patch means a part of the field, whether or not the caller may read it.
+    pub fn is_updated_in_parts(&self) -> bool {
         let merged = matches!(self.kind, FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_));
-        merged && self.list.is_none() && self.is_updated() && !self.restrictions.opaque
+        merged && self.list.is_none() && self.is_updated()
     }
     /// Whether the document stores the field. False for the far side of a relation, links and virtual fields.
     pub fn is_stored(&self) -> bool {

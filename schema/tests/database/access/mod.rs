@@ -3,6 +3,7 @@
 mod callers;
 mod fields;
 pub mod fixture;
+mod hidden_values;
 mod indexes;
 mod interactive;
 mod planted_bugs;

@@ -57,10 +57,12 @@ impl Round {
             for field in &object.fields {
                 let exposure = policy.exposure(object, &field.name);
                 let is_read_only = |right| field.is_stored() && !policy.is_writable(right, object, &field.name);
-                let suffixes: [(bool, &[&str]); 5] = [
+                let suffixes: [(bool, &[&str]); 6] = [
                     (exposure == Exposure::Closed, &[""]),
                     (exposure != Exposure::Open, &["Where", "Order", "Key", "Aggregate", "GroupKey", "Having"]),
-                    (exposure != Exposure::Open || is_read_only(Right::Update), &["Increment", "ListChange", "Merge"]),
+                    (exposure != Exposure::Open || is_read_only(Right::Update), &["Increment", "ListChange"]),
+                    // The writer refuses a merge on the records where a `where` hides the value.
+                    (exposure == Exposure::Closed || is_read_only(Right::Update), &["Merge"]),
                     (is_read_only(Right::Create), &["Create"]),
                     (is_read_only(Right::Update), &["Update"]),
                 ];

@@ -142,7 +142,7 @@ impl World {
         may(Right::Read) && (may(Right::Update) || may(Right::Delete))
     }
 
-    fn satisfies(&self, condition: Option<&Where>, object: &Object, id: &str) -> bool {
+    pub(super) fn satisfies(&self, condition: Option<&Where>, object: &Object, id: &str) -> bool {
         condition
             .is_none_or(|condition| self.get(&object.name, id).is_some() && condition.matches(self.record(object, id)))
     }

@@ -3,6 +3,7 @@
 mod access;
 pub mod api;
 mod computed;
+mod hidden;
 mod mutation;
 mod nested_write;
 pub mod policy;

@@ -216,6 +216,7 @@ impl OnConflict {
             let is_own = |name: &str| object.field(name).is_own_reference();
             change.relations.retain(|(name, _)| fields.contains(name) && is_own(name));
         }
+        let change = world.without_null_over_null(object, existing, &change);
         world.permit(Right::Update, object, existing, &Vec::from_iter(change.fields()))?;
         // The whole input must be valid, even the fields that are not written.
         world.check_embedded_references(whole)?;

@@ -106,8 +106,16 @@ impl World {
         change: &WriteInput,
         edits: &UpdateOperators,
     ) -> Result<(), ErrorCode> {
+        let change = &self.without_null_over_null(object, id, change);
         let permit = self.permit(Right::Update, object, id, &Vec::from_iter(change.fields().chain(edits.fields())))?;
         self.check_embedded_references(change)?;
+        // What is hidden is decided before any nested write.
+        let stored =
+            |name| self.get(&object.name, id).filter(|_| !self.is_masked(object, id, name)).map(|it| field(it, name));
+        let values = change.values.iter().map(|(name, value)| {
+            Ok((name.clone(), self.carry_over(object.field(name), stored(name).unwrap_or(&Value::Null), value)?))
+        });
+        let values: Result<Vec<(String, Value)>, ErrorCode> = values.collect();
         let created = self.create_referenced(object, change)?;
         let Some(mut record) = self.get(&object.name, id).cloned() else { return Err("NOT_FOUND") };
         let mut targets = Vec::new();
@@ -120,7 +128,6 @@ impl World {
                 targets.push((name, relate, other.clone()));
             }
         }
-        record.extend(change.values.iter().cloned());
         record.extend(created);
         for (name, relate, other) in &targets {
             if let RelationWrite::DeleteOne = relate {
@@ -128,6 +135,7 @@ impl World {
                 record.insert((*name).clone(), Value::Null);
             }
         }
+        record.extend(values?);
         self.check_own_references(object, change)?;
         edits.apply(object, &mut record)?;
         self.write(object, id, record, &permit, &[])?;

@@ -149,3 +149,19 @@ fn a_stranger_gets_nothing_of_a_database_without_rules() {
         assert!(reply.header("www-authenticate").is_some());
     }
 }
+
+#[test]
+fn a_value_that_is_never_readable_is_replaced_by_put_and_not_by_patch() {
+    let app = start(
+        r#"type Item @collection @access(to: [READ, UPDATE], role: "public") {
+          id: ID! name: String data: JSON @access(to: [UPDATE])
+        }"#,
+    );
+    let (admin, public) = (Client::admin(&app), Client::anonymous(&app));
+    let item = admin.create("/rest/items", json!({ "data": { "a": 1 } }));
+    let refusal = problem(&public.patch(&item, json!({ "data": { "b": 2 } })), 403, "FORBIDDEN");
+    assert!(refusal["pointer"] == "/data" && detail(&refusal).contains("PUT replaces"), "{refusal}");
+    assert_eq!(admin.read(&item)["data"], json!({ "a": 1 }));
+    answer(&public.put(&item, json!({ "data": { "b": 2 } })), 200);
+    assert_eq!(admin.read(&item)["data"], json!({ "b": 2 }));
+}

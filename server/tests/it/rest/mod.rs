@@ -1,7 +1,7 @@
 //! The REST API, against real servers.
 
 mod access;
-mod client;
+pub mod client;
 mod cluster;
 mod guards;
 mod keys;

@@ -205,3 +205,21 @@ fn a_repeated_write_gets_its_first_answer_also_after_a_schema_change() {
     assert!(detail(&bad_input(&once.post("/rest/coupons", json!({ "code": "D" })))).contains("idempotency key"));
     assert_eq!(once.column("/rest/coupons", "code"), "A B C");
 }
+
+#[test]
+fn refusals_speak_of_the_rest_request() {
+    let app = start("type Item @collection { id: ID! name: String at: DateTime }");
+    let admin = Client::admin(&app);
+    for (reply, words) in [
+        (
+            admin.delete("/rest/items?name.contains="),
+            "The parameter name.contains is empty, which matches every record",
+        ),
+        (admin.patch("/rest/items", json!([{ "name": "a" }])), "PATCH does not take a list"),
+        (admin.patch("/rest/items?name=a", json!([{ "name": "a" }])), "PATCH does not take a list"),
+        (admin.get("/rest/items?at.gt=2026-01-31T14:30:00+02:00"), "%2B"),
+        (admin.get(r#"/rest/items?where={"at":{"gt":"2026-01-31T14:30:00+02:00"}}"#), "%2B"),
+    ] {
+        assert!(detail(&bad_input(&reply)).contains(words), "{}", reply.text());
+    }
+}

@@ -2,8 +2,8 @@
 
 mod access;
 mod bounds;
-mod client;
-mod fixture;
+pub mod client;
+pub mod fixture;
 mod migrations;
 mod protocol;
 mod reads;

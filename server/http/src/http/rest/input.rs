@@ -6,7 +6,7 @@ use super::shape::{Shape, is_server_set};
 use crate::http::response::HttpError;
 use serde_json::{Map, Value, json};
 use vivarium_schema::catalog::{Collection, Default, Embedded, Field};
-use vivarium_schema::{Catalog, Input};
+use vivarium_schema::{Catalog, Code, Input};
 
 type Object = Map<String, Value>;
 
@@ -52,6 +52,14 @@ impl Converter<'_> {
     /// Splits a merge patch into the arguments `data` and `merge`.
     pub fn patch(self, mut body: Object) -> Result<(Object, Object), HttpError> {
         self.record(&mut body, Write::Update)?;
+        // The API has no merge for a field that is never readable, and `data` would replace all of it.
+        let is_refused = |field: &&Field| {
+            field.is_updated_in_parts() && !field.takes_merges() && body.get(&field.name).is_some_and(Value::is_object)
+        };
+        if let Some(field) = self.collection.fields.iter().find(is_refused) {
+            let message = self.collection.merge_refusal(field) + " PUT replaces the whole value.";
+            return Err(within(&field.name, HttpError::of(Code::Forbidden, message)));
+        }
         Ok(body.into_iter().partition(|(name, _)| !self.collection.field_named(name).is_some_and(Field::takes_merges)))
     }
 

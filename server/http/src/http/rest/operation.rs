@@ -262,6 +262,12 @@ impl<'a> Target<'a> {
     fn write_many(&self, action: Action) -> Result<Operation, HttpError> {
         let (collection, parameters, mut builder) = (self.collection, &self.request.parameters, Builder::default());
         self.request.precondition()?;
+        if action == Action::UpdateMany && self.request.body.trim_ascii_start().starts_with(b"[") {
+            return Err(HttpError::bad_request(
+                "PATCH does not take a list of records. Send each to its own path, or send one object with a filter to \
+                 make the same change to all that match.",
+            ));
+        }
         let filter = Filter::of(self.catalog, collection, parameters)?.ok_or_else(|| {
             HttpError::bad_request("A write of many records needs a filter. For all of them, send id.isNull=false.")
         })?;

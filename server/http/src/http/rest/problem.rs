@@ -2,6 +2,7 @@
 
 use super::filter::Origin;
 use super::input::pointer_step;
+use super::parameters::Parameters;
 use crate::http::accept::ResponseMediaType;
 use crate::http::response::{self, HttpError};
 use poem::Response;
@@ -58,9 +59,9 @@ impl Problem {
     }
 
     /// Rewrites GraphQL argument paths to locations in the request.
-    pub fn locate(&mut self, body: &[u8], origins: &[Origin]) {
+    pub fn locate(&mut self, body: &[u8], parameters: &Parameters, origins: &[Origin]) {
         let body = serde_json::from_slice(body).unwrap_or(Value::Null);
-        self.errors.iter_mut().for_each(|error| error.locate(&body, origins));
+        self.errors.iter_mut().for_each(|error| error.locate(&body, parameters, origins));
     }
 
     pub fn into_response(self, request_id: &str) -> Response {
@@ -92,8 +93,9 @@ impl Error {
         self.extensions.get("inputPath").and_then(Value::as_array).map_or(&[], Vec::as_slice)
     }
 
-    fn locate(&mut self, body: &Value, origins: &[Origin]) {
+    fn locate(&mut self, body: &Value, parameters: &Parameters, origins: &[Origin]) {
         self.message = self.message.replace("select commit instead", "send Prefer: return=minimal instead");
+        self.message = self.message.replace("Replace the whole value.", "PUT replaces the whole value.");
         let path = self.input_path().to_vec();
         let Some((argument, below)) = path.split_first() else { return };
         let variable = dotted(&path);
@@ -117,9 +119,18 @@ impl Error {
             }
             name => ("parameter", name.to_owned(), format!("The parameter {variable}")),
         };
+        let has_space = |parameter| parameters.get(parameter).is_some_and(|value| value.contains(' '));
+        if member == "parameter" && self.message.contains("is not a valid DateTime") && has_space(place.as_str()) {
+            self.message.push_str(" In a query string, + stands for a space: write it as %2B.");
+        }
         self.extensions.insert(member.to_owned(), place.into());
         if let Some(predicate) = self.message.strip_prefix(&format!("The variable ${variable}")) {
             self.message = subject + predicate;
+        } else if self.message.starts_with("A variable gives ") {
+            self.message = format!(
+                "{subject} is empty, which matches every record: give it a value, or leave it out. For all records, \
+                 send id.isNull=false."
+            );
         }
     }
 

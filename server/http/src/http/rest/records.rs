@@ -138,7 +138,7 @@ impl Exchange<'_> {
         let reservation = self.context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
         let mut response = match problem {
             Some(mut problem) => {
-                problem.locate(&request.body, &origins);
+                problem.locate(&request.body, &request.parameters, &origins);
                 problem.into_response(request_id)
             }
             None => Answer::of(request, action, &type_name, &answer)?.into_response(request_id),

@@ -1,0 +1,3 @@
+//! Laws: seeded property tests, each with a planted bug. `make laws` runs them for long.
+
+mod writeback;
