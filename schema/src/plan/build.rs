@@ -35,7 +35,7 @@ pub(super) struct Builder<'d> {
     pub(super) within: Vec<usize>,
     /// The current records were reached by a reference, so several parents may share one.
     pub(super) shared: bool,
-    introspects: bool,
+    introspection: Vec<Node<Field>>,
     names_user: Cell<bool>,
     services: Vec<(String, Vec<Selected<ServiceField>>)>,
     pub(super) reads_past: bool,
@@ -75,7 +75,7 @@ impl<'d> Builder<'d> {
             followed: Vec::new(),
             within: Vec::new(),
             shared: false,
-            introspects: false,
+            introspection: Vec::new(),
             names_user: Cell::new(false),
             services: Vec::new(),
             reads_past: false,
@@ -111,7 +111,7 @@ impl<'d> Builder<'d> {
             age_max: directive("consistency", "maxStaleness").map(|value| self.untyped(value)),
         });
         let names_user = self.names_user.get();
-        let Builder { slots, followed, introspects, services, reads_past, past_slots, .. } = self;
+        let Builder { slots, followed, introspection, services, reads_past, past_slots, .. } = self;
         let (mutation, subscription) = (operation.is_mutation(), operation.is_subscription());
         Ok(Plan {
             mutation,
@@ -121,7 +121,7 @@ impl<'d> Builder<'d> {
             followed,
             consistency,
             idempotency,
-            introspects,
+            introspection,
             names_user,
             services,
             reads_past,
@@ -151,7 +151,7 @@ impl<'d> Builder<'d> {
                     let fields = self.members(SERVICE_TYPE, &field.selections(), kind)?;
                     self.services.push((field.key.to_owned(), fields));
                 } else {
-                    self.introspects = true;
+                    self.introspection.extend(field.fields.iter().copied().cloned());
                 }
                 Root::Introspection
             }

@@ -2,9 +2,9 @@
 
 use super::case_fold::fold;
 use super::predicate::Truth;
-use regex::Regex;
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use vivarium_pattern::Pattern;
 use vivarium_storage::{Value, ValueRef};
 
 /// All operators of one filter object. All must hold.
@@ -51,7 +51,7 @@ pub enum TextOperator {
     /// Has this suffix.
     EndsWith(String),
     /// Matches this regular expression.
-    Matches(Regex),
+    Matches(Pattern),
     /// Its number of Unicode code points passes the test.
     Length(Test),
 }

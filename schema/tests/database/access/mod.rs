@@ -4,6 +4,7 @@ mod callers;
 mod conditions;
 mod fields;
 pub mod fixture;
+mod hidden_values;
 mod indexes;
 mod interactive;
 mod planted_bugs;

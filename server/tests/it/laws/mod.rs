@@ -1,3 +1,4 @@
 //! Laws: seeded property tests, each with a planted bug. `make laws` runs them for long.
 
 mod one_account;
+mod writeback;
