@@ -85,6 +85,31 @@ impl Sequences {
         Ok(numbers)
     }
 
+    /// As [`Sequences::take`], for numbers without a gap. Returns the first.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub(crate) async fn take_consecutive(
+        &self,
+        schema_version: u32,
+        collection: CollectionId,
+        field: FieldId,
+        start: i64,
+        count: u64,
+    ) -> std::result::Result<i64, TransactionError> {
+        let mut blocks = self.blocks.lock().await;
+        let block = blocks.entry((collection, field)).or_default().usable(schema_version);
+        let count = i64::try_from(count).unwrap_or(i64::MAX);
+        block.start = block.start.max(start).min(block.end);
+        if block.end - block.start < count {
+            let reserved = self.reserve(collection, field, start, count.max(BLOCK)).await?;
+            *block = if block.end == reserved.start { block.start..reserved.end } else { reserved };
+        }
+        let first = block.start;
+        block.start = first.saturating_add(count).min(block.end);
+        Ok(first)
+    }
+
     /// Advances the sequence past `number`, which a client chose.
     ///
     /// # Errors

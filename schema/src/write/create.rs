@@ -160,7 +160,8 @@ fn add<'c, 'p>(
     pending: &mut Vec<PendingRecord<'c, 'p>>,
 ) -> Result<usize, ApiError> {
     draft.errors.take().into_iter().for_each(|errors| working_set.deferred.refuse(*errors));
-    let id = draft.id.as_ref().map_or_else(|| working_set.runtime.document_id(), |(id, _)| *id);
+    let drawn = working_set.drawn_ids.pop().flatten();
+    let id = draft.id.as_ref().map(|(id, _)| *id).or(drawn).unwrap_or_else(|| working_set.runtime.document_id());
     if let Some(Link::Reference(field, to)) = link {
         draft.values.push((field, Value::Uuid(to)));
         draft.given.extend(working_set.is_restricted().then_some(field));

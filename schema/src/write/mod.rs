@@ -100,6 +100,17 @@ impl Writer<'_> {
     ) -> Result<Vec<DocumentId>, TransactionError> {
         Ok(self.create_unless(collection, data, None, path).await?.ids)
     }
+    /// As [`Writer::create`], for inputs without nested creates. Each may come with a new id that was drawn for it.
+    pub(crate) async fn create_with_ids(
+        &mut self,
+        collection: &Collection,
+        data: &[(&Input, Option<DocumentId>)],
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        let placed: Vec<_> = data.iter().map(|(data, _)| (*data, InputPath::Root(&[]))).collect();
+        let mut working_set = self.working_set();
+        working_set.drawn_ids = data.iter().rev().map(|(_, id)| *id).collect();
+        Ok(create::create(&mut working_set, collection, &placed, None).await?.ids)
+    }
     /// As [`Writer::create`], with a policy for existing records.
     ///
     /// # Errors

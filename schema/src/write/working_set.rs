@@ -31,6 +31,8 @@ pub(super) struct WorkingSet<'a> {
     pub(super) now_micros: i64,
     pub(super) deferred: &'a mut Deferred,
     pub(super) origin: Origin,
+    /// Ids that an import has drawn for the records that it creates, the last record's first.
+    pub(super) drawn_ids: Vec<Option<DocumentId>>,
     /// Records that may still be written through relations.
     nested_left: usize,
     pub(super) checks: Checks,
@@ -66,6 +68,7 @@ impl<'a> WorkingSet<'a> {
             now_micros: writer.now_micros,
             deferred: writer.deferred,
             origin: writer.origin,
+            drawn_ids: Vec::new(),
             nested_left: NESTED_MAX,
             checks: Checks::default(),
             permits: BTreeMap::new(),

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::io::Cursor;
-use vivarium_import::read::{Column, ColumnMapping, InputError, ReadOptions, Row, RowError, Rows};
+use std::io::{Cursor, Read};
+use vivarium_import::read::{Column, InputError, ReadOptions, Reading, Row, RowError, Stop};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::bulk::OnConflict;
@@ -65,6 +65,8 @@ pub(crate) struct Preview {
     pub rows: Vec<RowPreview>,
     /// Whether more follow.
     pub more: bool,
+    /// The guesses about the file, each checked against all of it.
+    pub reading: Vec<String>,
     /// An ambiguity that must be resolved before the import.
     pub question: Option<Question>,
 }
@@ -113,8 +115,8 @@ pub struct Question {
 impl Question {
     /// Converts a file-level error.
     pub fn of(input_error: InputError) -> Question {
-        let InputError { reason, option, column, .. } = input_error;
-        Question { option: option.map(camel), message: reason, line: None, column }
+        let InputError { reason, option, column, place, .. } = input_error;
+        Question { option: option.map(camel), message: reason, line: place.map(|place| place.line), column }
     }
 }
 
@@ -125,10 +127,17 @@ impl Question {
 pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Result<Preview, String> {
     let (collection, options) = (params.collection(catalog)?, params.options()?);
     let mut preview = Preview::default();
-    let begun = Rows::begin(Box::new(Cursor::new(file)), &params.file, (catalog, collection), &options);
-    let mut rows = match begun.map_err(|error| format!("The file cannot be unpacked: {error}."))? {
+    let open = || Ok(Box::new(Cursor::new(file.clone())) as Box<dyn Read + Send>);
+    let begun = Reading::of(&open, &params.file, (catalog, collection), &options).and_then(|reading| {
+        let seen = |column: &Column| ColumnPreview { title: column.title.clone(), field: column.field() };
+        preview.columns = reading.columns().iter().map(seen).collect();
+        preview.reading.clone_from(&reading.survey.guesses);
+        reading.rows(open()?)
+    });
+    let mut rows = match begun {
         Ok(rows) => rows,
-        Err(input_error) => {
+        Err(Stop::Unreadable(error)) => return Err(format!("The file cannot be unpacked: {error}.")),
+        Err(Stop::Input(input_error)) => {
             let seen = |(title, field): &(String, Option<String>)| ColumnPreview {
                 title: title.clone(),
                 field: field.clone(),
@@ -138,13 +147,6 @@ pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Res
             return Ok(preview);
         }
     };
-    if let Rows::Table(table) = &rows {
-        let seen = |column: &Column| ColumnPreview {
-            title: column.title.clone(),
-            field: if let ColumnMapping::Field(target) = &column.to { Some(target.path.join(".")) } else { None },
-        };
-        preview.columns = table.columns().iter().map(seen).collect();
-    }
     let first = params.first.unwrap_or(ROWS_SHOWN).min(ROWS_MAX);
     for at in 0.. {
         let Some(next) = rows.next() else { break };

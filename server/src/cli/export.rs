@@ -1,6 +1,6 @@
 //! `vivarium export`.
 
-use super::export_csv;
+use super::export_csv::{self, Audience, Written};
 use super::import::{fetch_catalog, unknown_collection};
 use super::server_args::ServerArgs;
 use crate::atomic_file::AtomicFile;
@@ -33,9 +33,12 @@ pub struct Export {
     /// The output file (with --all, a folder) [default: standard output]
     #[arg(long, value_name = "PATH")]
     out: Option<PathBuf>,
-    /// Write CSV with a header row
+    /// Write CSV with a header row, and every text exactly
     #[arg(long)]
     csv: bool,
+    /// Write CSV for a spreadsheet: a text that it would evaluate as a formula gets a ' before it
+    #[arg(long)]
+    spreadsheet: bool,
     /// Include record ids, so that an import preserves them
     #[arg(long)]
     with_ids: bool,
@@ -83,13 +86,23 @@ impl Export {
 
     /// Copies lines unchanged, or converts them to CSV.
     fn copy(&self, lines: impl Read, target: &mut impl Write, of: (&Catalog, &Collection)) -> Result<u64, CopyError> {
-        if !self.csv {
+        if !self.csv && !self.spreadsheet {
             return copy(lines, target);
         }
         let mut target = BufWriter::new(target);
-        let count = export_csv::write(lines, &mut target, of).map_err(CopyError::Server)?.map_err(CopyError::Target)?;
+        let audience = if self.spreadsheet { Audience::Spreadsheet } else { Audience::Program };
+        let written = export_csv::write(lines, &mut target, of, audience).map_err(CopyError::Server)?;
+        let Written { records, formulas } = written.map_err(CopyError::Target)?;
         target.flush().map_err(CopyError::Target)?;
-        Ok(count)
+        if formulas > 0 {
+            let cells = if formulas == 1 { "1 cell".to_owned() } else { format!("{formulas} cells") };
+            output::print_info(&format!(
+                "Warning: a spreadsheet would evaluate {cells} of {} as a formula. To open the file in one, export it \
+                 with --spreadsheet.",
+                of.1.name
+            ));
+        }
+        Ok(records)
     }
 
     fn path(&self, collection: &Collection, version: Option<u64>) -> String {
@@ -109,11 +122,16 @@ impl Export {
         let version = version.and_then(|Response { extensions }| extensions.version.parse().ok());
         let mut files = Vec::new();
         for collection in in_import_order(catalog) {
-            let file = folder.join(format!("{}.{}", collection.name, if self.csv { "csv" } else { "jsonl" }));
+            let file = folder.join(format!(
+                "{}.{}",
+                collection.name,
+                if self.csv || self.spreadsheet { "csv" } else { "jsonl" }
+            ));
             self.to_file(client, (catalog, collection), version, &file)?;
             files.push(file.display().to_string());
         }
-        output::print_info(&format!("Import them with:\n  vivarium import {}", files.join(" ")));
+        let option = if self.spreadsheet { "--spreadsheet " } else { "" };
+        output::print_info(&format!("Import them with:\n  vivarium import {option}{}", files.join(" ")));
         Ok(())
     }
 

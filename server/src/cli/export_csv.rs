@@ -2,12 +2,33 @@
 
 use serde_json::{Map, Value};
 use std::io::{self, BufRead, BufReader, Read, Write};
-use vivarium_import::read::NULL;
+use vivarium_import::read::{NULL, spreadsheet};
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Collection, Field, FieldKind, Scalar};
+use vivarium_schema::catalog::{Collection, FieldKind, Scalar};
 use vivarium_schema::database::bulk::natural_key;
 
-/// Writes each line as a row, and returns how many there were.
+/// The byte order mark.
+const BOM: char = '\u{feff}';
+
+/// Who a table is written for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// Every text is exact.
+    Program,
+    /// A text that would be evaluated is marked, and a byte order mark tells the encoding.
+    Spreadsheet,
+}
+
+/// What was written.
+#[derive(Clone, Copy, Default)]
+pub struct Written {
+    /// The number of records.
+    pub records: u64,
+    /// The number of cells that a spreadsheet would evaluate.
+    pub formulas: u64,
+}
+
+/// Writes each line as a row.
 ///
 /// # Errors
 /// The outer error is from reading, the inner one from writing.
@@ -15,35 +36,34 @@ pub fn write(
     lines: impl Read,
     target: &mut impl Write,
     (catalog, collection): (&Catalog, &Collection),
-) -> io::Result<io::Result<u64>> {
-    let mut names: Option<Vec<String>> = None;
-    let mut count = 0;
+    audience: Audience,
+) -> io::Result<io::Result<Written>> {
+    let mut table = Table { audience, titles: Vec::new(), row: String::new(), written: Written::default() };
+    let mut columns: Option<Vec<(String, ColumnKind)>> = None;
     for line in BufReader::new(lines).lines() {
         let record: Map<String, Value> = serde_json::from_str(&line?)?;
-        let mut row = String::new();
-        if names.is_none() {
-            let titles = record.keys().map(|name| title(catalog, collection, name));
-            row = titles.collect::<Vec<_>>().join(",") + "\r\n";
-            names = Some(record.keys().cloned().collect());
-        }
-        for (at, name) in names.iter().flatten().enumerate() {
+        let columns = columns.get_or_insert_with(|| {
+            table.header(record.keys().map(|name| title(catalog, collection, name)).collect());
+            record.keys().map(|name| (name.clone(), ColumnKind::of(catalog, collection, name))).collect()
+        });
+        for (at, (name, kind)) in columns.iter().enumerate() {
             if at > 0 {
-                row.push(',');
+                table.row.push(',');
             }
-            cell(ColumnKind::of(collection, name), record.get(name).unwrap_or(&Value::Null), &mut row);
+            table.cell(*kind, record.get(name).unwrap_or(&Value::Null));
         }
-        row.push_str("\r\n");
-        count += 1;
-        if let Err(error) = target.write_all(row.as_bytes()) {
+        table.row.push_str("\r\n");
+        table.written.records += 1;
+        if let Err(error) = target.write_all(table.row.as_bytes()) {
             return Ok(Err(error));
         }
+        table.row.clear();
     }
-    if names.is_none() {
+    if columns.is_none() {
         let stored = collection.fields.iter().filter(|field| field.is_stored() && field.computed.is_none());
-        let titles: Vec<String> = stored.map(|field| title(catalog, collection, &field.name)).collect();
-        return Ok(write!(target, "{}\r\n", titles.join(",")).map(|()| 0));
+        table.header(stored.map(|field| title(catalog, collection, &field.name)).collect());
     }
-    Ok(Ok(count))
+    Ok(target.write_all(table.row.as_bytes()).map(|()| table.written))
 }
 
 /// Whether a member is the key of one other record.
@@ -62,47 +82,80 @@ fn title(catalog: &Catalog, collection: &Collection, name: &str) -> String {
 }
 
 /// What the cells of a column hold.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum ColumnKind {
+#[derive(Clone, Copy, Default)]
+struct ColumnKind {
     /// The key of one record.
-    Key,
-    /// Values of a field with a default, which an empty cell would select.
-    Defaulted,
+    is_key: bool,
+    /// The field has a default, which an empty cell would select.
+    has_default: bool,
     /// JSON, in which strings keep their own quotes.
-    Json,
-    /// Anything else.
-    Value,
+    is_json: bool,
+    /// Numbers, whose minus sign begins no formula.
+    is_number: bool,
 }
 
 impl ColumnKind {
-    fn of(collection: &Collection, name: &str) -> ColumnKind {
-        let is_json = |field: &Field| field.list.is_none() && matches!(field.kind, FieldKind::Scalar(Scalar::Json));
-        match collection.field_named(name) {
-            _ if is_to_one(collection, name) => ColumnKind::Key,
-            Some(field) if is_json(field) => ColumnKind::Json,
-            Some(field) if field.default.is_some() => ColumnKind::Defaulted,
-            _ => ColumnKind::Value,
+    fn of(catalog: &Catalog, collection: &Collection, name: &str) -> ColumnKind {
+        let Some(field) = collection.field_named(name) else { return ColumnKind::default() };
+        let is_key = is_to_one(collection, name);
+        let target = field.relation().filter(|_| is_key).and_then(|(target, _)| catalog.collection(target));
+        let held = target.and_then(|target| natural_key(catalog, target)).unwrap_or(field);
+        let scalar = if let (FieldKind::Scalar(scalar), None) = (held.kind, &held.list) { Some(scalar) } else { None };
+        ColumnKind {
+            is_key,
+            has_default: field.default.is_some(),
+            is_json: scalar == Some(Scalar::Json),
+            is_number: matches!(scalar, Some(Scalar::Int | Scalar::BigInt | Scalar::Float | Scalar::Decimal)),
         }
     }
 }
 
-/// Null is an empty cell; the empty string is a quoted empty cell.
-fn cell(kind: ColumnKind, value: &Value, row: &mut String) {
-    let text = match value {
-        Value::Null if kind == ColumnKind::Defaulted => return row.push_str(NULL),
-        Value::Null => return,
-        Value::Object(key) if kind == ColumnKind::Key => {
-            return key.values().next().into_iter().for_each(|value| cell(ColumnKind::Value, value, row));
+/// A table that is being written.
+struct Table {
+    audience: Audience,
+    titles: Vec<String>,
+    /// The text that is not written yet.
+    row: String,
+    written: Written,
+}
+
+impl Table {
+    /// Titles are names of the schema, which need neither quotes nor a mark.
+    fn header(&mut self, titles: Vec<String>) {
+        self.row.extend((self.audience == Audience::Spreadsheet).then_some(BOM));
+        self.row += &(titles.join(",") + "\r\n");
+        self.titles = titles;
+    }
+
+    /// Null is an empty cell; the empty string is a quoted empty cell.
+    fn cell(&mut self, kind: ColumnKind, value: &Value) {
+        let mut text = match value {
+            Value::Null if kind.has_default => return self.row.push_str(NULL),
+            Value::Null => return,
+            Value::Object(key) if kind.is_key => {
+                let kind = ColumnKind { is_key: false, ..kind };
+                return key.values().next().into_iter().for_each(|value| self.cell(kind, value));
+            }
+            Value::String(text) if !kind.is_json => text.clone(),
+            value => value.to_string(),
+        };
+        match self.audience {
+            _ if kind.is_number => {}
+            Audience::Program => self.written.formulas += u64::from(spreadsheet::is_formula(&text)),
+            Audience::Spreadsheet if spreadsheet::needs_mark(&text) => text.insert(0, spreadsheet::MARK),
+            Audience::Spreadsheet => {}
         }
-        Value::String(text) if kind != ColumnKind::Json => text.clone(),
-        value => value.to_string(),
-    };
-    if text.is_empty() || text == NULL || text.contains([',', '"', '\n', '\r']) || text.trim() != text {
-        row.push('"');
-        row.push_str(&text.replace('"', "\"\""));
-        row.push('"');
-    } else {
-        row.push_str(&text);
+        // Unquoted, these could be taken for the beginning of another file.
+        let is_like_header = text.starts_with(BOM) || self.titles.iter().any(|title| title.eq_ignore_ascii_case(&text));
+        let is_special =
+            text.is_empty() || text == NULL || text.contains([',', '"', '\n', '\r']) || text.trim() != text;
+        if is_special || is_like_header {
+            self.row.push('"');
+            self.row.push_str(&text.replace('"', "\"\""));
+            self.row.push('"');
+        } else {
+            self.row.push_str(&text);
+        }
     }
 }
 
@@ -113,7 +166,7 @@ mod tests {
     use serde_json::json;
     use std::io::Cursor;
     use vivarium_import::read::ReadOptions;
-    use vivarium_import::read::Rows;
+    use vivarium_import::read::Reading;
 
     #[test]
     fn records_become_rows_under_the_names_that_import_knows() {
@@ -126,7 +179,7 @@ mod tests {
         let person = catalog.collection_named("Person").unwrap();
         let table = |lines: &str| {
             let mut out = Vec::new();
-            write(lines.as_bytes(), &mut out, (&catalog, person)).unwrap().unwrap();
+            write(lines.as_bytes(), &mut out, (&catalog, person), Audience::Program).unwrap().unwrap();
             String::from_utf8(out).unwrap()
         };
         let lines = concat!(
@@ -157,13 +210,14 @@ mod tests {
     }
 
     fn text() -> BoxedStrategy<Value> {
-        "[a ,\"\n\r;é]{0,5}|NULL|true|\\[\\]|2024".prop_map(Value::String).boxed()
+        "[a ,\"\n\r;é'=\t\u{feff}-]{0,5}|NULL|name|note|true|\\[\\]|2024".prop_map(Value::String).boxed()
     }
 
     proptest! {
         #[test]
         fn csv_and_json_exports_import_alike(
             rows in prop::collection::vec((text(), prop::option::of(text()), free(), prop::option::of(prop::collection::vec(text(), 0..3)), prop::option::of(text())), 1..6),
+            audience in prop::sample::select(vec![Audience::Program, Audience::Spreadsheet]),
         ) {
             let catalog = vivarium_schema::sdl::declare(
                 r#"type Person @collection { id: ID! name: String! @unique note: String @default(value: "x") free: JSON tags: [String!] boss: Person @relation }"#,
@@ -178,9 +232,10 @@ mod tests {
             let lines: Vec<Value> = rows.iter().map(line).collect();
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
             let mut table = Vec::new();
-            write(text.as_bytes(), &mut table, (&catalog, person)).unwrap().unwrap();
-            let options = ReadOptions::default();
-            let mut rows = Rows::begin(Box::new(Cursor::new(table)), "a.csv", (&catalog, person), &options).unwrap().unwrap();
+            write(text.as_bytes(), &mut table, (&catalog, person), audience).unwrap().unwrap();
+            let options = ReadOptions { spreadsheet: (audience == Audience::Spreadsheet).then_some(true), ..ReadOptions::default() };
+            let open = || Ok(Box::new(Cursor::new(table.clone())) as Box<dyn Read + Send>);
+            let mut rows = Reading::of(&open, "a.csv", (&catalog, person), &options).unwrap().rows(open().unwrap()).unwrap();
             for mut line in lines {
                 // Null is equivalent to absent, except for fields with a default.
                 line.as_object_mut().unwrap().retain(|name, value| !value.is_null() || name == "note");

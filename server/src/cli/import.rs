@@ -145,7 +145,7 @@ impl Import {
         let options =
             ImportOptions { read: self.read.clone(), on_conflict: self.on_conflict(), ..ImportOptions::default() };
         import(&Destination::Server(client), &catalog, jobs, &options, |summary, _| tell(summary))
-            .map_err(|(ended, records)| ended.failure(records))
+            .map_err(|(ended, imported)| ended.failure(imported))
     }
 
     fn on_conflict(&self) -> OnConflict {
@@ -186,6 +186,9 @@ impl Import {
         output::print_info(&format!(
             "{collection}: {records} records from {source}{parts} in {seconds:.1} s ({rate:.0} a second)"
         ));
+        if !summary.reading.is_empty() {
+            output::print_info(&format!("Read as: {}.", summary.reading.join("; ")));
+        }
         if *there > 0 && *created > 0 && *is_known_by_lines {
             output::print_info(&format!(
                 "{collection} has no unique key here, so lines are identified by file and content: a line changed since its \

@@ -231,6 +231,14 @@ impl Client {
         self.post("/admin/import", body, None)
     }
 
+    /// Begins or ends the import of a file.
+    ///
+    /// # Errors
+    /// As [`Client::import`].
+    pub fn import_run(&self, body: &[u8]) -> Result<Response, CliError> {
+        self.post("/admin/import/run", body, None)
+    }
+
     /// Sends changes replicated from another database.
     ///
     /// # Errors

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::collections::HashMap;
-use std::fmt::Write;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use vivarium_import::read::Row;
 use vivarium_schema::Catalog;
@@ -26,6 +25,8 @@ pub struct BatchRow {
     pub file: usize,
     /// The line that it begins on.
     pub line: u64,
+    /// Its index among the rows of its file, invalid ones included.
+    pub place: u64,
     /// Its source keys, if it has no id or unique key.
     pub source: Option<SourceKeys>,
     /// The record exists; some of its relations remain to be written.
@@ -71,7 +72,7 @@ impl<'c> SourceKeyBuilder<'c> {
     }
 
     /// Serializes a row and assigns its source keys.
-    pub fn sent(&mut self, row: Row) -> BatchRow {
+    pub fn sent(&mut self, row: Row, place: u64) -> BatchRow {
         let is_known = has_identity(self.collection, &row.record);
         let record = Value::Object(row.record).to_string();
         let source = (!is_known).then(|| {
@@ -87,15 +88,14 @@ impl<'c> SourceKeyBuilder<'c> {
                 kept_as: kept_as.as_ref().map(line),
             }
         });
-        BatchRow { file: self.file, line: row.line, source, begun: false, part: 0, record }
+        BatchRow { file: self.file, line: row.line, place, source, begun: false, part: 0, record }
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes everything");
-        text
-    })
+/// Bytes as lowercase hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
+    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
+    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
 
 /// Splits a row with many links: the record with the first links, then the remaining links.
@@ -154,13 +154,13 @@ mod tests {
         let change = catalog.collection_named("Change").unwrap();
         let sources = |file: &str| {
             let mut identities = SourceKeyBuilder::new(change, 0, SourceIdentity::of(file));
-            [1, 1, 22].map(|by| identities.sent(row(json!({ "by": by }))).source.unwrap().source)
+            [1, 1, 22].map(|by| identities.sent(row(json!({ "by": by })), 0).source.unwrap().source)
         };
         let (first, other) = (sources("monday"), sources("tuesday"));
         assert_eq!(first, sources("monday"));
         assert!(first[0] != first[1] && first[1] != first[2] && first.iter().all(|source| !other.contains(source)));
         let mut identities = SourceKeyBuilder::new(catalog.collection_named("Tag").unwrap(), 0, SourceIdentity::of(""));
-        assert!(identities.sent(row(json!({ "slug": "a" }))).source.is_none(), "its key names it");
+        assert!(identities.sent(row(json!({ "slug": "a" })), 0).source.is_none(), "its key names it");
     }
 
     #[test]
@@ -174,7 +174,7 @@ mod tests {
         let tag = catalog.collection_named("Tag").unwrap();
         let links: Vec<Value> = (0..12_000).map(|n| json!(format!("{n:0100}"))).collect();
         let mut identities = SourceKeyBuilder::new(tag, 0, SourceIdentity::of(""));
-        let sent = identities.sent(row(json!({ "slug": "a", "text": "t", "posts": links })));
+        let sent = identities.sent(row(json!({ "slug": "a", "text": "t", "posts": links })), 0);
         let parts = parts(sent, &catalog, tag);
         let order: Vec<_> = parts.iter().map(|part| (part.part, part.begun)).collect();
         assert_eq!(order, [(1, false), (2, true), (3, true)]);

@@ -2,6 +2,8 @@
 
 mod batch;
 mod deferred;
+mod error;
+mod order;
 pub mod postgres;
 mod progress;
 mod rejects;
@@ -10,7 +12,8 @@ mod send;
 mod source;
 pub mod upload;
 
+pub use error::{ImportError, Imported};
 pub use rejects::Rejects;
-pub use run::{ImportError, ImportOptions, Job, OnSummary, Summary, import};
+pub use run::{ImportOptions, Job, OnSummary, Summary, import};
 pub use send::Destination;
-pub use source::{ImportSource, SourceIdentity};
+pub use source::{ImportSource, SourceContent, SourceIdentity};

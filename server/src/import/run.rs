@@ -1,23 +1,27 @@
-//! Runs an import: one reader and several senders per file, then the rows with forward references.
+//! Runs an import: a survey of all files, then one reader and several senders per file, then the rows with forward
+//! references.
 
 use super::batch::{BATCH_BYTES, BATCH_ROWS, BatchRow, SourceKeyBuilder, parts};
 use super::deferred::DeferredRows;
+use super::error::{ImportError, Imported};
+use super::order::Order;
 use super::progress::{Progress, ProgressOutput};
 use super::rejects::Rejects;
-use super::send::{BatchResult, CancelFlag, Destination, RowRefusal, SendError, Sender};
-use super::source::ImportSource;
+use super::send::{BatchError, BatchResult, CancelFlag, Destination, RowRefusal, Sender};
+use super::source::{ImportSource, SourceContent, counted};
 use crate::terminal::{CliError, Exit};
 use serde::Serialize;
 use std::io::{self, Read};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
-use vivarium_import::read::{InputError, NextRow, ReadOptions, RowError, RowProblem, Rows};
+use std::time::{Duration, Instant};
+use vivarium_import::read::{NextRow, ReadOptions, Reading, RowError, RowProblem, Stop};
 use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, Field};
 use vivarium_schema::database::bulk::{OnConflict, Stage};
 use vivarium_storage::CollectionId;
+use vivarium_storage::runtime::mutant;
 
 /// Batches in flight: while one waits for the disk, the next are prepared and share an fsync.
 const SENDERS: usize = 4;
@@ -76,6 +80,8 @@ pub struct Summary {
     /// The number of links, for a link table, which has no records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub links: Option<u64>,
+    /// The guesses about the file, each checked against all of it.
+    pub reading: Vec<String>,
     /// How long it took.
     pub seconds: f64,
 }
@@ -90,6 +96,15 @@ type OnFile<'a> = &'a mut dyn FnMut(&Summary, Option<&Rejects>) -> Result<(), Cl
 struct File {
     summary: Summary,
     rejects: Option<Rejects>,
+    order: Order,
+}
+
+/// A job whose file has one reading.
+struct Surveyed {
+    job: Job,
+    /// Absent if the job has a parser.
+    reading: Option<Reading>,
+    took: Duration,
 }
 
 /// What senders share.
@@ -103,49 +118,8 @@ struct Run<'a> {
     files: Mutex<Vec<File>>,
     waiting: Mutex<DeferredRows>,
     failed: Mutex<Vec<ImportError>>,
-}
-
-/// Why an import ends early.
-#[derive(Debug)]
-pub enum ImportError {
-    /// An invalid or ambiguous row, its file, and the option that would resolve it.
-    Row(RowProblem, String, Option<&'static str>),
-    /// A file cannot be read as it is.
-    InputError(InputError, String),
-    /// The server or the source failed.
-    Fatal(CliError),
-}
-
-impl ImportError {
-    /// The failure with location and advice. `records` were imported before it.
-    pub fn failure(self, records: u64) -> CliError {
-        let resume = match records {
-            0 => "Nothing has been imported yet.".to_owned(),
-            _ => format!("{records} records are imported; running the same command again does not duplicate them."),
-        };
-        match self {
-            ImportError::Row(problem, name, option) => {
-                let field = if problem.field.is_empty() { String::new() } else { format!(", field {}", problem.field) };
-                let way_out = match option {
-                    Some(_) => String::new(),
-                    None => "Correct the line in place, or collect such lines with --keep-going. ".to_owned(),
-                };
-                let message = format!("{name}, line {}{field}: {}\n{way_out}{resume}", problem.line, problem.reason);
-                CliError::new(Exit::Refused, message)
-            }
-            ImportError::InputError(input_error, name) => {
-                let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
-                CliError::new(exit, format!("{name}: {}", input_error.reason))
-            }
-            ImportError::Fatal(failure) => CliError::new(failure.exit, format!("{}\n{resume}", failure.message)),
-        }
-    }
-}
-
-impl From<CliError> for ImportError {
-    fn from(failure: CliError) -> ImportError {
-        ImportError::Fatal(failure)
-    }
+    /// A batch was sent without a result.
+    may_be_more: AtomicBool,
 }
 
 /// Imports files in order and reports a summary for each. Imported rows stay after a failure, and the next run skips
@@ -159,7 +133,7 @@ pub fn import(
     jobs: Vec<Job>,
     options: &ImportOptions,
     mut tell: impl FnMut(&Summary, Option<&Rejects>) -> Result<(), CliError>,
-) -> Result<(), (ImportError, u64)> {
+) -> Result<(), (ImportError, Imported)> {
     let run = Run {
         destination,
         catalog,
@@ -169,10 +143,12 @@ pub fn import(
         files: Mutex::default(),
         waiting: Mutex::new(DeferredRows::new()),
         failed: Mutex::default(),
+        may_be_more: AtomicBool::new(false),
     };
     run.all(jobs, &mut tell).map_err(|ended| {
         let records = lock(&run.files).iter().map(|file| file.summary.records).sum();
-        (ended, records)
+        let may_be_more = run.may_be_more.load(Ordering::Relaxed) && !mutant("import-denies-lost-batch");
+        (ended, Imported { records, may_be_more })
     })
 }
 
@@ -180,17 +156,19 @@ impl Run<'_> {
     fn all(&self, jobs: Vec<Job>, tell: OnFile<'_>) -> Result<(), ImportError> {
         let mut reported = 0;
         let last = jobs.len().saturating_sub(1);
-        for (at, job) in jobs.into_iter().enumerate() {
+        let jobs: Vec<Surveyed> = jobs.into_iter().map(|job| self.survey(job)).collect::<Result<_, _>>()?;
+        for (at, Surveyed { job, reading, took }) in jobs.into_iter().enumerate() {
             let began = Instant::now();
-            self.file(at, job)?;
+            self.file(at, job, reading)?;
             if at == last {
                 self.resolve_deferred()?;
             }
             let mut files = lock(&self.files);
-            files[at].summary.seconds = began.elapsed().as_secs_f64();
+            files[at].summary.seconds = (took + began.elapsed()).as_secs_f64();
             // Deferred rows may still change any file's summary.
             if lock(&self.waiting).count == 0 {
-                for file in &files[reported..] {
+                for (file, collection) in files.iter().zip(&self.coming).skip(reported) {
+                    file.order.end(&self.sender(self.collection(*collection), &file.order))?;
                     tell(&file.summary, file.rejects.as_ref())?;
                 }
                 reported = files.len();
@@ -203,31 +181,56 @@ impl Run<'_> {
         self.catalog.collection(id).expect("the collection was found in this catalog")
     }
 
+    fn sender<'s>(&'s self, collection: &'s Collection, order: &Order) -> Sender<'s> {
+        Sender {
+            destination: self.destination,
+            collection: &collection.name,
+            on_conflict: self.options.on_conflict,
+            run: order.run.clone(),
+            cancel: &self.cancel,
+        }
+    }
+
+    /// Reads all of a file to settle how it is written, unless the job has a parser.
+    fn survey(&self, mut job: Job) -> Result<Surveyed, ImportError> {
+        if job.parser.is_some() {
+            return Ok(Surveyed { job, reading: None, took: Duration::ZERO });
+        }
+        let (began, name) = (Instant::now(), &job.source.name);
+        let bytes = job.source.content.into_stored().map_err(|error| ImportError::of_file(error.into(), name))?;
+        let target = (self.catalog, self.collection(job.collection));
+        let reading = Reading::of(&|| Ok(bytes.reader()), name, target, &self.options.read);
+        let reading = reading.map_err(|stop| ImportError::of_file(stop, name))?;
+        job.source.content = SourceContent::Stored(bytes);
+        Ok(Surveyed { job, reading: Some(reading), took: began.elapsed() })
+    }
+
     /// Reads a file on this thread and sends it on others.
-    fn file(&self, at: usize, job: Job) -> Result<(), ImportError> {
-        let Job { collection, mut source, rejects, parser } = job;
+    fn file(&self, at: usize, job: Job, mut reading: Option<Reading>) -> Result<(), ImportError> {
+        let Job { collection, source: ImportSource { name, identity, content }, rejects, parser } = job;
         let collection = self.collection(collection);
-        let summary =
-            Summary { collection: collection.name.clone(), source: source.name.clone(), ..Summary::default() };
-        lock(&self.files).push(File { summary, rejects });
-        let progress = Progress::begin(&source.name, source.bytes, self.options.show);
-        let position = source.count();
-        let (name, identity) = (source.name, source.identity);
-        let boxed = |rows: Rows| Box::new(rows) as Box<dyn Iterator<Item = NextRow>>;
-        let begun = match parser {
-            Some(parser) => parser(source.reader).map(Ok),
-            None => Rows::begin(source.reader, &name, (self.catalog, collection), &self.options.read)
-                .map(|rows| rows.map(boxed)),
+        let mut summary = Summary { collection: collection.name.clone(), source: name.clone(), ..Summary::default() };
+        let mut order = Order::default();
+        if let Some(reading) = &mut reading {
+            summary.reading.clone_from(&reading.survey.guesses);
+            order = Order::begin(&self.sender(collection, &order), collection, &identity, reading)?;
+        }
+        let needs_turns = order.needs_turns;
+        lock(&self.files).push(File { summary, rejects, order });
+        let progress = Progress::begin(&name, content.length(), self.options.show);
+        let (reader, position) = counted(content.into_reader());
+        let rows = match (reading, parser) {
+            (Some(reading), _) => reading.rows(reader).map(|rows| Box::new(rows) as Box<dyn Iterator<Item = NextRow>>),
+            (None, parser) => parser.expect("a job without a parser was surveyed")(reader).map_err(Stop::from),
         };
-        let begun = begun.map_err(|error| CliError::new(Exit::File, format!("{name} cannot be read: {error}.")))?;
-        let rows = begun.map_err(|input_error| ImportError::InputError(input_error, name))?;
+        let rows = rows.map_err(|stop| ImportError::of_file(stop, &name))?;
         let identities = SourceKeyBuilder::new(collection, at, identity);
         // Backward references resolve only if batches arrive in order.
         let refers_to_itself = |field: &Field| field.relation().is_some_and(|(target, _)| target == collection.id);
         // For one key, the last line wins with `update` and the first with `ignore`.
         let has_order =
             self.options.on_conflict != OnConflict::Refuse || collection.fields.iter().any(refers_to_itself);
-        let senders = if has_order { 1 } else { SENDERS };
+        let senders = if has_order || needs_turns { 1 } else { SENDERS };
         let (queue, batches) = sync_channel::<Vec<BatchRow>>(senders);
         let batches = Mutex::new(batches);
         std::thread::scope(|scope| {
@@ -252,7 +255,7 @@ impl Run<'_> {
         queue: &SyncSender<Vec<BatchRow>>,
     ) -> Result<(), ImportError> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
-        for next in rows {
+        for (place, next) in (0..).zip(rows) {
             if self.cancel.is_set() {
                 return Ok(());
             }
@@ -270,7 +273,7 @@ impl Run<'_> {
                     return Err(ImportError::Fatal(CliError::new(Exit::File, message)));
                 }
             };
-            for sent in parts(identities.sent(row), self.catalog, collection) {
+            for sent in parts(identities.sent(row, place), self.catalog, collection) {
                 let is_full = batch.len() == BATCH_ROWS || bytes + sent.record.len() > BATCH_BYTES;
                 // A row's later parts must not overtake its record.
                 if !batch.is_empty() && is_full && !sent.begun {
@@ -325,13 +328,13 @@ impl Run<'_> {
         if rows.is_empty() {
             return Ok(());
         }
-        let sender = Sender {
-            destination: self.destination,
-            collection: &collection.name,
-            on_conflict: self.options.on_conflict,
-            cancel: &self.cancel,
-        };
-        match sender.send(rows, stage) {
+        let order = lock(&self.files)[rows[0].file].order.clone();
+        let sent = self.sender(collection, &order).send(rows, stage);
+        // The halves of a batch that is too large tell its outcome.
+        if matches!((&sent, rows), (Err(BatchError::Fatal(_)), _) | (Err(_), [_])) {
+            self.may_be_more.store(true, Ordering::Relaxed);
+        }
+        match sent {
             Ok(mut written) if self.options.is_ordered && stage == Stage::Whole => {
                 let waiting: Vec<BatchRow> =
                     written.waiting.drain(..).map(|refusal| rows[refusal.row].clone()).collect();
@@ -339,8 +342,8 @@ impl Run<'_> {
                 self.send(collection, &waiting, Stage::Partial)
             }
             Ok(written) => self.record_result(rows, written, stage),
-            Err(SendError::Fatal(failure)) => Err(ImportError::Fatal(failure)),
-            Err(SendError::TooLarge(reason)) => match rows {
+            Err(BatchError::Fatal(failure)) => Err(failure),
+            Err(BatchError::TooLarge(reason)) => match rows {
                 [row] => self.reject(row.file, RowProblem::of_line(row.line, reason), &row.record),
                 _ => {
                     let (first, second) = rows.split_at(rows.len() / 2);
@@ -435,7 +438,7 @@ impl Run<'_> {
     /// Records a rejected row, or ends the import if rejects are not collected.
     fn reject(&self, file: usize, problem: RowProblem, text: &str) -> Result<(), ImportError> {
         let mut files = lock(&self.files);
-        let File { summary, rejects } = &mut files[file];
+        let File { summary, rejects, .. } = &mut files[file];
         let Some(rejects) = rejects else { return Err(ImportError::Row(problem, summary.source.clone(), None)) };
         summary.rejected += 1;
         rejects.add(problem, text).map_err(ImportError::Fatal)

@@ -1,6 +1,7 @@
 //! Sends one batch, with retries, and returns the result of each row.
 
 use super::batch::BatchRow;
+use super::error::ImportError;
 use crate::client::{Client, Response};
 use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
@@ -9,8 +10,11 @@ use std::fmt::Write;
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
-use vivarium_schema::database::bulk::{BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, Stage};
-use vivarium_schema::{Code, Database};
+use vivarium_schema::database::bulk::{
+    BulkBatch, BulkRefusal, BulkRow, BulkWritten, OnConflict, RunRequest, RunState, RunStep, RunToken, Stage,
+};
+use vivarium_schema::{ApiError, Code, Database};
+use vivarium_storage::runtime::mutant;
 
 /// Attempts per batch: with the backoff below, about a minute of downtime.
 const TRIES_MAX: u32 = 12;
@@ -20,6 +24,7 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const TRIES_QUIET: u32 = 4;
 
 const NOT_FOUND: u16 = 404;
+const METHOD_NOT_ALLOWED: u16 = 405;
 const PAYLOAD_TOO_LARGE: u16 = 413;
 
 /// How batches reach the database.
@@ -38,6 +43,8 @@ pub struct Sender<'a> {
     pub collection: &'a str,
     /// How to treat existing records with different values.
     pub on_conflict: OnConflict,
+    /// The run whose places the rows take.
+    pub run: Option<RunToken>,
     /// Interrupts the backoff when another sender fails.
     pub cancel: &'a CancelFlag,
 }
@@ -78,13 +85,22 @@ pub struct RowRefusal {
     pub begun: bool,
 }
 
-/// Why a batch was not written.
+/// Why a request has no result. An earlier attempt at it may have committed.
 #[derive(Debug)]
 pub enum SendError {
-    /// The batch is too large; none of it was written.
+    /// The batch is too large.
     TooLarge(String),
     /// Nothing can be sent any more.
     Fatal(CliError),
+}
+
+/// As [`SendError`], for either destination.
+#[derive(Debug)]
+pub enum BatchError {
+    /// The batch is too large.
+    TooLarge(String),
+    /// Nothing can be sent any more.
+    Fatal(ImportError),
 }
 
 #[derive(Deserialize)]
@@ -100,9 +116,11 @@ struct RefusedError {
 }
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 struct RefusedExtensions {
     code: String,
+    /// Only a Vivarium server sets it.
+    request_id: Option<String>,
     retryable: bool,
 }
 
@@ -111,31 +129,56 @@ impl Sender<'_> {
     ///
     /// # Errors
     /// When the whole batch fails.
-    pub fn send(&self, rows: &[BatchRow], stage: Stage) -> Result<BatchResult, SendError> {
+    pub fn send(&self, rows: &[BatchRow], stage: Stage) -> Result<BatchResult, BatchError> {
         let client = match self.destination {
             Destination::Server(client) => client,
             Destination::InProcess(database, session, tasks) => {
-                let checked = tasks.block_on(database.recheck_admin(session));
-                checked.map_err(|failure| SendError::Fatal(CliError::new(Exit::Refused, failure.message)))?;
+                tasks.block_on(database.recheck_admin(session))?;
                 return self.write(database, tasks, rows, stage);
             }
         };
         let body = self.body(rows, stage);
-        with_retries(client, self.cancel, || client.import(body.as_bytes()))
+        Ok(with_retries(client, self.cancel, || client.import(body.as_bytes()))?)
+    }
+
+    /// Begins or ends the run of a file. A server of a release without runs gives no token.
+    ///
+    /// # Errors
+    /// When the server fails.
+    pub fn step(&self, file: &str, step: RunStep) -> Result<RunState, BatchError> {
+        let request = RunRequest { collection: self.collection.to_owned(), file: file.to_owned(), step };
+        let client = match self.destination {
+            Destination::Server(client) => client,
+            Destination::InProcess(database, _, tasks) => return Ok(tasks.block_on(database.bulk_run(&request))?),
+        };
+        let body = serde_json::to_vec(&request).expect("texts and numbers have a JSON form");
+        let post = || {
+            let answer = client.import_run(&body)?;
+            if ![NOT_FOUND, METHOD_NOT_ALLOWED].contains(&answer.status) {
+                return Ok(answer);
+            }
+            let body = serde_json::to_vec(&RunState::default()).expect("texts and numbers have a JSON form");
+            Ok(Response { status: 200, retry_after: None, body })
+        };
+        Ok(with_retries(client, self.cancel, post)?)
     }
 
     fn body(&self, rows: &[BatchRow], stage: Stage) -> String {
         let head = serde_json::json!({ "collection": self.collection, "onConflict": self.on_conflict, "stage": stage });
         let mut body = head.to_string();
         body.pop();
+        if let Some(run) = &self.run {
+            write!(body, ",\"run\":{}", serde_json::json!(run)).expect("a string takes everything");
+        }
         body.push_str(",\"rows\":[");
         for (at, row) in rows.iter().enumerate() {
             let comma = if at > 0 { "," } else { "" };
-            let known = row.source.as_ref().map(|known| serde_json::json!(known).to_string());
+            let known = row.source.as_ref().map(|known| serde_json::to_string(known).expect("texts have a JSON form"));
             let known = known.as_deref().map_or("", |known| known.trim_matches(['{', '}']));
             let source = if known.is_empty() { String::new() } else { format!("{known},") };
             let part = if row.part > 0 { format!("\"part\":{},", row.part) } else { String::new() };
-            write!(body, "{comma}{{{source}{part}\"begun\":{},\"record\":{}}}", row.begun, row.record)
+            let place = if self.run.is_some() { format!("\"place\":{},", row.place) } else { String::new() };
+            write!(body, "{comma}{{{source}{part}{place}\"begun\":{},\"record\":{}}}", row.begun, row.record)
                 .expect("a string takes everything");
         }
         body.push_str("]}");
@@ -149,26 +192,25 @@ impl Sender<'_> {
         tasks: &Handle,
         rows: &[BatchRow],
         stage: Stage,
-    ) -> Result<BatchResult, SendError> {
+    ) -> Result<BatchResult, BatchError> {
         let row = |sent: &BatchRow| BulkRow {
             source: sent.source.as_ref().map(|known| known.source.clone()),
             seen_as: sent.source.as_ref().and_then(|known| known.seen_as.clone()),
             kept_as: sent.source.as_ref().and_then(|known| known.kept_as.clone()),
             begun: sent.begun,
             part: sent.part,
+            place: Some(sent.place),
             record: serde_json::from_str(&sent.record).expect("a row on its way is JSON"),
         };
         let rows = rows.iter().map(row).collect();
-        let batch = BulkBatch { collection: self.collection.to_owned(), on_conflict: self.on_conflict, stage, rows };
-        match tasks.block_on(database.bulk_write(&batch)) {
-            Ok(written) => Ok(written.into()),
-            Err(failure) if failure.code == Code::QueryTooComplex => Err(SendError::TooLarge(failure.message)),
-            Err(failure) => Err(SendError::Fatal(CliError::new(Exit::Refused, failure.message))),
-        }
+        let (collection, run) = (self.collection.to_owned(), self.run.clone());
+        let batch = BulkBatch { collection, on_conflict: self.on_conflict, stage, run, rows };
+        Ok(tasks.block_on(database.bulk_write(&batch))?.into())
     }
 }
 
-/// Posts a batch until the server has written or refused it, and returns its answer.
+/// Posts a batch until the server has written or refused it, and returns its answer. An answer that is not the
+/// server's own, such as a proxy's, says nothing about the batch, which is therefore sent again.
 ///
 /// # Errors
 /// When the whole batch fails.
@@ -180,7 +222,6 @@ pub fn with_retries<T: DeserializeOwned>(
     let mut wait = WAIT_FIRST;
     for tried in 1.. {
         let (failure, pause) = match post() {
-            Ok(answer) if answer.status == NOT_FOUND => return Err(not_understood(client, answer.status)),
             Ok(answer) => {
                 // GraphQL errors also come with status 200.
                 if answer.status == 200
@@ -188,17 +229,7 @@ pub fn with_retries<T: DeserializeOwned>(
                 {
                     return Ok(written);
                 }
-                let refused: Result<Refused, _> = serde_json::from_slice(&answer.body);
-                let error = refused.ok().and_then(|refused| refused.errors.into_iter().next());
-                let Some(error) = error else { return Err(not_understood(client, answer.status)) };
-                if answer.status == PAYLOAD_TOO_LARGE || error.extensions.code == "QUERY_TOO_COMPLEX" {
-                    return Err(SendError::TooLarge(error.message));
-                }
-                let failure = CliError::new(Exit::Refused, error.message);
-                if !error.extensions.retryable && error.extensions.code != "TRANSACTION_CONFLICT" {
-                    return Err(SendError::Fatal(failure));
-                }
-                (failure, answer.retry_after.map_or(wait, Duration::from_secs))
+                (retried(client, &answer)?, answer.retry_after.map_or(wait, Duration::from_secs))
             }
             Err(failure) => (failure, wait),
         };
@@ -213,12 +244,64 @@ pub fn with_retries<T: DeserializeOwned>(
     unreachable!("the tries are counted above")
 }
 
-fn not_understood(client: &Client, status: u16) -> SendError {
-    let message = format!(
-        "{} returned status {status} and does not look like a server of this release. Use the server's own release of vivarium.",
-        client.url()
-    );
-    SendError::Fatal(CliError::new(Exit::Unreachable, message))
+/// The failure of an answer after which the request is sent again.
+///
+/// # Errors
+/// When sending it again cannot help.
+fn retried(client: &Client, answer: &Response) -> Result<CliError, SendError> {
+    let refused: Option<Refused> = serde_json::from_slice(&answer.body).ok();
+    let error = refused.and_then(|refused| refused.errors.into_iter().next());
+    let Some(error) = error.filter(|error| error.extensions.request_id.is_some()) else {
+        let message = format!(
+            "{} returned status {}, and the answer is not from a server of this release. The request may have taken \
+             effect.",
+            client.url(),
+            answer.status
+        );
+        return match answer.status {
+            PAYLOAD_TOO_LARGE => Err(SendError::TooLarge(message)),
+            _ if mutant("import-gives-up-at-a-proxy") => {
+                Err(SendError::Fatal(CliError::new(Exit::Unreachable, message)))
+            }
+            _ => Ok(CliError::new(Exit::Unreachable, message)),
+        };
+    };
+    if answer.status == PAYLOAD_TOO_LARGE || error.extensions.code == "QUERY_TOO_COMPLEX" {
+        return Err(SendError::TooLarge(error.message));
+    }
+    let failure = CliError::new(Exit::Refused, error.message);
+    if error.extensions.retryable || error.extensions.code == "TRANSACTION_CONFLICT" {
+        Ok(failure)
+    } else {
+        Err(SendError::Fatal(failure))
+    }
+}
+
+impl From<SendError> for BatchError {
+    fn from(error: SendError) -> BatchError {
+        match error {
+            SendError::TooLarge(reason) => BatchError::TooLarge(reason),
+            SendError::Fatal(failure) => BatchError::Fatal(failure.into()),
+        }
+    }
+}
+
+impl From<ApiError> for BatchError {
+    fn from(failure: ApiError) -> BatchError {
+        match failure.code {
+            Code::QueryTooComplex => BatchError::TooLarge(failure.message),
+            _ => BatchError::Fatal(ImportError::Database(Box::new(failure))),
+        }
+    }
+}
+
+impl From<BatchError> for ImportError {
+    fn from(error: BatchError) -> ImportError {
+        match error {
+            BatchError::TooLarge(reason) => CliError::new(Exit::Refused, reason).into(),
+            BatchError::Fatal(failure) => failure,
+        }
+    }
 }
 
 impl From<BulkWritten> for BatchResult {

@@ -1,35 +1,35 @@
 //! Imports an uploaded file inside the server, for the playground and HTTP-only clients.
 
+use super::error::{ImportError, Imported};
 use super::progress::ProgressOutput;
 use super::rejects::Rejects;
-use super::run::{ImportError, ImportOptions, Job, Summary, import};
+use super::run::{ImportOptions, Job, Summary, import};
 use super::send::Destination;
-use super::source::{ImportSource, SourceIdentity};
-use std::io::Cursor;
+use super::source::{ImportSource, SourceContent, SourceIdentity};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use vivarium_http::import_preview::{Question, camel};
 use vivarium_http::{Upload, UploadReject, UploadSummary};
 use vivarium_import::read::RowProblem;
+use vivarium_schema::{ApiError, Code};
 use vivarium_storage::runtime;
 
 /// Imports a file and returns once its records are durable.
 ///
 /// # Errors
 /// When the collection is unknown, the options are invalid, or the import fails.
-pub async fn upload(Upload { file, params, database, session, catalog }: Upload) -> Result<UploadSummary, String> {
+pub async fn upload(Upload { file, params, database, session, catalog }: Upload) -> Result<UploadSummary, ApiError> {
     let options = ImportOptions {
-        read: params.options()?,
+        read: params.options().map_err(bad_input)?,
         on_conflict: params.on_conflict,
         show: ProgressOutput::Silent,
         is_ordered: false,
     };
-    let collection = params.collection(&catalog)?.id;
+    let collection = params.collection(&catalog).map_err(bad_input)?.id;
     let source = ImportSource {
         identity: SourceIdentity::uploaded(&params.file),
         name: params.file,
-        bytes: Some(file.len() as u64),
-        reader: Box::new(Cursor::new(file)),
+        content: SourceContent::memory(file),
     };
     let job = Job { collection, source, rejects: Some(Rejects::Memory(Vec::new())), parser: None };
     let destination = Destination::InProcess(database, session, Handle::current());
@@ -44,10 +44,16 @@ pub async fn upload(Upload { file, params, database, session, catalog }: Upload)
         });
         let _ = done.send(match ended {
             Ok(()) => Ok(uploaded),
-            Err((ended, records)) => ended.question(records),
+            Err((ended, imported)) => ended.question(imported),
         });
     });
-    answer.await.map_err(|_| "The import ended early: see the server's log.".to_owned())?
+    answer
+        .await
+        .map_err(|_| ApiError::new(Code::InternalServerError, "The import ended early: see the server's log."))?
+}
+
+fn bad_input(message: String) -> ApiError {
+    ApiError::new(Code::BadUserInput, message)
 }
 
 fn summarize(summary: &Summary, rejects: Option<&Rejects>) -> UploadSummary {
@@ -64,20 +70,25 @@ fn summarize(summary: &Summary, rejects: Option<&Rejects>) -> UploadSummary {
         updated,
         rejected,
         rejects: rejects.iter().cloned().map(reject).collect(),
+        reading: summary.reading.clone(),
         question: None,
     }
 }
 
 impl ImportError {
-    /// Turns a resolvable ambiguity into a result. `records` were imported before it.
-    fn question(self, records: u64) -> Result<UploadSummary, String> {
+    /// Turns a resolvable ambiguity into a result.
+    fn question(self, imported: Imported) -> Result<UploadSummary, ApiError> {
         let question = match self {
             ImportError::Row(problem, _, option) => {
                 Question { option: option.map(camel), message: problem.reason, line: Some(problem.line), column: None }
             }
             ImportError::InputError(input_error, _) => Question::of(input_error),
-            ImportError::Fatal(failure) => return Err(failure.message),
+            ImportError::Database(failure) => {
+                let message = ImportError::Database(failure.clone()).failure(imported).message;
+                return Err(ApiError { message, ..*failure });
+            }
+            ImportError::Fatal(failure) => return Err(bad_input(failure.message)),
         };
-        Ok(UploadSummary { created: records, question: Some(question), ..UploadSummary::default() })
+        Ok(UploadSummary { created: imported.records, question: Some(question), ..UploadSummary::default() })
     }
 }

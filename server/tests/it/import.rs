@@ -664,7 +664,7 @@ fn an_inferred_schema_takes_its_files_and_its_own_export() {
         "{\"orderId\":\"65a1\",\"at\":\"2024-05-06T07:08:09Z\",\"lines\":[{\"n\":\"2\"}],\"any\":{\"a b\":1}}\n"
     );
     assert_eq!(export("Row2024Pet", &[]), "{\"row2024PetId\":\"1\",\"born\":\"2020-03-04\"}\n");
-    assert!(export("Person", &[]).contains(r#"{"personId":7,"fullName":"Ann","zip":"01234","gre":"1.50"}"#));
+    assert!(export("Person", &[]).contains(r#"{"personId":7,"fullName":"Ann","zip":"01234","grosse":"1.50"}"#));
     let exported = test_dir.write("Person.jsonl", &export("Person", &["--with-ids"]));
     assert_eq!(counts(&import(&server, &[&exported])), [0, 2, 0]);
 }

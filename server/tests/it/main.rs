@@ -17,6 +17,7 @@ mod founding;
 mod http;
 mod import;
 mod instance;
+mod laws;
 mod live;
 mod machine;
 mod peer_port;

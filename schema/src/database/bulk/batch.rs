@@ -15,8 +15,21 @@ pub struct BulkBatch {
     /// How to handle relations to missing records.
     #[serde(default)]
     pub stage: Stage,
+    /// The run whose places the rows take.
+    #[serde(default)]
+    pub run: Option<RunToken>,
     /// The records, in the order in which they are created.
     pub rows: Vec<BulkRow>,
+}
+
+/// Names the import of a file: see [`RunRequest`](super::RunRequest).
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RunToken {
+    /// The file's identity across runs.
+    pub file: String,
+    /// The run's token.
+    pub token: u64,
 }
 
 /// One record.
@@ -38,6 +51,9 @@ pub struct BulkRow {
     /// If a record's lists are too long for one row: the number of this row, from 1. All but the first are `begun`.
     #[serde(default)]
     pub part: u32,
+    /// Its index among the rows of the run's file, from 0.
+    #[serde(default)]
+    pub place: Option<u64>,
     /// Its fields, as an export writes them.
     pub record: serde_json::Value,
 }

@@ -1,6 +1,7 @@
 //! Matches imported rows to existing records: by id, by unique key, or by source.
 
 use super::batch::BulkRow;
+use super::run::Place;
 use super::write::BatchImport;
 use super::{row, source};
 use crate::catalog::{Collection, Field, FieldKind, Index, IndexElement};
@@ -21,6 +22,8 @@ pub(super) struct Row<'b> {
     pub(super) sources: Vec<Key>,
     /// The source keys to store it under.
     pub(super) kept: Vec<Key>,
+    /// Its place in the order of the file, unless it has an id of its own.
+    pub(super) place: Option<Place>,
 }
 
 /// An existing record that a row matches.
@@ -52,7 +55,10 @@ impl<'a> BatchImport<'a> {
             sources.map(|source| source::key(self.database, self.collection.id, source)).collect()
         };
         let (sources, kept) = (keys([&given.source, &given.seen_as]), keys([&given.source, &given.kept_as]));
-        Ok(Row { at, given, input, names, sources, kept })
+        // A record with an id of its own would not show that the place is taken.
+        let place = self.places.as_ref().zip(given.place).filter(|_| input.field("id").is_none());
+        let place = place.and_then(|(places, index)| places.place(index, self.node.runtime()));
+        Ok(Row { at, given, input, names, sources, kept, place })
     }
 
     /// The key of a unique index that is made of these fields.

@@ -5,7 +5,8 @@
 use super::batch::{BulkBatch, BulkRefusal, BulkWritten, OnConflict, Stage};
 use super::compare::Comparison;
 use super::matching::{Found, Row, can_wait};
-use super::{read, row, source};
+use super::run::{Place, Places};
+use super::{read, references, row, source};
 use crate::catalog::foreign_keys;
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::database::transact::{Attempt, TransactOptions};
@@ -57,7 +58,8 @@ impl Database {
         let mut written = BulkWritten::default();
         let (first, second) = batch.rows.split_at(batch.rows.len() / 2);
         for (rows, offset) in [(first, 0), (second, first.len())] {
-            let half = BulkBatch { rows: rows.to_vec(), collection: batch.collection.clone(), ..*batch };
+            let (collection, run) = (batch.collection.clone(), batch.run.clone());
+            let half = BulkBatch { rows: rows.to_vec(), collection, run, ..*batch };
             let half = self.bulk_write(&half).await?;
             let moved = |refusal: BulkRefusal| BulkRefusal { row: refusal.row + offset, ..refusal };
             written.created += half.created;
@@ -82,6 +84,9 @@ impl Database {
             let message = format!("There is no collection {}.", batch.collection);
             return Err(ApiError::new(Code::BadUserInput, message).into());
         };
+        let target = (self.id(), &*attempt.catalog, collection);
+        let places = Places::of(&mut attempt.transaction, target, batch).await?;
+        let with_keys = references::with_keys(&mut attempt.transaction, target, batch).await?;
         let mut load = BatchImport {
             catalog: &attempt.catalog,
             collection,
@@ -90,7 +95,8 @@ impl Database {
             node: self.node(),
             sequences: &self.inner.sequences,
             now_micros: i64::try_from(attempt.now).unwrap_or(i64::MAX),
-            batch,
+            batch: with_keys.as_ref().unwrap_or(batch),
+            places,
             written: BulkWritten::default(),
             resumed: BTreeSet::new(),
         };
@@ -108,10 +114,11 @@ pub(super) struct BatchImport<'a> {
     pub(super) collection: &'a Collection,
     pub(super) database: DatabaseId,
     pub(super) transaction: &'a mut Transaction,
-    node: &'a Node,
+    pub(super) node: &'a Node,
     sequences: &'a Sequences,
     now_micros: i64,
     batch: &'a BulkBatch,
+    pub(super) places: Option<Places>,
     written: BulkWritten,
     /// Incomplete records that a row of this batch has created or resumed.
     resumed: BTreeSet<DocumentId>,
@@ -152,6 +159,7 @@ impl<'a> BatchImport<'a> {
                 },
             }
         }
+        self.release_taken_places(&mut fresh).await?;
         if self.create_all(&mut fresh).await? {
             return Ok(());
         }
@@ -176,12 +184,13 @@ impl<'a> BatchImport<'a> {
         if rows.len() < 2 || self.batch.stage == Stage::Partial {
             return Ok(rows.is_empty());
         }
-        let inputs: Vec<Input> = rows.iter_mut().map(|row| std::mem::replace(&mut row.input, Input::Null)).collect();
+        let added: Vec<usize> = rows.iter_mut().map(|row| self.add_numbers(row.place, &mut row.input)).collect();
+        let inputs: Vec<_> = rows.iter().map(|row| (&row.input, row.place.map(Place::id))).collect();
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
         let mut writer = self.writer(&mut deferred);
-        let created = match writer.create(collection, &inputs, &[]).await {
+        let created = match writer.create_with_ids(collection, &inputs).await {
             Ok(ids) => writer.check_deferred().await.map(|()| ids),
             refused => refused,
         };
@@ -196,7 +205,11 @@ impl<'a> BatchImport<'a> {
             Err(TransactionError::Failed(_)) => {
                 sometimes("a row of a bulk write is refused");
                 self.transaction.roll_back();
-                rows.iter_mut().zip(inputs).for_each(|(row, input)| row.input = input);
+                for (row, added) in rows.iter_mut().zip(added) {
+                    if let Input::Object(fields) = &mut row.input {
+                        fields.truncate(fields.len() - added);
+                    }
+                }
                 Ok(false)
             }
             Err(abort) => Err(abort),
@@ -205,7 +218,7 @@ impl<'a> BatchImport<'a> {
 
     /// Creates one record, or reports why not. Returns its id if some of its relations remain to be written.
     async fn create(&mut self, row: &Row<'_>) -> Result<Option<DocumentId>, TransactionError> {
-        let failure = match self.try_create(&row.input).await? {
+        let failure = match self.try_create(row.input.clone(), row.place).await? {
             Ok(id) => {
                 self.remember(row, id);
                 self.written.created += 1;
@@ -217,7 +230,7 @@ impl<'a> BatchImport<'a> {
             self.refuse(row.at, &failure, false);
             return Ok(None);
         }
-        match self.try_create(&self.part(&row.input, Part::Rest)).await? {
+        match self.try_create(self.part(&row.input, Part::Rest), row.place).await? {
             Ok(id) => {
                 sometimes("a record is written before what it refers to");
                 self.remember(row, id);
@@ -236,14 +249,19 @@ impl<'a> BatchImport<'a> {
         }
     }
 
-    async fn try_create(&mut self, input: &Input) -> Result<Result<DocumentId, Box<ApiError>>, TransactionError> {
+    async fn try_create(
+        &mut self,
+        mut input: Input,
+        place: Option<Place>,
+    ) -> Result<Result<DocumentId, Box<ApiError>>, TransactionError> {
+        self.add_numbers(place, &mut input);
         let collection = self.collection;
         self.transaction.savepoint();
         let mut deferred = Deferred::default();
         let mut writer = self.writer(&mut deferred);
-        let created = match writer.create_one(collection, input, &[]).await {
-            Ok(id) => writer.check_deferred().await.map(|()| id),
-            refused => refused,
+        let created = match writer.create_with_ids(collection, &[(&input, place.map(Place::id))]).await {
+            Ok(ids) => writer.check_deferred().await.map(|()| ids[0]),
+            Err(refused) => Err(refused),
         };
         self.roll_back_if_refused(created)
     }

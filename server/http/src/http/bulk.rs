@@ -18,8 +18,9 @@ use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
-use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch};
+use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
 use vivarium_schema::{ApiError, Code, Database, Session};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
@@ -79,6 +80,11 @@ pub async fn export(
 /// Writes a batch of records and reports each rejected one.
 pub async fn import(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
     write(context, caller, request, |database, batch: BulkBatch| async move { database.bulk_write(&batch).await }).await
+}
+
+/// Begins or ends the import of a file.
+pub async fn run(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
+    write(context, caller, request, |database, step: RunRequest| async move { database.bulk_run(&step).await }).await
 }
 
 /// Applies changes from another database atomically.
@@ -143,7 +149,10 @@ pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: R
         // A revocation stops the import, and is reported with its own status.
         guard::try_confirm(context, &mut caller).await?;
     }
-    let summary = summary.map_err(HttpError::bad_request)?;
+    let summary = summary.map_err(|failure| HttpError {
+        extra: quota(&failure),
+        ..HttpError::of(failure.code, failure.message.clone())
+    })?;
     Ok(response::json(StatusCode::OK, &summary, context.request_id))
 }
 
@@ -174,7 +183,13 @@ fn parse_time(body: &[u8]) -> Duration {
     PARSE_TIME_PER_BYTE * u32::try_from(body.len()).unwrap_or(u32::MAX)
 }
 
-/// Maps a database failure, after which nothing was written, to an HTTP status.
+/// Maps a database failure to an HTTP status. A batch is idempotent, so an unknown outcome stays retryable.
 fn refusal(failure: ApiError) -> HttpError {
-    HttpError::new(response::status_of(failure.code, ResponseMediaType::GraphqlResponse), failure.code, failure.message)
+    let status = response::status_of(failure.code, ResponseMediaType::GraphqlResponse);
+    HttpError { extra: quota(&failure), ..HttpError::new(status, failure.code, failure.message.clone()) }
+}
+
+/// The member of `extensions` that names an exhausted quota, as other writes have it.
+fn quota(failure: &ApiError) -> BTreeMap<&'static str, serde_json::Value> {
+    failure.extra.iter().filter(|(name, _)| *name == "quota").cloned().collect()
 }

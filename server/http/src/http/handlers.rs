@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use std::sync::Arc;
 use vivarium_schema::OperationKind;
-use vivarium_schema::{Catalog, Database, Session};
+use vivarium_schema::{ApiError, Catalog, Database, Session};
 use vivarium_storage::runtime::BoxFuture;
 
 /// The handlers that other crates supply.
@@ -46,8 +46,8 @@ pub struct AdminError {
     pub code: Option<String>,
 }
 
-/// Imports a file, and resolves once its records are durable. The error is a message for the client.
-pub type UploadHandler = fn(Upload) -> BoxFuture<'static, Result<UploadSummary, String>>;
+/// Imports a file, and resolves once its records are durable.
+pub type UploadHandler = fn(Upload) -> BoxFuture<'static, Result<UploadSummary, ApiError>>;
 
 /// An uploaded file and its destination.
 pub struct Upload {
@@ -79,7 +79,9 @@ pub struct UploadSummary {
     pub rejected: u64,
     /// The first of them.
     pub rejects: Vec<UploadReject>,
-    /// An ambiguity that must be resolved before the rest is imported.
+    /// The guesses about the file, each checked against all of it.
+    pub reading: Vec<String>,
+    /// An ambiguity that must be resolved before anything is imported.
     pub question: Option<Question>,
 }
 

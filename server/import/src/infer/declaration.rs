@@ -1,6 +1,7 @@
 //! Generates the SDL for surveyed files. A name that the importer would not match by itself is kept in `@table` or
 //! `@column`.
 
+use super::names::{camel_case, singular};
 use super::survey::FileSurvey;
 use super::values::{Form, Values};
 use crate::read::cell::normalize_name;
@@ -126,47 +127,13 @@ fn is_typed(values: &Values) -> bool {
 }
 
 fn comment(values: &Values) -> String {
-    let hint = values.hint.filter(|_| values.scalar() == Some(Scalar::String));
-    let hint = hint.or(matches!(values.form, Form::Unknown).then_some("The files have no value for it."));
+    let hint = values.hint.map(str::to_owned).or_else(|| values.notations.hint());
+    let hint = hint.filter(|_| values.scalar() == Some(Scalar::String));
+    let hint = hint.or(matches!(values.form, Form::Unknown).then(|| "The files have no value for it.".to_owned()));
     hint.map_or_else(String::new, |hint| format!("  # {hint}\n"))
 }
 
 /// A JSON string is also a valid GraphQL string.
 fn column(title: &str) -> String {
     format!("@column(name: {})", json!(title))
-}
-
-/// `Sample Number` to `sampleNumber`. `fallback` is prepended to a name that does not begin with a letter.
-fn camel_case(title: &str, fallback: &str) -> String {
-    let word =
-        |word: &str| capitalize(&if word.contains(char::is_lowercase) { word.to_owned() } else { word.to_lowercase() });
-    let joined: String = title
-        .split(|letter: char| !letter.is_alphanumeric())
-        .map(word)
-        .collect::<String>()
-        .chars()
-        .filter(char::is_ascii)
-        .collect();
-    if joined.starts_with(|first: char| first.is_ascii_alphabetic()) {
-        sdl::root_fields(&joined).0
-    } else {
-        format!("{fallback}{joined}")
-    }
-}
-
-/// The name whose plural in the API is `name`, or else `name`.
-fn singular(name: &str) -> String {
-    let endings = [
-        ("People", "Person"),
-        ("Children", "Child"),
-        ("ies", "y"),
-        ("sses", "ss"),
-        ("xes", "x"),
-        ("hes", "h"),
-        ("s", ""),
-    ];
-    let candidates = endings.iter().filter_map(|(many, one)| Some(format!("{}{one}", name.strip_suffix(many)?)));
-    let is_plural = !["ss", "us", "is"].iter().any(|ending| name.ends_with(ending));
-    let is_right = |one: &String| is_plural && !one.is_empty() && sdl::root_fields(one).1.eq_ignore_ascii_case(name);
-    candidates.into_iter().find(is_right).unwrap_or_else(|| name.to_owned())
 }

@@ -4,14 +4,17 @@
 
 mod declaration;
 mod error;
+mod hint;
+mod names;
 mod survey;
 #[cfg(test)]
 mod tests;
+mod titles;
 mod values;
 
 pub use error::InferError;
 
-use super::read::{ReadOptions, RowError, stem};
+use super::read::{ReadOptions, RowError, Stop, stem};
 use std::path::PathBuf;
 use survey::FileSurvey;
 use values::Form;
@@ -63,13 +66,18 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
 fn verify(survey: &mut FileSurvey, types: &str, options: &ReadOptions) -> Result<bool, InferError> {
     let catalog = sdl::declare(types, None).expect("the types were declared, and need no others");
     for file in &survey.files {
-        let mut rows = survey::open(file, &catalog, options)?.map_err(|error| survey::refusal(file, &error))?;
-        let Some(error) = rows.find_map(Result::err) else { continue };
+        let error = match survey::open(file, &catalog, options)? {
+            Ok(mut rows) => rows.find_map(Result::err),
+            Err(error) if error.place.is_some() => Some(Stop::Input(error).into()),
+            Err(error) => return Err(survey::refusal(file, &error)),
+        };
+        let Some(error) = error else { continue };
         let (RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _)) = &error else {
             return Err(survey::failure(file, error));
         };
         let mut columns = survey.columns.iter_mut().zip(&catalog.collections[0].fields);
-        let column = columns.find(|((title, _), field)| *title == problem.field || field.name == problem.field);
+        let name = problem.field.split('.').next().unwrap_or_default();
+        let column = columns.find(|((title, _), field)| *title == problem.field || field.name == name);
         let Some(((_, values), _)) = column else { return Err(survey::failure(file, error)) };
         values.form = match &values.form {
             Form::Scalars(fitting) if fitting.contains(&Scalar::String) && values.scalar() != Some(Scalar::String) => {

@@ -2,12 +2,14 @@
 
 use super::InferError;
 use super::declaration::{self, is_id};
+use super::titles::DataTitles;
 use super::values::{Values, member};
-use crate::read::{InputError, ReadOptions, RowError, Rows, tagged};
+use crate::read::{self, FileFormat, InputError, ReadOptions, Reading, RowError, Rows, Stop, tagged};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use vivarium_catalog::Catalog;
 
@@ -45,21 +47,11 @@ impl FileSurvey {
     /// When it cannot be read under any schema.
     pub fn add(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
         self.files.push(file.to_owned());
-        let (titles, options) = match open(file, &declaration::texts(&[]), options)? {
-            Ok(Rows::Objects(mut objects)) => {
-                while let Some(next) = objects.next_members() {
-                    let mut members = next.map_err(|error| failure(file, error))?;
-                    let id = tagged::document_id(&members);
-                    members = tagged::record(members);
-                    let id = id.map(|id| (tagged::id_column(&members).to_owned(), id));
-                    self.add_row(id.into_iter().chain(members), options, |values, value| {
-                        values.add_json(value, options, 0)
-                    })?;
-                }
-                return Ok(());
-            }
-            _ => header(file, options)?,
-        };
+        if read::format(&file.display().to_string(), options) == Ok(FileFormat::Jsonl) {
+            return self.add_objects(file, options);
+        }
+        let (titles, options) = header(file, options)?;
+        let mut data_titles = DataTitles::of(&titles, &options).map_err(|error| refusal(file, &error))?;
         let titles = renamed(titles, &options);
         let catalog = declaration::texts(&titles);
         titles.iter().for_each(|title| _ = member(&mut self.columns, title));
@@ -67,6 +59,9 @@ impl FileSurvey {
         let fields = &catalog.collections[0].fields;
         for next in rows {
             let mut record = next.map_err(|error| failure(file, error))?.record;
+            for (title, field) in titles.iter().zip(fields) {
+                data_titles.add(title, record.get(&field.name).and_then(Value::as_str));
+            }
             let cells = titles
                 .iter()
                 .zip(fields)
@@ -75,6 +70,19 @@ impl FileSurvey {
                 cell.as_str().into_iter().for_each(|text| values.add_cell(text, &options))
             };
             self.add_row(cells, &ReadOptions::default(), add)?;
+        }
+        data_titles.end().map_err(|error| refusal(file, &error))
+    }
+
+    fn add_objects(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
+        let (catalog, name) = (declaration::texts(&[]), file.display().to_string());
+        let objects = read::objects(&|| bytes(file), &name, (&catalog, &catalog.collections[0]), options);
+        for next in split(file, objects)?.map_err(|error| refusal(file, &error))? {
+            let members = next.map_err(|error| failure(file, error))?;
+            let id = tagged::document_id(&members);
+            let members = tagged::record(members);
+            let id = id.map(|id| (tagged::id_column(&members).to_owned(), id));
+            self.add_row(id.into_iter().chain(members), options, |values, value| values.add_json(value, options, 0))?;
         }
         Ok(())
     }
@@ -117,15 +125,17 @@ impl FileSurvey {
 fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), InferError> {
     let titles = |skip: Option<u64>| {
         let options = ReadOptions { skip, ..options.clone() };
-        let titles: Vec<String> = match open(file, &declaration::texts(&[]), &options)? {
-            Ok(Rows::Table(table)) => table.columns().iter().map(|column| column.title.clone()).collect(),
-            Ok(Rows::Objects(_)) => Vec::new(),
+        let titles: Vec<String> = match split(file, reading(file, &declaration::texts(&[]), &options))? {
+            Ok(reading) => reading.columns().iter().map(|column| column.title.clone()).collect(),
             Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
             Err(error) => error.header.into_iter().map(|(title, _)| title).collect(),
         };
         Ok((titles, options))
     };
     let first = titles(options.skip)?;
+    if first.0.len() > COLUMNS_MAX + options.columns.len() {
+        return Err(InferError::Refused(format!("{} has more than {COLUMNS_MAX} columns.", file.display())));
+    }
     let named = |titles: &[String]| titles.iter().filter(|title| !title.is_empty()).count();
     // pandas and R leave the first title empty.
     if named(&first.0) > 1 || first.0.get(1).is_some_and(|second| !second.is_empty()) || options.skip.is_some() {
@@ -162,14 +172,30 @@ fn explicit(title: &str, options: &ReadOptions) -> Option<String> {
 
 /// Begins to read a file into the first collection of a catalog.
 pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Result<Rows, InputError>, InferError> {
-    let reader = File::open(file).map_err(|error| InferError::unreadable(file, &error))?;
-    let begun = Rows::begin(Box::new(reader), &file.display().to_string(), (catalog, &catalog.collections[0]), options);
-    begun.map_err(|error| InferError::unreadable(file, &error))
+    split(file, reading(file, catalog, options).and_then(|reading| reading.rows(bytes(file)?)))
+}
+
+fn reading(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Reading, Stop> {
+    Reading::of(&|| bytes(file), &file.display().to_string(), (catalog, &catalog.collections[0]), options)
+}
+
+fn bytes(file: &Path) -> io::Result<Box<dyn Read + Send>> {
+    Ok(Box::new(File::open(file)?))
+}
+
+/// Separates a file that cannot be read from one that the options or the schema do not fit.
+fn split<T>(file: &Path, read: Result<T, Stop>) -> Result<Result<T, InputError>, InferError> {
+    match read {
+        Ok(read) => Ok(Ok(read)),
+        Err(Stop::Input(input_error)) => Ok(Err(input_error)),
+        Err(Stop::Unreadable(error)) => Err(InferError::unreadable(file, &error)),
+    }
 }
 
 /// The failure for a file that cannot be read as it is.
 pub fn refusal(file: &Path, error: &InputError) -> InferError {
-    let kind = if error.option == Some("format") { InferError::Usage } else { InferError::Refused };
+    let kind =
+        if error.option == Some("format") && error.place.is_none() { InferError::Usage } else { InferError::Refused };
     // The reader's message would mention the survey's placeholder fields.
     let reason = match error.reason.strip_prefix("Two columns are surveyed").and_then(|rest| rest.split_once(". ")) {
         Some((_, advice)) => format!("Two columns have the same name. {advice}"),
@@ -180,7 +206,8 @@ pub fn refusal(file: &Path, error: &InputError) -> InferError {
         }
         None => error.reason.clone(),
     };
-    kind(format!("{}: {reason}", file.display()))
+    let line = error.place.as_ref().map_or_else(String::new, |place| format!(", line {}", place.line));
+    kind(format!("{}{line}: {reason}", file.display()))
 }
 
 /// The failure for a row.

@@ -1,7 +1,6 @@
 //! Schema inference on example files, and on generated files that the importer must then accept.
 
 use super::*;
-use crate::read::Rows;
 use insta::assert_snapshot;
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -35,7 +34,7 @@ fn a_table_gets_the_narrowest_types_that_lose_nothing() {
       seen: DateTime!
       # Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.
       local: String!
-      gre: String @column(name: "Größe")
+      grosse: String @column(name: "Größe")
       not2: String! @column(name: "not")
       # The files have no value for it.
       empty: String
@@ -49,6 +48,7 @@ fn options_settle_what_could_be_read_in_two_ways() {
     assert_snapshot!(inferred(&file, &ReadOptions::default()).unwrap(), @r#"
     type Row2024Sale @collection @table(name: "2024-sales") {
       id: ID!
+      # Dates in another notation. With --date-order they have a type.
       day: String!
       # Its values can be read in two ways. With --decimal or --date-order they have a type.
       sum: String!
@@ -129,9 +129,37 @@ fn files_that_no_schema_takes_whole_are_refused() {
         ("a.jsonl", "{\"a\":[1,\"x\",0.123456789012345678901234567890123]}", "more digits"),
         ("a.jsonl", "{\"a\":1}\n{\"a\":", "line 2"),
         ("a.json", "[]", "no columns"),
+        ("a.csv", "a,a\n1,2\n", "--columns \"a#2=a2\""),
+        ("a.csv", "Datum;Betrag, EUR\n01.02.2024;12,50\n", "--delimiter ';'"),
+        ("a.csv", "Ann,34,2024-01-02\nBob,45,2024-02-03\n", "\"34\" is no name"),
+        ("a.csv", "Exported,2024-05-01\nsku,qty\nA,1\n", "--skip 1"),
+        ("a.csv", "Ann,1990,2020\nBob,1985,2019\n", "--skip 0"),
+        ("a.json", r#"{"data":[{"a":1}],"links":[{"b":1}]}"#, "--records data or --records links"),
     ] {
         let failure = inferred(&[(name, text)], &ReadOptions::default()).unwrap_err();
         assert!(failure.to_string().contains(words), "{text}: {failure}");
+    }
+}
+
+#[test]
+fn names_and_hints_come_from_the_file() {
+    for (name, text, words) in [
+        ("towns.tsv", "city, state\tpeople\nAustin, TX\t900\n", "cityState: String!"),
+        ("a.csv", "country,2019,2020\nChad,15.9,16.4\nPeru,1950,33\n", "field2019: Decimal!"),
+        ("movies.csv", "a,b\n1,2\n", "type Movie @collection {"),
+        ("TvSeries.csv", "a,b\n1,2\n", "type TvSeries @collection(plural"),
+        ("order_statuses.csv", "a,b\n1,2\n", "type OrderStatus @collection {"),
+        ("parties.csv", "a,b\n1,2\n", "type Party @collection {"),
+        ("a.csv", "Pre\u{301}nom,b\n1,2\n", "prenom: Int!"),
+        ("a.csv", "Имя файла,b\n1,2\n", "imyaFayla: Int!"),
+        ("a.csv", "a;b\n12,50;x\n7;y\n", "# Numbers in another notation. With --decimal they have a type.\n  a:"),
+        ("a.csv", "a,b\n31.03.2024,x\n", "With --date-order they have a type.\n  a:"),
+        ("a.csv", "a,b\n2024/03/31,x\n", "With --date-order they have a type.\n  a:"),
+        ("a.csv", "a,b\n1,x\n-,y\n2,z\n", "With --null \"-\" they have a type.\n  a: String!\n  b: String!"),
+        ("a.json", r#"{"total":1,"result":{"items":[{"n":1}]}}"#, "  id: ID!\n  n: Int!\n}"),
+    ] {
+        let sdl = inferred(&[(name, text)], &ReadOptions::default()).unwrap();
+        assert!(sdl.contains(words), "{text}: {sdl}");
     }
 }
 
@@ -147,7 +175,10 @@ proptest! {
         let text = format!("{}\n{}\n{}\n", Vec::from_iter(titles.clone()).join(","), rows[0].join(","), rows[1].join(","));
         let catalog = sdl::declare(&inferred(&[("rows.csv", &text)], &ReadOptions::default()).unwrap(), None).unwrap();
         let (collection, options) = (&catalog.collections[0], ReadOptions::default());
-        let mut read = Rows::begin(Box::new(std::io::Cursor::new(text)), "rows.csv", (&catalog, collection), &options).unwrap().unwrap();
+        let mut read = {
+            let open = || Ok(Box::new(std::io::Cursor::new(text.clone())) as Box<dyn std::io::Read + Send>);
+            crate::read::Reading::of(&open, "rows.csv", (&catalog, collection), &options).unwrap().rows(open().unwrap()).unwrap()
+        };
         for row in rows {
             let record = read.next().unwrap().unwrap().record;
             let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

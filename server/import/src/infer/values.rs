@@ -2,7 +2,8 @@
 //!
 //! Invariant: a scalar stays a candidate only while every value round-trips through it.
 
-use crate::read::{ReadOptions, cell::MISSING, datetime, number, tagged};
+use super::hint::Notations;
+use crate::read::{DateOrder, ReadOptions, cell::MISSING, datetime, number, tagged};
 use serde_json::{Map, Value};
 use vivarium_catalog::catalog::Scalar;
 use vivarium_catalog::{Input, scalar};
@@ -36,6 +37,8 @@ pub struct Values {
     pub has_decimals: bool,
     /// A note on a narrower type and what it would lose.
     pub hint: Option<&'static str>,
+    /// The notations of a table's cells that an option would give a type.
+    pub notations: Notations,
     /// A number has more digits than any scalar can store.
     pub is_rounded: bool,
 }
@@ -69,6 +72,9 @@ impl Values {
         } else if let Some(digits) = plain_number(text, options) {
             fitting.extend(of_number(&digits));
             self.has_decimals |= digits.contains('.') && !digits.contains(['e', 'E']);
+        }
+        if !is_missing {
+            self.notations.add(text, &fitting, options);
         }
         self.count += u64::from(!is_missing);
         self.narrow(&fitting);
@@ -168,15 +174,16 @@ impl Values {
         if !is_iso && !is_ordered {
             return fitting;
         }
+        let order = options.date_order.unwrap_or(DateOrder::Dmy);
         if !text.contains(':') {
-            fitting.extend(datetime::date(text, options).is_ok().then_some(Scalar::Date));
+            fitting.extend(datetime::date(text, options, order).is_ok().then_some(Scalar::Date));
             return fitting;
         }
         let fraction = text.rsplit_once('.').map_or("", |(_, rest)| rest).bytes().take_while(u8::is_ascii_digit);
         let is_exact = fraction.skip(6).all(|digit| digit == b'0');
         let is_utc = ["Z", "+00", "+00:00", "+0000", "UTC"].iter().any(|zone| text.ends_with(zone));
         match (is_exact, is_utc || options.time_zone.is_some()) {
-            (true, true) => fitting.extend(datetime::instant(text, options).is_ok().then_some(Scalar::DateTime)),
+            (true, true) => fitting.extend(datetime::instant(text, options, order).is_ok().then_some(Scalar::DateTime)),
             (true, false) => {
                 self.hint =
                     Some("Times that are not in UTC. With --time-zone they are a DateTime, which keeps no offset.")
@@ -206,7 +213,7 @@ fn plain_number(text: &str, options: &ReadOptions) -> Option<String> {
     let is_code = text.contains(['e', 'E']) && !text[1..].contains(['.', '+', '-']);
     match options.decimal {
         _ if is_code || text.contains(' ') => None,
-        Some(_) => number::number(text, options, number::DecimalSeparator::Unknown).ok(),
+        Some(mark) => number::number(text, mark).ok(),
         None => text.parse::<serde_json::Number>().is_ok().then(|| text.to_owned()),
     }
 }

@@ -2,6 +2,8 @@
 
 use super::cell::{CellType, normalize_name};
 use super::options::{InputError, ReadOptions};
+use super::reference::{KeyChoice, unique_fields};
+use std::collections::BTreeMap;
 use vivarium_catalog::Catalog;
 use vivarium_catalog::catalog::{Collection, Field, FieldKind};
 
@@ -21,10 +23,26 @@ pub struct Target {
 pub struct Targets {
     collection: String,
     all: Vec<Target>,
-    /// Mappings from `--columns`: a title and a field, empty to skip the column.
-    explicit: Vec<(String, String)>,
+    /// Indexes into `all`, by dotted path and by normalized path.
+    exact: BTreeMap<String, usize>,
+    alike: BTreeMap<String, Vec<usize>>,
+    /// Each relation as a foreign key such as `team_id` means it, by the relation's name.
+    foreign: BTreeMap<String, Target>,
+    /// To-many relations by one key, under names such as `tags.slug`.
+    keyed: BTreeMap<String, Target>,
+    /// Mappings from `--columns`, by title and by normalized title: a field, empty to skip the column.
+    explicit: BTreeMap<String, String>,
+    explicit_alike: BTreeMap<String, String>,
     /// From `@column(name:)`: a title and its field.
     aliases: Vec<(String, String)>,
+}
+
+/// What a title matches.
+enum Match<'t> {
+    Field(&'t Target),
+    Skipped,
+    Several(&'t Target, &'t Target),
+    Nothing,
 }
 
 /// The collection that a name means: by its type, by `@table(name:)`, or by its singular or plural in any letter case.
@@ -42,14 +60,38 @@ impl Targets {
     pub fn of(catalog: &Catalog, collection: &Collection, options: &ReadOptions) -> Targets {
         let mut all = vec![Target { path: vec!["id".to_owned()], kind: CellType::OwnId }];
         below(catalog, &collection.fields, &mut Vec::new(), &mut all);
-        let explicit = options.columns.iter().filter_map(|explicit| explicit.rsplit_once('='));
-        let explicit = explicit.map(|(title, field)| (title.trim().to_owned(), field.trim().to_owned())).collect();
+        let (mut exact, mut alike) = (BTreeMap::new(), BTreeMap::<String, Vec<usize>>::new());
+        for (at, target) in all.iter().enumerate() {
+            exact.entry(target.path.join(".")).or_insert(at);
+            alike.entry(normalize_name(&target.path.concat())).or_default().push(at);
+        }
+        let (mut foreign, mut keyed) = (BTreeMap::new(), BTreeMap::new());
+        for field in &collection.fields {
+            let Some(other) = field.relation().and_then(|(other, _)| catalog.collection(other)) else { continue };
+            let target = |choice: KeyChoice<'_>| Target {
+                path: vec![field.name.clone()],
+                kind: CellType::of_relation(catalog, field, choice),
+            };
+            foreign.insert(field.name.clone(), target(KeyChoice::Foreign));
+            for key in unique_fields(other).into_iter().filter(|_| field.is_to_many()) {
+                keyed.insert(format!("{}.{}", field.name, key.name), target(KeyChoice::Named(&key.name)));
+            }
+        }
+        let (mut explicit, mut explicit_alike) = (BTreeMap::new(), BTreeMap::new());
+        for (title, field) in options.columns.iter().rev().filter_map(|pair| pair.rsplit_once('=')) {
+            explicit.insert(title.trim().to_owned(), field.trim().to_owned());
+            // `note#2` is a second column, and not `note2`.
+            if !title.contains('#') && !normalize_name(title).is_empty() {
+                explicit_alike.insert(normalize_name(title), field.trim().to_owned());
+            }
+        }
         let written = collection.fields.iter().filter(|field| field.computed.is_none() && !field.is_to_many());
         let alias = |field: &Field| match field.column_names() {
             [title] => Some((title.clone(), field.name.clone())),
             _ => None,
         };
-        Targets { collection: collection.name.clone(), all, explicit, aliases: written.filter_map(alias).collect() }
+        let (collection, aliases) = (collection.name.clone(), written.filter_map(alias).collect());
+        Targets { collection, all, exact, alike, foreign, keyed, explicit, explicit_alike, aliases }
     }
 
     /// Records a file's titles. If the file names a field directly, as an export does, that field's `@column` is
@@ -68,7 +110,7 @@ impl Targets {
     /// The explicit mapping of the `nth` column with this title, from 1; `Some(None)` if it is skipped.
     pub fn explicit(&self, title: &str, nth: usize) -> Option<Option<&Target>> {
         let name = format!("{}#{nth}", title.trim());
-        let (_, field) = self.explicit.iter().find(|(explicit, _)| *explicit == name)?;
+        let field = self.explicit.get(&name)?;
         if field.is_empty() { Some(None) } else { self.find(field).ok() }
     }
 
@@ -78,32 +120,16 @@ impl Targets {
     /// When the column matches no field.
     pub fn find(&self, title: &str) -> Result<Option<&Target>, InputError> {
         let title = title.trim();
-        let wanted = normalize_name(title);
-        let name = match self.explicit.iter().find(|(explicit, _)| {
-            // `note#2` is a second column, and not `note2`.
-            explicit == title || (!wanted.is_empty() && !explicit.contains('#') && normalize_name(explicit) == wanted)
-        }) {
-            Some((_, field)) if field.is_empty() => return Ok(None),
-            Some((_, field)) => field,
-            None => title,
-        };
-        let is_field = name != title && self.names().any(|field| field == name);
-        let name = self.aliases.iter().find(|(column, _)| column == name && !is_field).map_or(name, |(_, field)| field);
-        if let Some(exact) = self.all.iter().find(|target| target.path.join(".") == name) {
-            return Ok(Some(exact));
-        }
-        let wanted = normalize_name(name);
-        let mut alike =
-            self.all.iter().filter(|target| normalize_name(&target.path.concat()) == wanted && !wanted.is_empty());
-        match (alike.next(), alike.next()) {
-            (Some(one), None) => Ok(Some(self.by_key(one, &wanted))),
-            (Some(one), Some(other)) => {
+        match self.resolve(title) {
+            Match::Field(target) => Ok(Some(target)),
+            Match::Skipped => Ok(None),
+            Match::Several(one, other) => {
                 let (one, other) = (one.path.join("."), other.path.join("."));
                 let reason =
                     format!("The column \"{title}\" can be {one} or {other}: pass --columns \"{title}={one}\".");
                 Err(InputError::ambiguous("columns", reason))
             }
-            _ => {
+            Match::Nothing => {
                 let which = if title.is_empty() {
                     "A column without a name".to_owned()
                 } else {
@@ -121,7 +147,34 @@ impl Targets {
         }
     }
 
-    /// Maps a foreign-key column such as `album_id` to the album's `albumId`, or else to its natural key.
+    /// Whether a title matches a field or an explicit mapping. Unlike [`Targets::find`] it writes no message.
+    pub fn has(&self, title: &str) -> bool {
+        matches!(self.resolve(title.trim()), Match::Field(_) | Match::Skipped)
+    }
+
+    fn resolve(&self, title: &str) -> Match<'_> {
+        let normalized = normalize_name(title);
+        let name = match self.explicit.get(title).or_else(|| self.explicit_alike.get(&normalized)) {
+            Some(field) if field.is_empty() => return Match::Skipped,
+            Some(field) => field,
+            None => title,
+        };
+        let is_field = name != title && name != "id" && !name.contains('.') && self.exact.contains_key(name);
+        let name = self.aliases.iter().find(|(column, _)| column == name && !is_field).map_or(name, |(_, field)| field);
+        // A column such as `owner_id` that is mapped to a relation is a foreign key too.
+        let foreign = self.foreign.get(name).filter(|_| name != title && normalized.ends_with("id"));
+        if let Some(target) = foreign.or(self.exact.get(name).map(|at| &self.all[*at])).or(self.keyed.get(name)) {
+            return Match::Field(target);
+        }
+        let wanted = normalize_name(name);
+        match self.alike.get(&wanted).filter(|_| !wanted.is_empty()).map(Vec::as_slice) {
+            Some([one]) => Match::Field(self.by_key(&self.all[*one], &wanted)),
+            Some([one, other, ..]) => Match::Several(&self.all[*one], &self.all[*other]),
+            _ => Match::Nothing,
+        }
+    }
+
+    /// Maps a foreign-key column such as `album_id` to the album's `albumId`, or else to the key that it can mean.
     fn by_key<'t>(&'t self, target: &'t Target, wanted: &str) -> &'t Target {
         let [relation @ .., id] = target.path.as_slice() else { return target };
         if relation.is_empty() || id != "id" {
@@ -131,13 +184,13 @@ impl Targets {
             [before @ .., key] => before == relation && normalize_name(key) == wanted,
             [] => false,
         };
-        let named = self.all.iter().find(is_key);
+        let named = self.all.iter().find(is_key).or(self.foreign.get(&relation.join(".")));
         named.or_else(|| self.all.iter().find(|other| other.path == relation)).unwrap_or(target)
     }
 
     /// How many of these titles match a field or an explicit mapping.
     pub fn known<'t>(&self, titles: impl Iterator<Item = &'t str>) -> usize {
-        titles.filter(|title| !title.trim().is_empty() && self.find(title).is_ok()).count()
+        titles.filter(|title| !title.trim().is_empty() && self.has(title)).count()
     }
 
     /// Field names to suggest.

@@ -4,13 +4,32 @@ use super::options::{DateOrder, InputError, ReadOptions};
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
+/// What separates the parts of a date.
+const SEPARATORS: [char; 5] = ['-', '/', '.', ' ', ','];
+
+/// How to settle the order of day and month.
+pub const ORDER_ADVICE: &str = "pass --date-order dmy if the day comes first, or mdy if the month does.";
+
+/// The first two numbers of a date that ends with its year.
+#[derive(Clone, Copy)]
+pub struct DayAndMonth {
+    /// The first number.
+    pub first: u8,
+    /// The second.
+    pub second: u8,
+    /// They are separated by a dot.
+    pub has_dots: bool,
+    /// The year has four digits.
+    pub has_century: bool,
+}
+
 /// A date: `2024-03-04`, `2012/01/01`, `04.03.2024`, `4 Mar 2024`, optionally with a time of midnight.
 ///
 /// # Errors
 /// When the date is invalid or ambiguous.
-pub fn date(text: &str, options: &ReadOptions) -> Result<String, InputError> {
+pub fn date(text: &str, options: &ReadOptions, order: DateOrder) -> Result<String, InputError> {
     let (date, rest) = split(text);
-    let found = day(date, options)?;
+    let found = day(date, options, order)?;
     match clock(rest) {
         Some((time, _)) if time == Time::midnight() => Ok(found.to_string()),
         Some(_) => Err(InputError::invalid(format!("\"{text}\" has a time, and the field holds dates."))),
@@ -22,9 +41,9 @@ pub fn date(text: &str, options: &ReadOptions) -> Result<String, InputError> {
 ///
 /// # Errors
 /// When the time is invalid or has no known zone.
-pub fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> {
+pub fn instant(text: &str, options: &ReadOptions, order: DateOrder) -> Result<String, InputError> {
     let (date, rest) = split(text);
-    let day = day(date, options)?;
+    let day = day(date, options, order)?;
     let (time, offset) = clock(rest).ok_or_else(|| InputError::invalid(format!("\"{text}\" is not a time.")))?;
     let local = DateTime::from_parts(day, time);
     let zone = match (offset, &options.time_zone) {
@@ -53,6 +72,26 @@ pub fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> 
         .map_err(|_| InputError::invalid(format!("\"{text}\" is out of range.")))
 }
 
+/// The numbers of a date whose meaning depends on the order of day and month.
+pub fn day_and_month(text: &str) -> Option<DayAndMonth> {
+    let mut parts = text.split(SEPARATORS).filter(|part| !part.is_empty());
+    let mut number = || parts.next().filter(|part| part.len() != 4)?.parse::<u8>().ok();
+    let (first, second) = (number()?, number()?);
+    let has_century = parts.next()?.bytes().take_while(u8::is_ascii_digit).count() == 4;
+    let has_dots = text.trim_start_matches(|letter: char| letter.is_ascii_digit()).starts_with('.');
+    Some(DayAndMonth { first, second, has_dots, has_century })
+}
+
+/// Whether a text begins with a valid date in this order.
+pub fn begins_with_date(text: &str, options: &ReadOptions, order: DateOrder) -> bool {
+    day(split(text).0, options, order).is_ok()
+}
+
+/// Whether a time has an offset or is in UTC, by a look at its end.
+pub fn has_zone(text: &str) -> bool {
+    text.ends_with('Z') || text.split_once(':').is_some_and(|(_, rest)| rest.contains(['+', '-', 'U', 'G']))
+}
+
 /// The zone of `--time-zone`.
 pub fn zone(name: &str) -> Result<TimeZone, InputError> {
     let unknown =
@@ -79,8 +118,8 @@ fn split(text: &str) -> (&str, &str) {
     }
 }
 
-fn day(text: &str, options: &ReadOptions) -> Result<Date, InputError> {
-    let parts: Vec<&str> = text.split(['-', '/', '.', ' ', ',']).filter(|part| !part.is_empty()).collect();
+fn day(text: &str, options: &ReadOptions, order: DateOrder) -> Result<Date, InputError> {
+    let parts: Vec<&str> = text.split(SEPARATORS).filter(|part| !part.is_empty()).collect();
     let whole = text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_digit());
     let parts = if whole { vec![&text[..4], &text[4..6], &text[6..]] } else { parts };
     let [first, second, third] = parts.as_slice() else { return Err(no_date(text)) };
@@ -107,14 +146,9 @@ fn day(text: &str, options: &ReadOptions) -> Result<Date, InputError> {
     if first.len() == 4 {
         return number(third).and_then(|day| made(a, b, day)).ok_or_else(|| no_date(text));
     }
-    let order = match options.date_order {
-        Some(order) => order,
-        None if third.len() != 4 => return Err(ambiguous(text)),
-        None if a > 12 || text.contains('.') => DateOrder::Dmy,
-        None if b > 12 => DateOrder::Mdy,
-        None if a == b => DateOrder::Dmy,
-        None => return Err(ambiguous(text)),
-    };
+    if options.date_order.is_none() && third.len() != 4 {
+        return Err(ambiguous(text));
+    }
     let (day, month) = if order == DateOrder::Dmy { (a, b) } else { (b, a) };
     year(third, options).and_then(|year| made(year, month, day)).ok_or_else(|| no_date(text))
 }
@@ -219,17 +253,23 @@ fn no_date(text: &str) -> InputError {
     InputError::invalid(format!("\"{text}\" is not a date. Write it as 2024-03-31."))
 }
 
-fn ambiguous(text: &str) -> InputError {
-    let reason = format!(
-        "\"{text}\" is an ambiguous date: pass --date-order dmy if the day comes first, or mdy if the month does."
-    );
-    InputError::ambiguous("date-order", reason)
+/// The question for a date with two readings.
+pub fn ambiguous(text: &str) -> InputError {
+    InputError::ambiguous("date-order", format!("\"{text}\" is an ambiguous date: {ORDER_ADVICE}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    fn date(text: &str, options: &ReadOptions) -> Result<String, InputError> {
+        super::date(text, options, options.date_order.unwrap_or(DateOrder::Dmy))
+    }
+
+    fn instant(text: &str, options: &ReadOptions) -> Result<String, InputError> {
+        super::instant(text, options, options.date_order.unwrap_or(DateOrder::Dmy))
+    }
 
     fn options(order: Option<DateOrder>, zone: Option<&str>) -> ReadOptions {
         ReadOptions { date_order: order, time_zone: zone.map(str::to_owned), ..ReadOptions::default() }
@@ -243,7 +283,6 @@ mod tests {
             "2024/3/31",
             "31.03.2024",
             "31/3/2024",
-            "3/31/2024",
             "20240331",
             "31 Mar 2024",
             "March 31, 2024",
@@ -253,7 +292,8 @@ mod tests {
         ] {
             assert_eq!(date(text, &none).as_deref(), Ok("2024-03-31"), "{text}");
         }
-        assert_eq!(date("3/4/2024", &none).unwrap_err().option, Some("date-order"));
+        assert_eq!(date("3/31/2024", &options(Some(DateOrder::Mdy), None)).as_deref(), Ok("2024-03-31"));
+        assert_eq!(date("3/4/24", &none).unwrap_err().option, Some("date-order"));
         assert_eq!(date("3/4/2024", &options(Some(DateOrder::Mdy), None)).as_deref(), Ok("2024-03-04"));
         assert_eq!(date("3/4/24", &options(Some(DateOrder::Dmy), None)).as_deref(), Ok("2024-04-03"));
         let explicit = options(Some(DateOrder::Dmy), None);

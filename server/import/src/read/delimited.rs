@@ -8,6 +8,9 @@ use super::table::NULL;
 use std::io;
 use vivarium_catalog::copy_escape;
 
+/// Room for this many cells saves most records from growing.
+const CELLS_USUAL: usize = 32;
+
 /// The cells of one record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
@@ -18,6 +21,8 @@ pub struct Record {
     ends: Vec<(usize, bool)>,
     /// The record starts a concatenated file.
     pub begins_file: bool,
+    /// It was read with escapes, and has a quoted cell or a backslash that `COPY` would not have written.
+    pub is_unlike_copy: bool,
 }
 
 impl Record {
@@ -30,6 +35,12 @@ impl Record {
     pub fn cells(&self) -> impl Iterator<Item = (&str, bool)> {
         let begins = std::iter::once(0).chain(self.ends.iter().map(|(end, _)| *end));
         begins.zip(&self.ends).map(|(begin, (end, quoted))| (&self.text[begin..*end], *quoted))
+    }
+
+    /// The text of a cell; empty if there is none.
+    pub fn cell(&self, at: usize) -> &str {
+        let begin = at.checked_sub(1).and_then(|before| self.ends.get(before)).map_or(0, |(end, _)| *end);
+        self.ends.get(at).map_or("", |(end, _)| &self.text[begin..*end])
     }
 
     /// Whether any cell is quoted.
@@ -61,6 +72,9 @@ enum State {
     Quoted,
     /// After a quote inside quotes: the cell ends, or another quote follows.
     Closed,
+    /// After a backslash that escapes the next byte, outside and inside quotes.
+    PlainEscape,
+    QuotedEscape,
 }
 
 /// The syntax of cells within a line.
@@ -72,11 +86,13 @@ pub struct Syntax {
     pub spaced: bool,
     /// Cells use `\n`, `\t` and `\\` instead of quotes, as in PostgreSQL's COPY. All but null count as quoted.
     pub escaped: bool,
+    /// A backslash escapes a quote, a backslash, the delimiter or a line end, as in MySQL's CSV.
+    pub backslashed: bool,
 }
 
 impl From<u8> for Syntax {
     fn from(delimiter: u8) -> Syntax {
-        Syntax { delimiter, spaced: false, escaped: false }
+        Syntax { delimiter, spaced: false, escaped: false, backslashed: false }
     }
 }
 
@@ -85,13 +101,13 @@ impl From<u8> for Syntax {
 /// # Errors
 /// See [`CellError`].
 pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Record>, CellError> {
-    let Syntax { delimiter, spaced, escaped } = syntax.into();
+    let Syntax { delimiter, spaced, escaped, backslashed } = syntax.into();
     if escaped {
         return next_escaped(lines, delimiter);
     }
     let mut raw = Vec::new();
     let mut begins_file = false;
-    let (mut text, mut ends) = (Vec::new(), Vec::new());
+    let (mut text, mut ends) = (Vec::new(), Vec::with_capacity(CELLS_USUAL));
     let mut state = State::Begin;
     let mut is_quoted = false;
     let mut line = 0;
@@ -108,8 +124,16 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
             begins_file = raw.starts_with(BOM.as_bytes());
             raw.drain(..if begins_file { BOM.len() } else { 0 });
         }
+        text.reserve(raw.len() - from);
         for byte in &raw[from..] {
             state = match (state, *byte) {
+                (State::Quoted, b'\\') if backslashed => State::QuotedEscape,
+                (State::Begin | State::Plain, b'\\') if backslashed => State::PlainEscape,
+                (State::PlainEscape | State::QuotedEscape, byte) => {
+                    text.extend((!matches!(byte, b'"' | b'\\') && byte != delimiter).then_some(b'\\'));
+                    text.push(byte);
+                    if state == State::QuotedEscape { State::Quoted } else { State::Plain }
+                }
                 (State::Begin, b' ') if spaced => State::Begin,
                 (State::Begin, b'"') => {
                     is_quoted = true;
@@ -130,10 +154,7 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
                 }
                 (State::Closed, b' ') => State::Closed,
                 (State::Closed, _) => {
-                    let reason = format!(
-                        "Cell {} has text after its closing quote: write quotes inside quotes twice, as in \"19\"\" monitor\".",
-                        ends.len() + 1
-                    );
+                    let reason = after_quote(ends.len() + 1, &raw);
                     return Err(CellError::Invalid(lines.line(), reason, String::from_utf8_lossy(&raw).into_owned()));
                 }
                 (_, byte) => {
@@ -142,10 +163,11 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
                 }
             };
         }
-        if state != State::Quoted {
+        if matches!(state, State::Begin | State::Plain | State::Closed) {
             ends.push((text.len(), is_quoted));
             return record(lines, line, text, ends).map(|record| Some(Record { begins_file, ..record }));
         }
+        state = if state == State::PlainEscape { State::Plain } else { State::Quoted };
         text.extend_from_slice(end.bytes());
         raw.extend_from_slice(end.bytes());
         if raw.len() > RECORD_BYTES_MAX {
@@ -159,7 +181,7 @@ fn record(lines: &mut Lines, line: u64, text: Vec<u8>, ends: Vec<(usize, bool)>)
     match String::from_utf8(text) {
         Ok(text) => {
             lines.note(text.as_bytes());
-            Ok(Record { line, text, ends, begins_file: false })
+            Ok(Record { line, text, ends, begins_file: false, is_unlike_copy: false })
         }
         Err(error) => {
             let shown = String::from_utf8_lossy(error.as_bytes()).into_owned();
@@ -174,19 +196,30 @@ const END: &[u8] = b"\\.";
 /// A record of a table that has escapes in place of quotes.
 fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, CellError> {
     let mut raw = Vec::new();
-    if lines.next(&mut raw).map_err(CellError::Io)?.is_none() || raw == END {
+    if lines.next(&mut raw).map_err(CellError::Io)?.is_none() {
         return Ok(None);
     }
     let line = lines.line();
+    if raw == END {
+        while lines.next(&mut raw).map_err(CellError::Io)?.is_some() {
+            if raw.trim_ascii() != END {
+                return Err(CellError::Open(line, "Data follows \\., which ends the data.".to_owned()));
+            }
+        }
+        return Ok(None);
+    }
     let (mut text, mut ends) = (Vec::new(), Vec::new());
-    let (mut at, mut begin, mut is_null) = (0, 0, false);
+    // `begin` is where the cell begins in `raw`.
+    let (mut at, mut begin, mut is_unlike_copy) = (0, 0, false);
     loop {
         let byte = raw.get(at).copied();
         at += 1;
         match byte {
             Some(b'\\') => match copy_escape::decode(&raw[at..]) {
                 Some((letter, bytes)) => {
-                    is_null = letter == b'N' && text.len() == begin;
+                    let is_null =
+                        at == begin + 1 && raw[at] == b'N' && raw.get(at + 1).is_none_or(|next| *next == delimiter);
+                    is_unlike_copy |= !is_null && !copy_escape::is_letter(raw[at]);
                     text.extend_from_slice(if is_null { NULL.as_bytes() } else { std::slice::from_ref(&letter) });
                     at += bytes;
                 }
@@ -204,11 +237,18 @@ fn next_escaped(lines: &mut Lines, delimiter: u8) -> Result<Option<Record>, Cell
             },
             Some(byte) if byte != delimiter => text.push(byte),
             end => {
-                ends.push((text.len(), !(is_null && text.len() == begin + NULL.len())));
-                (begin, is_null) = (text.len(), false);
-                if end.is_none() {
-                    return record(lines, line, text, ends).map(Some);
+                let cell = &raw[begin..at - 1];
+                is_unlike_copy |= cell.starts_with(b"\"");
+                ends.push((text.len(), cell != NULL.as_bytes()));
+                begin = at;
+                if end.is_some() {
+                    continue;
                 }
+                if text.contains(&0) {
+                    let reason = "The line has a zero byte, which COPY does not allow in text.".to_owned();
+                    return Err(CellError::Invalid(line, reason, String::from_utf8_lossy(&raw).into_owned()));
+                }
+                return record(lines, line, text, ends).map(|record| Some(Record { is_unlike_copy, ..record }));
             }
         }
     }
@@ -224,6 +264,15 @@ pub fn has_escapes(text: &str) -> Option<bool> {
         }
     }
     (rest.len() < text.len()).then_some(true)
+}
+
+fn after_quote(cell: usize, raw: &[u8]) -> String {
+    let advice = if raw.windows(2).any(|pair| pair == b"\\\"") {
+        "if quotes inside quotes are written \\\", pass --backslash-escapes"
+    } else {
+        "write quotes inside quotes twice, as in \"19\"\" monitor\""
+    };
+    format!("Cell {cell} has text after its closing quote: {advice}.")
 }
 
 fn unclosed() -> String {
@@ -267,7 +316,7 @@ mod tests {
     fn escapes_are_read_as_copy_writes_them() {
         let text = "a\\tb\\\\n\t\\N\t\\\\N\t\"x\"\t\n\\101\\x42\\q\\\nz\n\\.\n";
         let mut lines = Lines::new(Box::new(Cursor::new(text)));
-        let syntax = Syntax { delimiter: b'\t', spaced: false, escaped: true };
+        let syntax = Syntax { escaped: true, ..b'\t'.into() };
         let mut record = || {
             next(&mut lines, syntax)
                 .unwrap()

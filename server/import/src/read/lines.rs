@@ -11,6 +11,10 @@ pub struct Lines {
     line: u64,
     /// Some line had valid non-ASCII characters.
     has_valid_non_ascii: bool,
+    /// The invalid lines that were found so far, and in an earlier pass over the whole text.
+    undecodable: (u64, u64),
+    /// What [`Lines::byte`] returned last.
+    last: u8,
 }
 
 /// The byte order mark. In the middle of a text it indicates a concatenated file.
@@ -44,7 +48,39 @@ impl LineEnding {
 impl Lines {
     /// Lines of a text in UTF-8.
     pub fn new(reader: Box<dyn Read + Send>) -> Lines {
-        Lines { reader: BufReader::with_capacity(1 << 16, reader), line: 0, has_valid_non_ascii: false }
+        let reader = BufReader::with_capacity(1 << 16, reader);
+        Lines { reader, line: 0, has_valid_non_ascii: false, undecodable: (0, 0), last: b'\n' }
+    }
+
+    /// How many lines were invalid in the file's encoding.
+    pub fn undecodable(&self) -> u64 {
+        self.undecodable.0
+    }
+
+    /// Tells how many lines of the whole text are invalid in its encoding.
+    pub fn expect_undecodable(&mut self, count: u64) {
+        self.undecodable.1 = count;
+    }
+
+    /// The next byte, which is not consumed.
+    #[inline]
+    pub fn peek(&mut self) -> io::Result<Option<u8>> {
+        Ok(self.reader.fill_buf()?.first().copied())
+    }
+
+    /// The line of the next byte, unless that ends a line.
+    pub fn next_byte_line(&self) -> u64 {
+        self.line + u64::from(matches!(self.last, b'\n' | b'\r'))
+    }
+
+    /// The next byte, for a text that is not read by lines, which may then have any length.
+    #[inline]
+    pub fn byte(&mut self) -> io::Result<Option<u8>> {
+        let Some(byte) = self.peek()? else { return Ok(None) };
+        self.reader.consume(1);
+        self.line += u64::from(self.last == b'\n' || (self.last == b'\r' && byte != b'\n'));
+        self.last = byte;
+        Ok(Some(byte))
     }
 
     /// The number of the line that was read last, from 1.
@@ -58,11 +94,13 @@ impl Lines {
     }
 
     /// The message for a line that is invalid in the file's encoding.
-    pub fn encoding_error(&self) -> String {
-        let way_out = if self.has_valid_non_ascii {
-            "Earlier lines are valid, so only this one is in another encoding: correct it"
-        } else {
-            "Correct them, or pass another --encoding"
+    pub fn encoding_error(&mut self) -> String {
+        self.undecodable.0 += 1;
+        let way_out = match (self.has_valid_non_ascii, self.undecodable.1) {
+            (true, 0) => "Earlier lines are valid, so the file mixes encodings: correct it".to_owned(),
+            (true, 1) => "Earlier lines are valid, so only this one is in another encoding: correct it".to_owned(),
+            (true, count) => format!("Earlier lines are valid, but {count} are in another encoding: correct them"),
+            (false, _) => "Correct them, or pass another --encoding".to_owned(),
         };
         format!("The line has bytes that are invalid in the file's encoding. {way_out}.")
     }

@@ -1,17 +1,27 @@
 //! Reads CSV and JSON files as rows of one collection, for the command line and the playground alike.
 //!
-//! Nothing is guessed: an ambiguity stops the reader with a question that names the option to resolve it.
+//! A file is read twice. The first pass checks each guess against all rows, and ends with a question that names an
+//! option if two readings fit. Only the second yields rows.
 
 pub(super) mod cell;
 mod columns;
 pub(super) mod datetime;
 mod delimited;
 mod dialect;
+mod findings;
+#[cfg(test)]
+mod guesses_test;
+mod header;
+mod label;
 mod lines;
+mod notation;
 pub(super) mod number;
 mod objects;
 mod open;
 mod options;
+mod outline;
+mod reference;
+pub mod spreadsheet;
 mod table;
 pub(super) mod tagged;
 #[cfg(test)]
@@ -19,18 +29,27 @@ mod tests;
 
 pub use columns::collection;
 pub use datetime::zone;
+pub use header::Column;
 pub use open::{format, is_dump, peek, stem, text};
-pub use options::{FileFormat, InputError, ReadOptions};
-pub use table::{Column, ColumnMapping, NULL};
+pub use options::{DateOrder, FileFormat, InputError, Place, ReadOptions};
+pub use table::NULL;
 
 use columns::Targets;
+use lines::Lines;
 use objects::Objects;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use table::Table;
 use vivarium_catalog::Catalog;
 use vivarium_catalog::catalog::Collection;
+
+/// A hash of a row's raw content.
+pub type Content = [u8; 16];
+
+/// Opens a file, from its beginning each time.
+pub type Open<'a> = &'a dyn Fn() -> io::Result<Box<dyn Read + Send>>;
 
 /// A record and its line number.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,7 +59,7 @@ pub struct Row {
     /// Its fields, as an export writes them.
     pub record: Map<String, Value>,
     /// A hash of the raw content, independent of options and schema.
-    pub content: [u8; 16],
+    pub content: Content,
 }
 
 /// Hashes a row's raw content.
@@ -64,7 +83,7 @@ impl ContentHasher {
         }
     }
 
-    fn end(self) -> [u8; 16] {
+    fn end(self) -> Content {
         self.0.finalize()[..16].try_into().expect("sixteen bytes of thirty-two")
     }
 }
@@ -97,71 +116,157 @@ pub enum RowError {
     Unreadable(io::Error),
     /// An invalid row and its raw text; reading can continue.
     Invalid(RowProblem, String),
-    /// An ambiguity that affects later rows too, and the option that resolves it.
+    /// A problem that affects later rows too, and the option that resolves it: the file has changed since its survey.
     Ambiguous(RowProblem, Option<&'static str>),
 }
 
-/// Merges several ambiguities into one error, so that the user can resolve them in a single run.
-fn merge_ambiguities(open: Vec<(RowProblem, Option<&'static str>)>) -> RowError {
-    let mut open = open.into_iter();
-    let (mut first, option) = open.next().expect("a question led here");
-    for (RowProblem { line, field, reason }, _) in open {
-        first.reason += &format!(" Also ambiguous, in line {line}, field {field}: {reason}");
-    }
-    RowError::Ambiguous(first, option)
+/// Why a file cannot be read as a whole.
+#[derive(Debug)]
+pub enum Stop {
+    /// Its bytes cannot be read.
+    Unreadable(io::Error),
+    /// It is invalid or ambiguous.
+    Input(InputError),
 }
 
-/// A streaming row reader.
-pub enum Rows {
-    /// From a table.
+impl From<io::Error> for Stop {
+    fn from(error: io::Error) -> Stop {
+        Stop::Unreadable(error)
+    }
+}
+
+impl From<InputError> for Stop {
+    fn from(input_error: InputError) -> Stop {
+        Stop::Input(input_error)
+    }
+}
+
+impl From<Stop> for RowError {
+    fn from(stop: Stop) -> RowError {
+        match stop {
+            Stop::Unreadable(error) => RowError::Unreadable(error),
+            Stop::Input(InputError { reason, option, place, .. }) => {
+                let Place { line, field } = place.map_or(Place { line: 1, field: String::new() }, |place| *place);
+                RowError::Ambiguous(RowProblem { line, field, reason }, option)
+            }
+        }
+    }
+}
+
+/// What the first pass has found in a file.
+#[derive(Clone, Debug, Default)]
+pub struct Survey {
+    /// The number of rows, invalid ones included.
+    pub rows: u64,
+    /// The guesses that held for all rows, as phrases for a summary.
+    pub guesses: Vec<String>,
+    /// How many rows have a value for each field, by its dotted path.
+    pub filled: BTreeMap<String, u64>,
+    /// Hashes of the first and the last row.
+    pub ends: [Content; 2],
+    undecodable: u64,
+}
+
+/// The one way in which a file can be read. It holds no part of the file.
+pub struct Reading {
+    /// What the file has shown.
+    pub survey: Survey,
+    layout: Layout,
+    options: ReadOptions,
+}
+
+enum Layout {
     Table(Box<Table>),
-    /// From JSON.
     Objects(Box<Objects>),
 }
 
-impl Rows {
-    /// Begins to read the bytes of a file with this name.
+impl Reading {
+    /// Reads all of a file with this name, in constant memory, to settle how it is written.
     ///
     /// # Errors
-    /// The outer error is from I/O, the inner one from detecting the format.
-    pub fn begin(
-        bytes: Box<dyn Read + Send>,
+    /// When it cannot be read, or can be read in two ways.
+    pub fn of(
+        open: Open<'_>,
         name: &str,
         (catalog, collection): (&Catalog, &Collection),
         options: &ReadOptions,
-    ) -> io::Result<Result<Rows, InputError>> {
-        let format = match format(name, options) {
-            Ok(format) => format,
-            Err(input_error) => return Ok(Err(input_error)),
-        };
-        let text = match open::text(bytes, options)? {
-            Ok(text) => text,
-            Err(input_error) => return Ok(Err(input_error)),
-        };
-        let mut options = options.clone();
-        // Without a header, only the extension identifies tab-separated cells that also contain commas.
-        if options.has_no_header() && open::is_tabbed(name) {
-            options.delimiter.get_or_insert('\t');
-        }
-        let options = &options;
+    ) -> Result<Reading, Stop> {
+        let format = format(name, options)?;
+        options.time_zone.as_deref().map(zone).transpose()?;
+        let text = || Ok::<_, Stop>(open::text(open()?, options)??);
         let targets = Targets::of(catalog, collection, options);
-        Ok(match format {
+        let (layout, survey) = match format {
             FileFormat::Csv | FileFormat::Copy => {
-                Table::begin(text, targets, options).map(|table| Rows::Table(Box::new(table)))
+                let (table, survey) = Table::survey(text()?, name, targets, options)?;
+                (Layout::Table(Box::new(table)), survey)
             }
-            FileFormat::Dump => Err(InputError::invalid(open::DUMP)),
-            FileFormat::Jsonl => Ok(Rows::Objects(Box::new(Objects::begin(text, targets, options)))),
-        })
+            FileFormat::Jsonl => {
+                let (mut objects, guess) = Objects::of(text()?, name, targets, options)?;
+                let survey = objects.survey(&mut Lines::new(text()?.reader), guess)?;
+                (Layout::Objects(Box::new(objects)), survey)
+            }
+            FileFormat::Dump => return Err(InputError::invalid(open::DUMP).into()),
+        };
+        Ok(Reading { survey, layout, options: options.clone() })
     }
+
+    /// The columns of a table, in the order of the file. JSON has none.
+    pub fn columns(&self) -> &[Column] {
+        if let Layout::Table(table) = &self.layout { table.columns() } else { &[] }
+    }
+
+    /// The titles of a table as they go into [`Row::content`].
+    pub fn hashed_titles(&self) -> Vec<String> {
+        if let Layout::Table(table) = &self.layout { table.hashed_titles() } else { Vec::new() }
+    }
+
+    /// Takes over the spelling of an earlier import's titles, so that `NAME` for `name` does not change a row's content.
+    pub fn hash_titles_as(&mut self, earlier: &[String]) {
+        if let Layout::Table(table) = &mut self.layout {
+            table.hash_titles_as(earlier);
+        }
+    }
+
+    /// Begins the second pass over the file's bytes.
+    ///
+    /// # Errors
+    /// When they cannot be read, or have changed.
+    pub fn rows(self, bytes: Box<dyn Read + Send>) -> Result<Rows, Stop> {
+        let mut lines = Lines::new(open::text(bytes, &self.options)??.reader);
+        lines.expect_undecodable(self.survey.undecodable);
+        if let Layout::Table(table) = &self.layout {
+            table.begin(&mut lines)?;
+        }
+        Ok(Rows { lines, layout: self.layout })
+    }
+}
+
+/// A streaming row reader.
+pub struct Rows {
+    lines: Lines,
+    layout: Layout,
 }
 
 impl Iterator for Rows {
     type Item = NextRow;
 
     fn next(&mut self) -> Option<NextRow> {
-        match self {
-            Rows::Table(table) => table.next(),
-            Rows::Objects(objects) => objects.next(),
+        match &mut self.layout {
+            Layout::Table(table) => table.next(&mut self.lines),
+            Layout::Objects(objects) => objects.next(&mut self.lines),
         }
     }
+}
+
+/// The objects of a JSON file as they are written, for a reader that has no schema. `collection` has no fields of theirs.
+pub(crate) fn objects(
+    open: Open<'_>,
+    name: &str,
+    (catalog, collection): (&Catalog, &Collection),
+    options: &ReadOptions,
+) -> Result<impl Iterator<Item = Result<Map<String, Value>, RowError>> + use<>, Stop> {
+    let text = || Ok::<_, Stop>(open::text(open()?, options)??);
+    let (mut objects, _) = Objects::of(text()?, name, Targets::of(catalog, collection, options), options)?;
+    let mut lines = Lines::new(text()?.reader);
+    Ok(std::iter::from_fn(move || objects.next_members(&mut lines)))
 }

@@ -1,19 +1,19 @@
-//! Parses localized numbers and amounts without losing digits. An ambiguous decimal separator is an error.
+//! Parses localized numbers and amounts without losing digits.
 
-use super::options::{InputError, ReadOptions};
+use super::options::InputError;
 use std::borrow::Cow;
 
-/// What is known about a file's decimal separator.
+/// The decimal separators that make a text a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DecimalSeparator {
-    /// A point, as other numbers prove.
+pub enum Fit {
+    /// Only a point: `0.5`, `1,234.50`.
     Point,
-    /// A comma, as other numbers prove.
+    /// Only a comma: `12,50`, `1.234,50`.
     Comma,
-    /// Probably a point: the file is comma-separated or JSON. A number with a comma contradicts that.
-    LikelyPoint,
-    /// Either may be meant.
-    Unknown,
+    /// Each gives another number: `1.234`.
+    Both,
+    /// It does not matter: the text has neither, or is no number.
+    Neither,
 }
 
 /// Currency symbols and codes that programs write beside an amount. None is also a unit of measure.
@@ -82,35 +82,11 @@ fn normalize(digits: &str, mark: char) -> Option<Cow<'_, str>> {
     Some(fraction.map_or_else(|| whole.clone(), |fraction| format!("{whole}.{fraction}")).into())
 }
 
-/// Normalizes a number to JSON syntax without losing digits.
-pub fn number(text: &str, options: &ReadOptions, separator: DecimalSeparator) -> Result<String, InputError> {
+/// Normalizes a number with the decimal separator `mark` to JSON syntax without losing digits.
+pub fn number(text: &str, mark: char) -> Result<String, InputError> {
     let wrong = || InputError::invalid(format!("\"{text}\" is not a number."));
     let (sign, digits) = digits(text);
-    let plain = match options.decimal {
-        Some(mark) => normalize(&digits, mark).ok_or_else(wrong)?,
-        None => match (normalize(&digits, '.'), normalize(&digits, ','), separator) {
-            (None, None, _) => return Err(wrong()),
-            (Some(point), Some(comma), _) if point == comma => point,
-            (Some(point), _, DecimalSeparator::Point)
-            | (Some(point), None, DecimalSeparator::LikelyPoint | DecimalSeparator::Unknown) => point,
-            (_, Some(comma), DecimalSeparator::Comma) | (None, Some(comma), DecimalSeparator::Unknown) => comma,
-            (Some(point), _, DecimalSeparator::LikelyPoint) if !digits.contains(',') => point,
-            (Some(_), Some(_), _) => {
-                let reason = format!(
-                    "\"{text}\" is an ambiguous number: pass --decimal . or --decimal , to set the decimal separator."
-                );
-                return Err(InputError::ambiguous("decimal", reason));
-            }
-            (point, ..) => {
-                let (other, this) = if point.is_some() { ("comma", '.') } else { ("point", ',') };
-                let reason = format!(
-                    "\"{text}\" does not match the other numbers, whose decimal separator is a {other}: pass --decimal {this} \
-                     if they were misread."
-                );
-                return Err(InputError::ambiguous("decimal", reason));
-            }
-        },
-    };
+    let plain = normalize(&digits, mark).ok_or_else(wrong)?;
     let (mantissa, exponent) = plain.find(['e', 'E']).map_or((&*plain, ""), |at| plain.split_at(at));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
@@ -155,14 +131,14 @@ pub fn whole(number: &str) -> Option<String> {
     Some(format!("{sign}{}", if digits.is_empty() { "0" } else { digits }))
 }
 
-/// The decimal separator of `text`, if only one of the two makes it a valid number.
-pub fn proven_separator(text: &str) -> Option<DecimalSeparator> {
+/// The decimal separators that make a cell a number or an amount.
+pub fn fit(text: &str) -> Fit {
     let (_, text) = currency(text.trim());
-    let (_, digits) = digits(&text);
-    match (normalize(&digits, '.'), normalize(&digits, ',')) {
-        (Some(_), None) => Some(DecimalSeparator::Point),
-        (None, Some(_)) => Some(DecimalSeparator::Comma),
-        _ => None,
+    match (number(&text, '.'), number(&text, ',')) {
+        (Ok(_), Err(_)) => Fit::Point,
+        (Err(_), Ok(_)) => Fit::Comma,
+        (Ok(point), Ok(comma)) if point != comma => Fit::Both,
+        _ => Fit::Neither,
     }
 }
 

@@ -1,27 +1,34 @@
-//! Reads JSON objects: one per line, consecutive multi-line objects, or the elements of one array.
+//! Reads JSON objects: one per line, consecutive multi-line objects, or the elements of one array, which may lie inside
+//! an object.
 
+use super::cell::CellType;
 use super::columns::{Target, Targets};
+use super::findings::Findings;
 use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
-use super::open::Text;
+use super::notation::{Evidence, Notation, Surroundings};
+use super::open::{Text, is_json_lines};
 use super::options::{InputError, ReadOptions};
-use super::{ContentHasher, NextRow, Row, RowError, RowProblem, tagged};
+use super::outline::{self, Member, Outline, Wrapper};
+use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, tagged};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::{fmt, io};
+use std::fmt;
 
-/// Objects of a file.
+/// Member names whose fields are cached; a file with more has data in its names.
+const NAMES_MAX: usize = 2_000;
+
+/// How the objects of a file are read.
 pub struct Objects {
-    lines: Lines,
     layout: Layout,
-    /// The current line.
-    line: Vec<u8>,
-    at: usize,
-    /// The depth of enclosing arrays.
-    open: usize,
+    wrapper: Wrapper,
+    position: Position,
     targets: Targets,
-    /// A cache from member names to fields.
-    members: BTreeMap<String, Result<Option<Target>, InputError>>,
+    /// A cache from member names to indexes into `fields`, or to why there is none. `None` skips the member.
+    members: BTreeMap<String, Result<Option<usize>, String>>,
+    fields: Vec<MemberField>,
     options: ReadOptions,
 }
 
@@ -33,153 +40,268 @@ enum Layout {
     Stream,
 }
 
+/// Where in a stream the reader is.
+#[derive(Default)]
+struct Position {
+    /// The depth of the wrapper's objects, and of the arrays within them.
+    objects: usize,
+    arrays: usize,
+    /// The wrapper's list was found.
+    has_list: bool,
+}
+
+/// A field that members fill.
+struct MemberField {
+    /// The first name under which it appears.
+    name: String,
+    target: Target,
+    /// Present during the survey, if reading its values can involve a guess.
+    evidence: Option<Evidence>,
+    notation: Notation,
+    /// The number of objects that have it.
+    filled: u64,
+}
+
 /// The text of an object, and the line that it begins on.
 type RawObject = (u64, Vec<u8>);
 
 impl Objects {
-    /// Detects the layout.
-    pub fn begin(text: Text, targets: Targets, options: &ReadOptions) -> Objects {
+    /// Detects the layout of a file with this name. Returns it with the guess about where its records are, if any.
+    ///
+    /// # Errors
+    /// When several lists may hold the records.
+    pub fn of(
+        text: Text,
+        name: &str,
+        targets: Targets,
+        options: &ReadOptions,
+    ) -> Result<(Objects, Option<String>), Stop> {
+        let outline = Outline::of(&mut Lines::new(text.reader))?;
+        let wrapper = match &options.records {
+            Some(records) => outline.named(records),
+            None if is_json_lines(name) => Wrapper::default(),
+            None => outline.wrapper(&targets)?,
+        };
         let mut lines =
             text.sample.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
         let first = lines.next().unwrap_or_default();
         // A line that opens an object without closing one continues on the next line.
         let goes_on = first.starts_with(b"{") && lines.next().is_some_and(|second| !second.starts_with(b"{"));
-        let layout = if first.first() == Some(&b'[') || goes_on { Layout::Stream } else { Layout::Lines };
-        Objects {
-            lines: Lines::new(text.reader),
-            layout,
-            line: Vec::new(),
-            at: 0,
-            open: 0,
+        let is_stream = first.starts_with(b"[") || goes_on || outline.is_single || !wrapper.path.is_empty();
+        let guess = outline.describe(&wrapper);
+        let objects = Objects {
+            layout: if is_stream { Layout::Stream } else { Layout::Lines },
+            wrapper,
+            position: Position::default(),
             targets,
             members: BTreeMap::new(),
+            fields: Vec::new(),
             options: options.clone(),
+        };
+        Ok((objects, guess))
+    }
+
+    /// Reads all objects, and settles the notation of each field.
+    ///
+    /// # Errors
+    /// When the file is truncated or ambiguous.
+    pub fn survey(&mut self, lines: &mut Lines, guess: Option<String>) -> Result<Survey, Stop> {
+        let (mut survey, mut findings) = (Survey::default(), Findings::default());
+        guess.into_iter().for_each(|guess| findings.note(guess));
+        let hash = |text: &[u8]| {
+            let mut content = ContentHasher::default();
+            content.add("", &String::from_utf8_lossy(text));
+            content.end()
+        };
+        let mut last = Vec::new();
+        while let Some((line, text)) = self.next_raw(lines)? {
+            if survey.rows == 0 {
+                survey.ends[0] = hash(&text);
+            }
+            survey.rows += 1;
+            self.add(lines, line, &text);
+            last = text;
         }
+        (survey.ends[1], survey.undecodable) = (hash(&last), lines.undecodable());
+        if !self.wrapper.path.is_empty() && !std::mem::take(&mut self.position).has_list {
+            let reason =
+                format!("The file has no list \"{}\": pass its name with --records.", self.wrapper.path.join("."));
+            return Err(InputError::ambiguous("records", reason).into());
+        }
+        let has_comma = self.fields.iter().filter_map(|field| field.evidence.as_ref()).any(Evidence::has_comma);
+        let around = Surroundings { options: &self.options, implies_point: true, has_comma };
+        for field in &mut self.fields {
+            let path = field.target.path.join(".");
+            if let Some(evidence) = field.evidence.take() {
+                field.notation = evidence.settle((&field.name, &path), around, &mut findings);
+            }
+            *survey.filled.entry(path).or_default() += field.filled;
+        }
+        survey.guesses = findings.end(None)?;
+        Ok(survey)
     }
 
     /// The next object as a row.
-    pub fn next(&mut self) -> Option<NextRow> {
-        match self.next_raw() {
-            Ok(Some((line, text))) => Some(match self.row(line, &text) {
-                Err(RowError::Ambiguous(..)) => Err(self.questions(line, &text)),
-                row => row,
-            }),
-            Ok(None) => None,
-            Err(error) => Some(Err(error)),
-        }
+    pub fn next(&mut self, lines: &mut Lines) -> Option<NextRow> {
+        let next = self.next_raw(lines).transpose()?.map_err(RowError::from);
+        Some(next.and_then(|(line, text)| self.row(lines, line, &text)))
     }
 
     /// The members of the next object, as they are written.
-    pub fn next_members(&mut self) -> Option<Result<Map<String, Value>, RowError>> {
-        Some(self.next_raw().transpose()?.and_then(|(line, text)| self.parse(line, &text)))
+    pub fn next_members(&mut self, lines: &mut Lines) -> Option<Result<Map<String, Value>, RowError>> {
+        let next = self.next_raw(lines).transpose()?.map_err(RowError::from);
+        Some(next.and_then(|(line, text)| self.parse(lines, line, &text)))
     }
 
-    fn next_raw(&mut self) -> Result<Option<RawObject>, RowError> {
-        if self.layout == Layout::Lines { self.next_line() } else { self.next_in_stream() }
+    /// Adds the values of an object to the evidence. Most objects need not be built for that.
+    fn add(&mut self, lines: &mut Lines, line: u64, text: &[u8]) {
+        let shallow = serde_json::from_slice(text).ok().filter(|Shallow(members)| {
+            let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
+            !is_wrapped && !self.wrapper.has_features && !self.members.is_empty()
+        });
+        if let Some(Shallow(members)) = shallow {
+            for (name, raw) in members {
+                self.add_member(&name, line, |kind| {
+                    let is_telling = match raw.get().as_bytes() {
+                        // An object that is no tag names its key itself.
+                        [b'{', b'"', b'a'..=b'z', ..] => !matches!(kind, CellType::Record(_)),
+                        [b'"' | b'[' | b'{', ..] => true,
+                        _ => matches!(kind, CellType::Record(_) | CellType::List(_)),
+                    };
+                    is_telling.then(|| serde_json::from_str(raw.get()).ok())?
+                });
+            }
+        } else if let Ok(members) = self.parse(lines, line, text) {
+            for (name, value) in self.record(members).0 {
+                self.add_member(&name, line, |_| Some(value));
+            }
+        }
     }
 
-    fn next_line(&mut self) -> Result<Option<RawObject>, RowError> {
+    fn add_member(&mut self, name: &str, line: u64, value: impl FnOnce(&CellType) -> Option<Value>) {
+        let Ok(Some(at)) = self.field(name) else { return };
+        let MemberField { target, evidence, filled, .. } = &mut self.fields[at];
+        *filled += 1;
+        if let Some(evidence) = evidence
+            && let Some(value) = value(&target.kind)
+        {
+            evidence.add_json(&target.kind, value, line, &self.options);
+        }
+    }
+
+    /// The index of a member's field; `None` if it is skipped.
+    fn field(&mut self, name: &str) -> Result<Option<usize>, String> {
+        if let Some(known) = self.members.get(name) {
+            return known.clone();
+        }
+        let found = self.targets.find(name).map_err(|input_error| input_error.reason).map(|target| {
+            let target = target?;
+            Some(self.fields.iter().position(|field| field.target == *target).unwrap_or_else(|| {
+                self.fields.push(MemberField {
+                    name: name.to_owned(),
+                    target: target.clone(),
+                    evidence: target.kind.is_guessed().then(Evidence::default),
+                    notation: Notation::of(&self.options),
+                    filled: 0,
+                });
+                self.fields.len() - 1
+            }))
+        });
+        if self.members.len() < NAMES_MAX {
+            self.members.insert(name.to_owned(), found.clone());
+        }
+        found
+    }
+
+    fn next_raw(&mut self, lines: &mut Lines) -> Result<Option<RawObject>, Stop> {
+        if self.layout == Layout::Stream {
+            return self.next_in_stream(lines);
+        }
         loop {
-            self.line.clear();
-            if self.lines.next(&mut self.line).map_err(RowError::Unreadable)?.is_none() {
+            let mut line = Vec::new();
+            if lines.next(&mut line)?.is_none() {
                 return Ok(None);
             }
             // Each of several concatenated files may have a byte order mark.
-            while self.line.starts_with(BOM.as_bytes()) {
-                self.line.drain(..BOM.len());
+            while line.starts_with(BOM.as_bytes()) {
+                line.drain(..BOM.len());
             }
-            if !self.line.trim_ascii().is_empty() {
-                return Ok(Some((self.lines.line(), std::mem::take(&mut self.line))));
+            if !line.trim_ascii().is_empty() {
+                return Ok(Some((lines.line(), line)));
             }
         }
     }
 
-    fn next_in_stream(&mut self) -> Result<Option<RawObject>, RowError> {
+    fn next_in_stream(&mut self, lines: &mut Lines) -> Result<Option<RawObject>, Stop> {
+        let broken = |line: u64, reason: &str| Err(InputError::broken(line, reason).into());
         loop {
-            match self.byte().map_err(RowError::Unreadable)? {
-                None if self.open > 0 => {
+            let (Position { objects, arrays, .. }, is_wrapped) = (&mut self.position, !self.wrapper.path.is_empty());
+            match outline::token(lines)? {
+                None if *arrays + *objects > 0 => {
                     let reason =
                         "The array is not closed: the file is truncated. Get a complete copy and import it again.";
-                    let problem = RowProblem::of_line(self.lines.line(), reason.to_owned());
-                    return Err(RowError::Ambiguous(problem, None));
+                    return broken(lines.line(), reason);
                 }
                 None => return Ok(None),
+                Some(_) if *arrays == 0 && *objects > 0 => {
+                    if !self.pass_member(lines)? {
+                        return broken(lines.line(), "The object around the records is not valid JSON.");
+                    }
+                    continue;
+                }
+                Some(b'{') if *arrays == 0 && is_wrapped => *objects = 1,
                 Some(b'{') => break,
-                Some(b'[') => self.open += 1,
-                Some(b']') if self.open > 0 => self.open -= 1,
-                Some(b',' | b'\n') => {}
-                Some(byte) if byte.is_ascii_whitespace() => {}
-                Some(_) if self.line[self.at - 1..].starts_with(BOM.as_bytes()) => self.at += BOM.len() - 1,
+                Some(b'[') if *arrays > 0 || !is_wrapped => *arrays += 1,
+                Some(b']') if *arrays > 0 => *arrays -= 1,
                 Some(_) => {
-                    let problem = RowProblem::of_line(self.lines.line(), "Expected a JSON object.".to_owned());
-                    return Err(RowError::Ambiguous(problem, None));
+                    lines.byte()?;
+                    return broken(lines.line(), "Expected a JSON object.");
                 }
             }
+            lines.byte()?;
         }
-        let begin = self.lines.line();
-        let mut text = vec![b'{'];
-        let (mut depth, mut in_text, mut escaped) = (1, false, false);
-        while depth > 0 {
-            let byte = self.byte().map_err(RowError::Unreadable)?.filter(|_| text.len() < RECORD_BYTES_MAX);
-            let Some(byte) = byte else {
-                let reason = "The object that starts here is not closed.".to_owned();
-                return Err(RowError::Ambiguous(RowProblem::of_line(begin, reason), None));
-            };
-            text.push(byte);
-            match byte {
-                _ if escaped => escaped = false,
-                b'\\' => escaped = in_text,
-                b'"' => in_text = !in_text,
-                b'{' | b'[' if !in_text => depth += 1,
-                b'}' | b']' if !in_text => depth -= 1,
-                _ => {}
-            }
+        let (begin, mut text) = (lines.next_byte_line(), Vec::new());
+        if !outline::value(lines, &mut text, RECORD_BYTES_MAX)? || text.len() == RECORD_BYTES_MAX {
+            return broken(begin, "The object that starts here is not closed.");
         }
         Ok(Some((begin, text)))
     }
 
-    /// The next byte; a line ending counts as one.
-    fn byte(&mut self) -> io::Result<Option<u8>> {
-        if self.at == self.line.len() {
-            (self.at, _) = (0, self.line.clear());
-            if self.lines.next(&mut self.line)?.is_none() {
-                return Ok(None);
+    /// Enters the wrapper's next member if it leads to the records, and skips it otherwise. False if it is invalid.
+    fn pass_member(&mut self, lines: &mut Lines) -> Result<bool, Stop> {
+        let (position, path) = (&mut self.position, &self.wrapper.path);
+        let leads_on = match outline::member(lines)? {
+            Member::Named(name) => name == path[position.objects - 1],
+            Member::End => {
+                position.objects -= 1;
+                return Ok(true);
             }
-            self.line.push(b'\n');
+            Member::Broken => return Ok(false),
+        };
+        match outline::token(lines)? {
+            Some(b'[') if leads_on && position.objects == path.len() => {
+                (position.arrays, position.has_list) = (1, true)
+            }
+            Some(b'{') if leads_on && position.objects < path.len() => position.objects += 1,
+            _ => return Ok(outline::value(lines, &mut Vec::new(), 0)?),
         }
-        self.at += 1;
-        Ok(Some(self.line[self.at - 1]))
+        Ok(lines.byte()?.is_some())
     }
 
-    /// Collects all ambiguities of an object.
-    fn questions(&mut self, line: u64, text: &[u8]) -> RowError {
-        let explicit = self.options.clone();
-        let mut open = Vec::new();
-        while let Err(RowError::Ambiguous(problem, option)) = self.row(line, text) {
-            open.push((problem, option));
-            if !self.options.assume(option, '.') {
-                break;
-            }
-        }
-        self.options = explicit;
-        super::merge_ambiguities(open)
-    }
-
-    fn parse(&mut self, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
+    fn parse(&self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
         let reason = match serde_json::from_slice(text) {
             Ok(Members(members)) => {
-                self.lines.note(text);
-                return Ok(members);
+                lines.note(text);
+                return Ok(if self.wrapper.has_features { outline::feature(members, &self.targets) } else { members });
             }
-            Err(_) if std::str::from_utf8(text).is_err() => self.lines.encoding_error(),
+            Err(_) if std::str::from_utf8(text).is_err() => lines.encoding_error(),
             Err(error) => not_json(line, text, &error),
         };
         Err(RowError::Invalid(RowProblem::of_line(line, reason), String::from_utf8_lossy(text).trim().to_owned()))
     }
 
-    fn row(&mut self, line: u64, text: &[u8]) -> NextRow {
-        let shown = || String::from_utf8_lossy(text).trim().to_owned();
-        let members = self.parse(line, text)?;
+    /// The members of an object without the metadata of the database that wrote it, and their hash.
+    fn record(&mut self, members: Map<String, Value>) -> (Map<String, Value>, Content) {
         let id = tagged::document_id(&members);
         let mut members = tagged::record(members);
         if self.members.is_empty() {
@@ -193,34 +315,33 @@ impl Objects {
         }
         let content = content.end();
         let column = tagged::id_column(&members);
-        let has_field =
-            || if column == "id" { self.targets.has_column(column) } else { self.targets.find(column).is_ok() };
+        let has_field = || if column == "id" { self.targets.has_column(column) } else { self.targets.has(column) };
         if let Some(id) = id.filter(|_| has_field()) {
             members.entry(column).or_insert(id);
         }
-        let mut filled: Vec<Vec<String>> = Vec::with_capacity(members.len());
+        (members, content)
+    }
+
+    fn row(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> NextRow {
+        let shown = || String::from_utf8_lossy(text).trim().to_owned();
+        let members = self.parse(lines, line, text)?;
+        let (members, content) = self.record(members);
+        let mut filled: Vec<usize> = Vec::with_capacity(members.len());
         let mut record = Map::with_capacity(members.len());
         for (name, value) in members {
-            let target = self
-                .members
-                .entry(name.clone())
-                .or_insert_with_key(|name| self.targets.find(name).map(|found| found.cloned()));
-            let target = match target {
-                Ok(Some(target)) => target,
+            let at = match self.field(&name) {
+                Ok(Some(at)) => at,
                 Ok(None) => continue,
-                Err(input_error) => {
-                    return Err(RowError::Invalid(
-                        RowProblem { line, field: name, reason: input_error.reason.clone() },
-                        shown(),
-                    ));
-                }
+                Err(reason) => return Err(RowError::Invalid(RowProblem { line, field: name, reason }, shown())),
             };
-            if filled.iter().any(|path| path.starts_with(&target.path) || target.path.starts_with(path)) {
+            let MemberField { target, notation, .. } = &self.fields[at];
+            let mut paths = filled.iter().map(|other| &self.fields[*other].target.path);
+            if paths.any(|path| path.starts_with(&target.path) || target.path.starts_with(path)) {
                 let reason = format!("Two members are {}. Remove one.", target.path.join("."));
                 return Err(RowError::Invalid(RowProblem { line, field: name, reason }, shown()));
             }
-            filled.push(target.path.clone());
-            let value = match target.kind.read_json(value, &self.options) {
+            filled.push(at);
+            let value = match target.kind.read_json(value, &self.options, notation) {
                 Ok(value) => value,
                 Err(InputError { reason, option, .. }) => {
                     let problem = RowProblem { line, field: name, reason };
@@ -256,6 +377,31 @@ impl<'de> Deserialize<'de> for Members {
                     members.insert(name, value);
                 }
                 Ok(Members(members))
+            }
+        }
+        deserializer.deserialize_map(Reader)
+    }
+}
+
+/// The members of an object, with their values unparsed.
+struct Shallow<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
+
+impl<'de> Deserialize<'de> for Shallow<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Shallow<'de>, D::Error> {
+        #[derive(serde::Deserialize)]
+        struct Name<'t>(#[serde(borrow)] Cow<'t, str>);
+        struct Reader;
+        impl<'de> Visitor<'de> for Reader {
+            type Value = Shallow<'de>;
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an object")
+            }
+            fn visit_map<A: MapAccess<'de>>(self, mut given: A) -> Result<Shallow<'de>, A::Error> {
+                let mut members = Vec::new();
+                while let Some((Name(name), value)) = given.next_entry()? {
+                    members.push((name, value));
+                }
+                Ok(Shallow(members))
             }
         }
         deserializer.deserialize_map(Reader)

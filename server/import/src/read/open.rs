@@ -18,6 +18,8 @@ pub struct Text {
     pub reader: Box<dyn Read + Send>,
     /// Its first part.
     pub sample: Vec<u8>,
+    /// The file is UTF-8 with a byte order mark.
+    pub has_bom: bool,
 }
 
 /// Opens the bytes of a file as text.
@@ -33,8 +35,9 @@ pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Re
         Ok(encoding) => encoding,
         Err(input_error) => return Ok(Err(input_error)),
     };
+    let has_bom = sample.starts_with(b"\xef\xbb\xbf");
     let reader: Box<dyn Read + Send> = if encoding == UTF_8 {
-        let mark = if sample.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
+        let mark = if has_bom { 3 } else { 0 };
         let mut bytes = bytes;
         bytes.read_exact(&mut [0; 3][..mark])?;
         bytes
@@ -48,7 +51,7 @@ pub fn text(bytes: Box<dyn Read + Send>, options: &ReadOptions) -> io::Result<Re
         })
     };
     let (sample, reader) = peek(reader)?;
-    Ok(Ok(Text { reader, sample }))
+    Ok(Ok(Text { reader, sample, has_bom }))
 }
 
 /// A file's format, by its extension.
@@ -60,7 +63,7 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputErro
         return Ok(format);
     }
     match ending(name).as_deref() {
-        Some("jsonl" | "ndjson" | "json") => Ok(FileFormat::Jsonl),
+        Some("jsonl" | "ndjson" | "json" | "geojson") => Ok(FileFormat::Jsonl),
         Some("csv" | "tsv" | "tab") => Ok(FileFormat::Csv),
         Some("xlsx" | "xls" | "ods") => Err(InputError::invalid(SPREADSHEET)),
         Some("parquet") => Err(InputError::invalid(PARQUET)),
@@ -87,6 +90,11 @@ pub fn stem(path: &Path) -> String {
 /// Whether the extension means tab-separated values.
 pub fn is_tabbed(name: &str) -> bool {
     matches!(ending(name).as_deref(), Some("tsv" | "tab"))
+}
+
+/// Whether the extension means one JSON record per line.
+pub fn is_json_lines(name: &str) -> bool {
+    matches!(ending(name).as_deref(), Some("jsonl" | "ndjson"))
 }
 
 /// A file's extension, ignoring a compression suffix.

@@ -36,24 +36,29 @@ pub struct ReadOptions {
     /// The text encoding, such as utf-8, utf-16le or windows-1252 [default: detected]
     #[arg(long, value_name = "NAME", help_heading = "File format")]
     pub encoding: Option<String>,
+    /// The list that holds the records, if the JSON is an object around them: `data`, `result.items`, or `.` for the
+    /// object itself [default: detected]
+    #[arg(long, value_name = "MEMBER", help_heading = "File format")]
+    pub records: Option<String>,
+    /// Remove the ' that `export --spreadsheet` writes before formulas; --spreadsheet=false keeps it
+    #[arg(
+        long,
+        value_name = "BOOL",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "true",
+        help_heading = "File format"
+    )]
+    pub spreadsheet: Option<bool>,
+    /// A quote within quotes is written \", as MySQL does, and a backslash \\
+    #[arg(long, help_heading = "File format")]
+    pub backslash_escapes: bool,
 }
 
 impl ReadOptions {
     /// Whether `--columns` lists bare field names, as for a table without a header.
     pub fn has_no_header(&self) -> bool {
         !self.columns.is_empty() && self.columns.iter().all(|explicit| !explicit.contains('='))
-    }
-
-    /// Sets `option` provisionally, to discover further ambiguities. Returns whether that was possible.
-    pub fn assume(&mut self, option: Option<&str>, decimal: char) -> bool {
-        match option {
-            Some("decimal") if self.decimal.is_none() => self.decimal = Some(decimal),
-            Some("date-order") if self.date_order.is_none() => self.date_order = Some(DateOrder::Dmy),
-            Some("time-zone") if self.time_zone.is_none() => self.time_zone = Some("UTC".to_owned()),
-            Some("format") if self.format.is_none() => self.format = Some(FileFormat::Csv),
-            _ => return false,
-        }
-        true
     }
 }
 
@@ -97,12 +102,28 @@ pub struct InputError {
     pub column: Option<String>,
     /// All columns of the header, with the fields of those that have one.
     pub header: Vec<(String, Option<String>)>,
+    /// The row that it is about, if any.
+    pub place: Option<Box<Place>>,
+}
+
+/// A place in a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Place {
+    /// The line, from 1.
+    pub line: u64,
+    /// The field's dotted path; empty for the whole row.
+    pub field: String,
 }
 
 impl InputError {
     /// Invalid input.
     pub fn invalid(reason: impl Into<String>) -> InputError {
         InputError { reason: reason.into(), ..InputError::default() }
+    }
+
+    /// Input that cannot be read beyond this line.
+    pub fn broken(line: u64, reason: impl Into<String>) -> InputError {
+        InputError { place: Some(Box::new(Place { line, field: String::new() })), ..InputError::invalid(reason) }
     }
 
     /// Ambiguous input that `option` resolves.

@@ -36,14 +36,22 @@ impl Outcome {
     }
 }
 
-fn read(bytes: impl Read + Send + 'static, name: &str, options: &ReadOptions, rows_max: usize) -> Outcome {
-    let catalog = &*CATALOG;
-    let probe = catalog.collection_named("Probe").unwrap();
+fn reading(bytes: &Cursor<impl AsRef<[u8]>>, name: &str, options: &ReadOptions) -> Result<Reading, Stop> {
+    let open = || Ok(Box::new(Cursor::new(bytes.get_ref().as_ref().to_vec())) as Box<dyn Read + Send>);
+    Reading::of(&open, name, (&CATALOG, CATALOG.collection_named("Probe").unwrap()), options)
+}
+
+fn read(
+    bytes: Cursor<impl AsRef<[u8]> + Send + 'static>,
+    name: &str,
+    options: &ReadOptions,
+    rows_max: usize,
+) -> Outcome {
     let mut outcome = Outcome::default();
-    let mut rows = match Rows::begin(Box::new(bytes), name, (catalog, probe), options) {
-        Ok(Ok(rows)) => rows,
-        Ok(Err(input_error)) => return Outcome { end: Some(input_error.reason), ..outcome },
-        Err(error) => return Outcome { end: Some(error.to_string()), ..outcome },
+    let mut rows = match reading(&bytes, name, options).and_then(|reading| reading.rows(Box::new(bytes))) {
+        Ok(rows) => rows,
+        Err(Stop::Input(input_error)) => return Outcome { end: Some(input_error.reason), ..outcome },
+        Err(Stop::Unreadable(error)) => return Outcome { end: Some(error.to_string()), ..outcome },
     };
     while outcome.rows.len() + outcome.refused.len() < rows_max {
         match rows.next() {
@@ -134,7 +142,8 @@ fn options() -> impl Strategy<Value = ReadOptions> {
         time_zone: zone.map(str::to_owned),
         date_order: is_null.then_some(options::DateOrder::Dmy),
         null: if is_null { vec![String::new()] } else { Vec::new() },
-        format: None,
+        backslash_escapes: skip == Some(2),
+        ..ReadOptions::default()
     })
 }
 
@@ -185,8 +194,9 @@ proptest! {
         let taken = Arc::new(AtomicUsize::new(0));
         // An endless file: a reader that buffers all input never returns.
         let endless = Endless { line: line.clone().into_bytes(), at: 0, taken: taken.clone() };
-        let outcome = read(Cursor::new("need,n\n").chain(endless), "a.csv", &ReadOptions::default(), rows);
-        prop_assert_eq!(outcome.rows.len(), rows);
+        let reading = reading(&Cursor::new(format!("need,n\n{line}")), "a.csv", &ReadOptions::default()).unwrap();
+        let read = reading.rows(Box::new(Cursor::new("need,n\n").chain(endless))).unwrap();
+        prop_assert_eq!(read.take(rows).flatten().count(), rows);
         prop_assert!(taken.load(Ordering::Relaxed) <= rows * line.len() + AHEAD);
     }
 }

@@ -4,13 +4,14 @@ mod cluster;
 mod process;
 
 use crate::client::Client;
-use crate::import::{Destination, ImportError, ImportOptions, ImportSource, Job, SourceIdentity, import};
+use crate::import::{
+    Destination, ImportError, ImportOptions, ImportSource, Job, SourceContent, SourceIdentity, import,
+};
 use crate::schema_file::SchemaFile;
 use crate::serve;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use serde_json::{Value, json};
-use std::io::Cursor;
 use std::net::SocketAddr;
 use std::path::Path;
 use vivarium_http::config::{ServeFlags, Settings};
@@ -138,8 +139,7 @@ fn load_shop(address: SocketAddr) -> Result<(), CliError> {
         let source = ImportSource {
             name: format!("{name}.jsonl"),
             identity: SourceIdentity::of(format!("demo {name}")),
-            reader: Box::new(Cursor::new(lines.as_bytes())),
-            bytes: Some(lines.len() as u64),
+            content: SourceContent::memory(lines.as_bytes()),
         };
         Job { collection: collection.id, source, rejects: None, parser: None }
     };
@@ -147,6 +147,7 @@ fn load_shop(address: SocketAddr) -> Result<(), CliError> {
     import(&Destination::Server(client), &catalog, jobs, &ImportOptions::default(), |_, _| Ok(())).map_err(
         |(ended, _)| match ended {
             ImportError::Fatal(failure) => failure,
+            ImportError::Database(failure) => CliError::new(Exit::Refused, failure.message),
             ImportError::Row(problem, name, _) => {
                 CliError::new(Exit::Refused, format!("{name}, line {}: {}", problem.line, problem.reason))
             }

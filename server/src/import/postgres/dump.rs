@@ -58,7 +58,7 @@ impl Dump {
         if path.is_dir() {
             restore.arg("--").arg(path).stdin(Stdio::null());
         } else {
-            let (sample, all) = decompress(file.reader).and_then(read::peek).map_err(unreadable)?;
+            let (sample, all) = decompress(file.content.into_reader()).and_then(read::peek).map_err(unreadable)?;
             let Some(format) = archive_format(&sample) else {
                 return self.add_encoded(&file.name, all, options, unreadable);
             };

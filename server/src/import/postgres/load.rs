@@ -5,7 +5,8 @@ use super::{OnSummary, PostgresOptions, position};
 use crate::client::Client;
 use crate::import::send::SendError;
 use crate::import::{
-    Destination, ImportError, ImportOptions, ImportSource, Job, Rejects, SourceIdentity, Summary, import,
+    Destination, ImportError, ImportOptions, ImportSource, Imported, Job, Rejects, SourceContent, SourceIdentity,
+    Summary, import,
 };
 use crate::terminal::{CliError, Exit};
 use std::collections::BTreeMap;
@@ -44,8 +45,7 @@ pub fn load(
         let source = ImportSource {
             name: format!("{name}, table {}", table.name),
             identity: SourceIdentity::of(""),
-            bytes: Some(frames.length()),
-            reader: Box::new(frames),
+            content: SourceContent::Stream(Some(frames.length()), Box::new(frames)),
         };
         let parser = Box::new(move |frames| self::records(own, at, frames));
         jobs.push(Job { collection: table.collection_id, source, rejects: rejects(at)?, parser: Some(parser) });
@@ -53,7 +53,7 @@ pub fn load(
     let options = ImportOptions { on_conflict: settings.on_conflict, is_ordered: true, ..ImportOptions::default() };
     let destination = Destination::Server(client.clone());
     import(&destination, mapping.catalog(), jobs, &options, |summary, _| tell(summary))
-        .map_err(|(ended, records)| ended.failure(records))?;
+        .map_err(|(ended, imported)| ended.failure(imported))?;
     for at in links {
         let source = format!("{name}, table {}", mapping.tables[at].name);
         let summary =
@@ -140,7 +140,9 @@ impl Linker<'_> {
     fn reject(&mut self, line: u64, reason: String, row: &str) -> Result<(), CliError> {
         let problem = RowProblem::of_line(line, reason);
         let Some(rejects) = &mut self.rejects else {
-            return Err(ImportError::Row(problem, self.summary.source.clone(), None).failure(0));
+            // The records of all tables come before the links.
+            let imported = Imported { records: 0, may_be_more: true };
+            return Err(ImportError::Row(problem, self.summary.source.clone(), None).failure(imported));
         };
         self.summary.rejected += 1;
         rejects.add(problem, row)

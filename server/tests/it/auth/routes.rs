@@ -6,13 +6,14 @@ use serde_json::json;
 use std::io::{Read, Write};
 use vivarium_schema::auth::TokenKind;
 
-const CLOSED: [(&str, &str); 8] = [
+const CLOSED: [(&str, &str); 9] = [
     ("POST", "/admin/graphql"),
     ("GET", "/metrics"),
     ("POST", "/admin/import"),
     ("POST", "/admin/import/changes"),
     ("POST", "/admin/import/file"),
     ("POST", "/admin/import/read"),
+    ("POST", "/admin/import/run"),
     ("GET", "/admin/export?collection=Note"),
     ("GET", "/admin/backup"),
 ];

@@ -1,0 +1,72 @@
+//! Finds the options that would give a column of text a type.
+
+use crate::read::{DateOrder, ReadOptions, datetime, number};
+use vivarium_catalog::catalog::Scalar;
+
+/// Different words that may stand for a missing value; a column with more is text.
+const WORDS_MAX: usize = 2;
+/// The longest such word.
+const WORD_BYTES_MAX: usize = 20;
+
+/// How the cells of a column are written.
+#[derive(Clone, Debug, Default)]
+pub struct Notations {
+    /// Numbers and dates, in any notation.
+    numbers: u64,
+    dates: u64,
+    /// Some need `--decimal`, or `--date-order`.
+    needs_decimal: bool,
+    needs_order: bool,
+    /// The other cells.
+    words: Vec<String>,
+    is_text: bool,
+}
+
+impl Notations {
+    /// Adds a cell, which these scalars hold as it is written.
+    pub fn add(&mut self, text: &str, fitting: &[Scalar], options: &ReadOptions) {
+        if self.is_text {
+            return;
+        }
+        let is_localized = || {
+            let has_separator = text.contains([',', '.']) && !text.contains(' ');
+            options.decimal.is_none() && has_separator && number::fit(text) != number::Fit::Neither
+        };
+        let is_date = || {
+            let is_date = |order| {
+                datetime::date(text, &ReadOptions { date_order: Some(order), ..ReadOptions::default() }, order).is_ok()
+            };
+            let has_form = text.starts_with(|first: char| first.is_ascii_digit()) && text.contains(['/', '.', '-']);
+            options.date_order.is_none() && has_form && [DateOrder::Dmy, DateOrder::Mdy].into_iter().any(is_date)
+        };
+        if fitting.iter().any(|scalar| matches!(scalar, Scalar::Float | Scalar::Decimal)) {
+            self.numbers += 1;
+        } else if fitting.contains(&Scalar::Date) {
+            self.dates += 1;
+        } else if is_date() {
+            (self.dates, self.needs_order) = (self.dates + 1, true);
+        } else if is_localized() && text.trim_start_matches('-').starts_with(|first: char| first.is_ascii_digit()) {
+            (self.numbers, self.needs_decimal) = (self.numbers + 1, true);
+        } else if !self.words.iter().any(|word| word == text) {
+            let is_word = text.len() <= WORD_BYTES_MAX && !text.contains(|letter: char| letter.is_ascii_digit());
+            self.is_text = !is_word || self.words.len() == WORDS_MAX;
+            self.words.extend((!self.is_text).then(|| text.to_owned()));
+        }
+    }
+
+    /// A comment that names the options, if there are any.
+    pub fn hint(&self) -> Option<String> {
+        let (what, count) = match (self.numbers, self.dates) {
+            (count @ 1.., 0) => ("Numbers", count),
+            (0, count @ 1..) => ("Dates", count),
+            _ => return None,
+        };
+        let notation = [(self.needs_decimal, "--decimal"), (self.needs_order, "--date-order")];
+        let notation = notation.into_iter().filter(|(is_needed, _)| *is_needed).map(|(_, option)| option.to_owned());
+        let nulls = self.words.iter().map(|word| format!("--null {}", serde_json::json!(word)));
+        let options: Vec<String> = notation.chain(nulls).collect();
+        let how = if self.words.is_empty() { " in another notation" } else { ", and words that may mean none" };
+        let has_hint = !self.is_text && !options.is_empty() && count > self.words.len() as u64;
+        has_hint.then(|| format!("{what}{how}. With {} they have a type.", options.join(" and ")))
+    }
+}

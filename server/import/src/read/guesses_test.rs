@@ -1,0 +1,224 @@
+//! Each guess of the reader holds for the whole file and is named, or ends in a question before the first row.
+
+use super::*;
+use serde_json::json;
+use std::io::Cursor;
+use std::sync::LazyLock;
+
+const SCHEMA: &str = r#"
+type Row @collection {
+  id: ID! name: String city: String a: Decimal b: Decimal n: Int day: Date at: DateTime code: ID geometry: JSON
+  size: Size sizes: [Size!] one: One @relation two: Two @relation old: Old @relation twos: [Two!]! @relation
+}
+type Size { low: Decimal high: Decimal }
+type One @collection { id: ID! slug: String! @unique }
+type Two @collection { id: ID! number: Int! @unique legacy: Int! @unique }
+type Old @collection { id: ID! email: String! @unique oldId: String! @unique @column(name: "_id") }
+"#;
+
+static CATALOG: LazyLock<Catalog> = LazyLock::new(|| vivarium_catalog::sdl::declare(SCHEMA, None).unwrap());
+
+fn reading(name: &str, bytes: &[u8], options: Value) -> Result<Reading, Stop> {
+    let open = || Ok(Box::new(Cursor::new(bytes.to_vec())) as Box<dyn Read + Send>);
+    Reading::of(&open, name, (&CATALOG, &CATALOG.collections[0]), &serde_json::from_value(options).unwrap())
+}
+
+/// The records and the guesses, or the option that is asked for and the question.
+fn read(name: &str, bytes: impl AsRef<[u8]>, options: Value) -> String {
+    let reading = match reading(name, bytes.as_ref(), options) {
+        Ok(reading) => reading,
+        Err(Stop::Input(question)) => return format!("asks {}: {}", question.option.unwrap_or("-"), question.reason),
+        Err(Stop::Unreadable(error)) => panic!("{error}"),
+    };
+    let Survey { guesses, rows: count, .. } = reading.survey.clone();
+    let row = |row: NextRow| match row {
+        Ok(row) => Value::Object(row.record).to_string().replace('"', ""),
+        Err(RowError::Invalid(problem, _)) => format!("refused: {}", problem.reason),
+        Err(other) => panic!("after the survey: {other:?}"),
+    };
+    let rows: Vec<String> = reading.rows(Box::new(Cursor::new(bytes.as_ref().to_vec()))).unwrap().map(row).collect();
+    assert_eq!(rows.len() as u64, count);
+    format!("{} | {}", rows.join(" "), guesses.join("; "))
+}
+
+#[track_caller]
+fn check(name: &str, options: &Value, cases: &[(&str, &str)]) {
+    for (text, expected) in cases {
+        let found = read(name, text, options.clone());
+        assert!(found.contains(expected), "{text:.200}\nexpected: {expected}\nfound: {found:.2000}");
+    }
+}
+
+#[test]
+fn a_column_has_one_notation_of_its_own() {
+    let late = format!("name;a\n{}x;12,50\n", "x;1.250\n".repeat(20_000));
+    check(
+        "a.csv",
+        &json!({}),
+        &[
+            ("a;b\n48.1371;1,250\n", "asks decimal"),
+            ("a,b\n1.250,\"12,50\"\n", "asks decimal"),
+            ("name,n\na,2.000\nb,15\n", "asks decimal"),
+            ("name,a\nx,1.250\n", "{name:x,a:1.250} | commas; header in line 1; decimal point in a"),
+            (
+                "a;b\n0.5;12,50\n",
+                "{a:0.5,b:12.50} | semicolons; header in line 1; decimal point in a; decimal comma in b",
+            ),
+            ("name;a\nx;0.5\nx;12,50\n", "\"12,50\" has another decimal separator than \"0.5\" in line 2"),
+            (&late, "{name:x,a:1250} {name:x,a:12.50} |"),
+            ("day\n13/04/2024\n04/25/2024\n", "asks date-order"),
+            ("day\n03.04.2024\n12.31.2024\n", "asks date-order"),
+            ("day\n3/4/2024\n", "asks date-order"),
+            (
+                "day\n3/4/2024\n4/25/2024\n",
+                "{day:2024-03-04} {day:2024-04-25} | header in line 1; month before day in day",
+            ),
+            ("day\n03.04.2024\n", "{day:2024-04-03} | header in line 1; day before month in day"),
+            ("at\n2024-01-01T00:00:00Z\n4/25/2024 10:00\n", "asks time-zone"),
+        ],
+    );
+    check(
+        "a.jsonl",
+        &json!({}),
+        &[
+            ("{\"name\":\"x\"}\n{\"size\":{\"low\":\"1.250\",\"high\":\"12,50\"}}", "asks decimal"),
+            ("{\"name\":\"x\"}\n{\"day\":\"3/4/2024\"}\n{\"day\":\"25/4/2024\"}", "{day:2024-04-03}"),
+        ],
+    );
+}
+
+#[test]
+fn no_row_or_column_is_left_out_silently() {
+    let counted: String = (1..=1_100).chain(5_000..5_002).map(|n| format!("{n},x\n")).collect();
+    check(
+        "a.csv",
+        &json!({}),
+        &[
+            ("Ann,Rome\nBob,Oslo\nname,city\nzed,Bern\n", "pass --skip 2"),
+            ("Report,\n\nname,city\nAnn,Rome\n", "header in line 3, 2 lines above it left out"),
+            ("name,city\nAnn,Rome\ncity,name\nOslo,Bob\n", "a different header"),
+            (
+                "name,city\nAnn,Rome\nName,City\nBob,Oslo\n",
+                "{name:Bob,city:Oslo} | commas; header in line 1; 1 repeated",
+            ),
+            ("name,city\n\"name\",\"city\"\n", "{name:name,city:city} |"),
+            (
+                ",name\n0,a\n1,b\n",
+                "{name:a} {name:b} | commas; header in line 1; column 1 counts the rows and is left out",
+            ),
+            (&format!(",name\n{counted}"), "asks columns: A column without a name"),
+        ],
+    );
+    check("a.tsv", &json!({}), &[("name\nLee, Ann\n", "{name:Lee, Ann} |"), ("name,city\na,b\n", "{name:a,city:b} |")]);
+}
+
+#[test]
+fn a_reference_is_looked_up_in_the_key_that_it_means() {
+    check(
+        "a.csv",
+        &json!({}),
+        &[
+            ("one_id\nx\n", "{one:x} | header in line 1; one_id is one.slug"),
+            ("old_id\n7\n", "{old:{oldId:7}} | header in line 1; old_id is old.oldId"),
+            ("two_id\n1\n", "pass --columns \"two_id=two.number\" or --columns \"two_id=two.legacy\""),
+            ("old\n7\n", "asks columns"),
+            ("twos\n[1]\n", "--columns \"twos=twos.legacy\""),
+            ("twos.legacy\n\"{1,2}\"\n", "{twos:[{legacy:1},{legacy:2}]}"),
+            ("two\nAAAAB6urq6urq6urq6urq6urq6s\n", "{two:AAAAB6urq6urq6urq6urq6urq6s}"),
+        ],
+    );
+    check(
+        "a.jsonl",
+        &json!({}),
+        &[
+            ("{\"name\":\"x\"}\n{\"old\":{\"$oid\":\"65a1\"}}", "{old:{oldId:65a1}}"),
+            ("{\"name\":\"x\"}\n{\"two\":1}", "asks columns"),
+        ],
+    );
+}
+
+#[test]
+fn a_list_inside_an_object_gives_its_elements() {
+    let feature = r#"{"type":"Feature","properties":{"name":"a"},"geometry":{"type":"Point","coordinates":[1,2]}}"#;
+    let features = format!("{{\"features\":[{feature},\n{feature}],\"type\":\"FeatureCollection\"}}");
+    check("a.geojson", &json!({}), &[(&features, "{name:a,geometry:{type:Point,coordinates:[1,2]}} | the GeoJSON")]);
+    check(
+        "a.json",
+        &json!({}),
+        &[
+            (
+                r#"{"total":2,"data":[{"n":1},{"n":2}],"next":"]}"}"#,
+                "{n:1} {n:2} | the elements of \"data\", without total, next",
+            ),
+            (r#"{"name":"x","sizes":[{"low":1}]}"#, "{name:x,sizes:[{low:1}]} | "),
+            (r#"{"nome":"x","sizes":[{"low":1}]}"#, "pass --records sizes, or --records ."),
+            (r#"{"a1":[{"n":1}],"a2":[{"n":2}]}"#, "pass --records a1 or --records a2"),
+            ("{\"name\":\"x\",\"sizes\":[\n{\"low\":1}]}", "{name:x,sizes:[{low:1}]} | "),
+        ],
+    );
+    check(
+        "a.json",
+        &json!({ "records": "a.b" }),
+        &[
+            ("{\"b\":[{\"n\":0}],\"a\":{\"b\":[{\"n\":1}]}}\n{\"a\":{\"b\":[{\"n\":2}]}}", "{n:1} {n:2} |"),
+            (r#"{"a":{"c":[{"n":1}]}}"#, "asks records"),
+            (r#"{"a":{"b":[{"n":1}"#, "truncated"),
+        ],
+    );
+}
+
+#[test]
+fn the_marks_of_a_spreadsheet_are_removed_only_on_request() {
+    let marked = "\u{feff}name,code\n'=1,'\tx\n''-a,'b\n";
+    check(
+        "a.csv",
+        &json!({}),
+        &[(marked, "asks spreadsheet"), ("name\n'=1\n", "{name:'=1} | header in line 1; ' before")],
+    );
+    check("a.csv", &json!({ "spreadsheet": true }), &[(marked, "{name:=1,code:\\tx} {name:'-a,code:'b} |")]);
+    check("a.csv", &json!({ "spreadsheet": false }), &[(marked, "{name:''-a,code:'b} |")]);
+}
+
+#[test]
+fn backslashes_are_read_as_their_format_means_them() {
+    check(
+        "a.txt",
+        &json!({ "format": "copy", "columns": ["name", "city"] }),
+        &[
+            ("\\Na\t\\N\n\\116\ta\\N\n", "{name:Na,city:null} {name:N,city:aN} |"),
+            ("a\\0\tb\n", "refused: The line has a zero byte"),
+            ("a\tb\n\\.\nc\td\n", "Data follows"),
+        ],
+    );
+    let late = format!("name\tcity\n{}a\tC:\\data\n", "a\t\\N\n".repeat(20_000));
+    check("a.tsv", &json!({}), &[(&late, "asks format")]);
+    let mysql = "name,city\n\"19\\\" \\\\\",\\N\n";
+    check("a.csv", &json!({}), &[(mysql, "--backslash-escapes")]);
+    check("a.csv", &json!({ "backslashEscapes": true }), &[(mysql, "{name:19\\ \\\\,city:null} |")]);
+}
+
+#[test]
+fn lines_in_another_encoding_are_counted() {
+    let valid = "name\nZürich, Köln, München\n".replace(", ", "-").into_bytes();
+    assert!(read("a.csv", [&valid[..], b"Jos\xe9\n"].concat(), json!({})).contains("only this one"));
+    assert!(read("a.csv", [&valid[..], b"Jos\xe9\nRen\xe9\n"].concat(), json!({})).contains("but 2 are in another"));
+}
+
+#[test]
+fn titles_in_another_case_leave_the_content_of_a_row() {
+    let content = |text: &'static str, earlier: &[String]| {
+        let mut reading = reading("a.csv", text.as_bytes(), json!({})).unwrap();
+        reading.hash_titles_as(earlier);
+        (reading.hashed_titles(), reading.rows(Box::new(text.as_bytes())).unwrap().next().unwrap().unwrap().content)
+    };
+    let first = content("name,City\na,b\n", &[]);
+    assert_eq!(content("CITY;NAME\nb;a\n", &first.0), first);
+}
+
+#[test]
+fn a_wide_header_is_answered_with_a_short_message() {
+    let titles = |count: usize| (0..count).map(|n| format!("c{n},")).collect::<String>() + "name\n";
+    let answer = read("a.csv", titles(16_000), json!({ "skip": 0, "delimiter": "," }));
+    assert!(answer.starts_with("asks columns") && answer.len() < 1_000, "{answer:.200}");
+    assert!(read("a.csv", titles(17_000), json!({ "skip": 0, "delimiter": "," })).contains("at most 16384"));
+}

@@ -1,0 +1,136 @@
+//! Decides in which key of the other collection the value of a relation's column is looked up.
+
+use super::cell::CellType;
+use super::options::InputError;
+use serde_json::{Map, Value};
+use vivarium_catalog::catalog::{Collection, Field, FieldKind};
+use vivarium_catalog::{Catalog, GlobalId};
+use vivarium_storage::runtime::mutant;
+
+/// How the values of a column name records of another collection. An id always does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reference {
+    collection: String,
+    /// The keys that may be meant. With none, values are ids; with several, the user must choose.
+    keys: Vec<ReferenceKey>,
+    /// The key that holds the ids of the database that the file came from.
+    former_id: Option<ReferenceKey>,
+}
+
+/// A unique field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReferenceKey {
+    /// Its name.
+    pub name: String,
+    /// How its values are read.
+    pub kind: CellType,
+    /// It is the only required one, in which the server looks up a bare value.
+    is_default: bool,
+}
+
+/// What a column's title says about the key.
+#[derive(Clone, Copy)]
+pub enum KeyChoice<'a> {
+    /// Nothing: `team`.
+    Unnamed,
+    /// It is a foreign key: `team_id`.
+    Foreign,
+    /// It names the key: `teams.slug`.
+    Named(&'a str),
+}
+
+impl Reference {
+    /// For a relation that leads to `target`.
+    pub fn of(catalog: &Catalog, target: &Collection, choice: KeyChoice<'_>) -> Reference {
+        let all = unique_fields(target);
+        let required: Vec<&Field> = all.iter().copied().filter(|field| field.required).collect();
+        let key = |field: &Field| ReferenceKey {
+            name: field.name.clone(),
+            kind: match CellType::of(catalog, field) {
+                CellType::Text { .. } => CellType::Trimmed,
+                kind => kind,
+            },
+            is_default: field.required && required.len() == 1,
+        };
+        let is_former_id = |field: &&Field| matches!(field.column_names(), [name] if name == "id" || name == "_id");
+        let former_ids: Vec<&Field> = all.iter().copied().filter(is_former_id).collect();
+        let meant = match choice {
+            KeyChoice::Named(name) => all.iter().copied().filter(|field| field.name == name).collect(),
+            _ if mutant("import-links-by-first-key") => required.iter().copied().take(1).collect(),
+            KeyChoice::Foreign if !former_ids.is_empty() => former_ids.clone(),
+            KeyChoice::Foreign if !required.is_empty() => all.clone(),
+            KeyChoice::Foreign | KeyChoice::Unnamed => required.clone(),
+        };
+        let former_id = if let [only] = former_ids[..] { Some(key(only)) } else { None };
+        Reference { collection: target.name.clone(), keys: meant.into_iter().map(key).collect(), former_id }
+    }
+
+    /// The key in which a text is looked up; `None` if it may be an id, which the server decides.
+    ///
+    /// # Errors
+    /// When several keys may be meant. The message has [`COLUMN`] and [`FIELD`] in place of those names.
+    pub fn key(&self, text: &str) -> Result<Option<&ReferenceKey>, InputError> {
+        let is_id = GlobalId::parse(text).is_some();
+        match self.keys.as_slice() {
+            [] => Ok(None),
+            [key] => {
+                let is_text = matches!(key.kind, CellType::Trimmed | CellType::Key);
+                Ok((!is_id || (is_text && !key.is_default)).then_some(key))
+            }
+            _ if is_id => Ok(None),
+            keys => {
+                let names: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
+                let options = Vec::from_iter(names.iter().map(|name| format!("--columns \"{COLUMN}={FIELD}.{name}\"")));
+                let reason = format!(
+                    "\"{text}\" can be the {} of a {}: pass {}.",
+                    names.join(" or the "),
+                    self.collection,
+                    options.join(" or ")
+                );
+                Err(InputError::ambiguous("columns", reason))
+            }
+        }
+    }
+
+    /// As [`Reference::key`], for a JSON value. A tagged one, such as MongoDB's `$oid`, is an id of its database.
+    pub fn key_of_json(&self, value: &Value) -> Result<Option<&ReferenceKey>, InputError> {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        match value {
+            Value::String(_) | Value::Number(_) => self.key(&text(value)),
+            Value::Object(_) => match (super::tagged::untagged(value.clone()), &self.former_id) {
+                (Value::String(_) | Value::Number(_), Some(key)) if self.keys.len() != 1 => Ok(Some(key)),
+                (inner @ (Value::String(_) | Value::Number(_)), _) => self.key(&text(&inner)),
+                _ => Ok(None),
+            },
+            _ => Ok(None),
+        }
+    }
+}
+
+impl ReferenceKey {
+    /// A value of this key, as a record has it.
+    pub fn with(&self, value: Value) -> Value {
+        if self.is_default { value } else { Value::Object(Map::from_iter([(self.name.clone(), value)])) }
+    }
+}
+
+/// Stands for the column's title in a question.
+pub const COLUMN: &str = "\u{1}column";
+/// Stands for the relation's name in a question.
+pub const FIELD: &str = "\u{1}field";
+
+/// The fields that are a unique key on their own.
+pub fn unique_fields(collection: &Collection) -> Vec<&Field> {
+    let fields = collection.keys().filter_map(|index| match index.elements.as_slice() {
+        [element] if element.path.len() == 1 && !element.each && element.json.is_empty() => {
+            collection.field(element.path[0])
+        }
+        _ => None,
+    });
+    let is_plain = |field: &&Field| {
+        matches!(field.kind, FieldKind::Scalar(_) | FieldKind::Enum(_))
+            && field.list.is_none()
+            && field.computed.is_none()
+    };
+    fields.filter(is_plain).collect()
+}
