@@ -32,12 +32,12 @@ impl Order {
         if survey.rows == 0 {
             return Ok(Order::default());
         }
-        let filled = |name: &String| survey.filled.get(name).copied().unwrap_or(0);
+        let filled = |name: &str| survey.filled.get(name).copied().unwrap_or(0);
         let names = collection.fields.iter().filter(|field| field.auto_increment.is_some()).map(|field| &field.name);
         let drawn: Vec<&String> = names.filter(|name| filled(name) < survey.rows).collect();
         // Rows that meet existing records would use up numbers for nothing.
         // Those with ids of their own have no place.
-        let is_new = sender.on_conflict == OnConflict::Refuse && filled(&"id".to_owned()) == 0;
+        let is_new = sender.on_conflict == OnConflict::Refuse && filled("id") == 0;
         let is_reserved = |name: &&String| is_new && filled(name) == 0;
         let step = RunStep::Begin(RunFile {
             rows: survey.rows,

@@ -668,3 +668,79 @@ fn an_inferred_schema_takes_its_files_and_its_own_export() {
     let exported = test_dir.write("Person.jsonl", &export("Person", &["--with-ids"]));
     assert_eq!(counts(&import(&server, &[&exported])), [0, 2, 0]);
 }
+
+#[test]
+fn a_key_that_looks_like_an_id_finds_its_record() {
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    let (slug, stranger) = ("ten-tips-for-better-testing", "one-tips-for-better-testing");
+    let cats = test_dir.write("Cat.csv", &format!("slug,parent\na,{slug}\n{slug},\n"));
+    let tags = test_dir.write("Tag.jsonl", &json!({ "slug": "red", "cats": [slug] }).to_string());
+    succeed(&["import", "--url", &server.url, &cats, &tags]);
+    let cats = lines(&server, "Cat");
+    assert_eq!((&cats[0]["parent"]["slug"], &cats[1]["tags"][0]["slug"]), (&json!(slug), &json!("red")));
+    let visits = test_dir.write("Visit.csv", &format!("cat\n{stranger}\n"));
+    assert!(fail(4, &["import", "--url", &server.url, &visits]).contains(stranger));
+}
+
+#[test]
+fn a_question_about_any_file_comes_before_every_write() {
+    let test_dir = TestDir::new();
+    let server = linked(&test_dir);
+    let cats = test_dir.write("Cat.csv", "slug\na\n");
+    let rows = format!("at\n{}2024-01-01 10:00\n", "2024-01-01T00:00:00Z\n".repeat(5_000));
+    let words = fail(4, &["import", "--url", &server.url, &cats, &test_dir.write("Visit.csv", &rows)]);
+    assert!(words.contains("line 5002, field at") && words.contains("--time-zone"), "{words}");
+    assert!(lines(&server, "Cat").is_empty() && lines(&server, "Visit").is_empty());
+}
+
+#[test]
+fn a_corrected_line_takes_its_place_and_titles_may_change_their_case() {
+    let test_dir = TestDir::new();
+    let schema = "type Run @collection { id: ID! serial: Int! @autoIncrement n: Int! }";
+    let server = Server::start(&["--data", &test_dir.text("data"), "--schema", &test_dir.write("s.graphql", schema)]);
+    let file = test_dir.write("Run.csv", "n\n1\nNULL\n3\n");
+    assert!(fail(4, &["import", "--url", &server.url, &file]).contains("2 records are imported"));
+    test_dir.write("Run.csv", "N\n1\n2\n3\n");
+    assert_eq!(counts(&import(&server, &[&file])), [1, 2, 0]);
+    test_dir.write("Run.csv", "n\n1\n2\n3\n4\n");
+    assert_eq!(counts(&import(&server, &[&file])), [1, 3, 0]);
+    assert_eq!(lines(&server, "Run"), [1, 2, 3, 4].map(|n| json!({ "serial": n, "n": n })));
+}
+
+#[test]
+fn formulas_are_warned_of_or_marked() {
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    import(&server, &[&test_dir.write("Note.csv", "number,text\n-1,=1+1\n2,'@a\n3,'b\n")]);
+    let export = |option| {
+        let output = crate::harness::run(&["export", "--url", &server.url, "--collection", "Note", option]);
+        (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
+    };
+    let (table, words) = export("--csv");
+    assert!(table.starts_with("number") && table.contains("\n-1,=1+1,") && table.contains("\n2,'@a,"), "{table}");
+    assert!(words.contains("evaluate 1 cell of Note"), "{words}");
+    let (table, words) = export("--spreadsheet");
+    let cells = ["\u{feff}number,", "\n-1,'=1+1,", "\n2,''@a,", "\n3,'b,"];
+    assert!(cells.iter().all(|cell| table.contains(cell)) && words.is_empty(), "{table}{words}");
+}
+
+#[test]
+fn an_import_at_the_quota_is_forbidden() {
+    let test_dir = TestDir::new();
+    let server = test_dir.serve();
+    succeed(&["database", "quotas", "main", "--bytes", "1", "--url", &server.url]);
+    let mut number = 0;
+    // The quota applies once the database has been measured.
+    let refusal = crate::harness::cluster::until("the quota applies", || {
+        number += 1;
+        let (headers, file) = ([("content-type", "application/octet-stream")], format!("slug\n{number}\n"));
+        let reply = server.request("POST", "/admin/import/file?collection=Tag&file=a.csv", &headers, file.as_bytes());
+        (reply.status != 200).then_some(reply)
+    });
+    let batch = json!({ "collection": "Tag", "rows": [{ "record": { "slug": "a" } }] });
+    for reply in [refusal, server.post("/admin/import", None, &batch)] {
+        let quota = reply.json()["errors"][0]["extensions"]["quota"].clone();
+        assert_eq!((reply.status, reply.code(), quota), (403, "FORBIDDEN".to_owned(), json!("bytes")));
+    }
+}

@@ -55,7 +55,7 @@ pub enum RunStep {
 pub struct RunFile {
     /// The number of its rows.
     pub rows: u64,
-    /// Hashes of its first and its last row. With as many rows and one of these, a file is the same but for corrections.
+    /// Hashes of its first and its last row. A corrected file has as many rows, and one of these.
     pub ends: [String; 2],
     /// The `@autoIncrement` fields that no row has.
     pub numbered: Vec<String>,
@@ -131,8 +131,11 @@ impl Database {
         let is_new = stored.is_none();
         let mut cell = stored.unwrap_or_default();
         match &request.step {
-            RunStep::End(token) if cell.places.take_if(|places| places.token == *token).is_some() => {}
-            RunStep::End(_) => return Ok(RunState::default()),
+            RunStep::End(token) => {
+                if cell.places.take_if(|places| places.token == *token).is_none() {
+                    return Ok(RunState::default());
+                }
+            }
             RunStep::Begin(file) => {
                 if is_new && file.titles.iter().map(|title| title.len() + 1).sum::<usize>() <= TITLE_BYTES_MAX {
                     cell.titles = file.titles.clone();
@@ -144,7 +147,7 @@ impl Database {
                         let token = random(self.node().runtime().document_id());
                         Places { token, ends: file.ends.clone(), is_resumed: true, ..places }
                     }
-                    None => self.reserve((&attempt.catalog, collection), file, numbered).await?,
+                    None => self.reserve((&*attempt.catalog, collection), file, numbered).await?,
                 });
             }
         }

@@ -103,8 +103,9 @@ pub fn camel_case(title: &str, fallback: &str) -> String {
 /// The singular of a name in PascalCase, or else the name.
 pub fn singular(name: &str) -> String {
     let (stem, word) = name.split_at(name.rfind(|letter: char| letter.is_ascii_uppercase()).unwrap_or(0));
-    let known =
-        |words: &[&'static str], ending: &str| words.iter().copied().find(|one| word.strip_suffix(ending) == Some(one));
+    let known = |words: &[&'static str], ending: &str| {
+        words.iter().copied().find(|one| word.strip_suffix(ending) == Some(*one))
+    };
     let irregular = IRREGULAR.iter().find(|(many, _)| *many == word).map(|(_, one)| *one);
     if let Some(one) = irregular.or(known(&UNCHANGED, "")).or(known(&WITH_S, "s")).or(known(&WITH_ES, "es")) {
         return format!("{stem}{one}");

@@ -51,8 +51,8 @@ impl FileSurvey {
             return self.add_objects(file, options);
         }
         let (titles, options) = header(file, options)?;
-        let mut data_titles = DataTitles::of(&titles, &options).map_err(|error| refusal(file, &error))?;
         let titles = renamed(titles, &options);
+        let mut data_titles = DataTitles::of(&titles, &options).map_err(|error| refusal(file, &error))?;
         let catalog = declaration::texts(&titles);
         titles.iter().for_each(|title| _ = member(&mut self.columns, title));
         let rows = open(file, &catalog, &options)?.map_err(|error| refusal(file, &error))?;

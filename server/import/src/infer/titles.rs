@@ -51,7 +51,7 @@ impl DataTitles {
 fn form(text: &str) -> Form {
     let (text, options) = (text.trim(), ReadOptions::default());
     let is_date = |order| text.contains(['-', '/', '.', ' ']) && datetime::begins_with_date(text, &options, order);
-    if (text.len() == 4 && text.parse().is_ok_and(|year| YEARS.contains(&year)))
+    if (text.len() == 4 && text.parse::<u16>().is_ok_and(|year| YEARS.contains(&year)))
         || [DateOrder::Dmy, DateOrder::Mdy].into_iter().any(is_date)
     {
         return Form::Time;

@@ -162,7 +162,8 @@ impl Targets {
         let is_field = name != title && name != "id" && !name.contains('.') && self.exact.contains_key(name);
         let name = self.aliases.iter().find(|(column, _)| column == name && !is_field).map_or(name, |(_, field)| field);
         // A column such as `owner_id` that is mapped to a relation is a foreign key too.
-        let foreign = self.foreign.get(name).filter(|_| name != title && normalized.ends_with("id"));
+        let names_id = ["_id", " id", "Id", "ID"].iter().any(|ending| title.ends_with(ending));
+        let foreign = self.foreign.get(name).filter(|_| name != title && names_id);
         if let Some(target) = foreign.or(self.exact.get(name).map(|at| &self.all[*at])).or(self.keyed.get(name)) {
             return Match::Field(target);
         }

@@ -146,7 +146,7 @@ fn day(text: &str, options: &ReadOptions, order: DateOrder) -> Result<Date, Inpu
     if first.len() == 4 {
         return number(third).and_then(|day| made(a, b, day)).ok_or_else(|| no_date(text));
     }
-    if options.date_order.is_none() && third.len() != 4 {
+    if options.date_order.is_none() && third.len() == 2 && number(third).is_some() && a.max(b) <= 31 {
         return Err(ambiguous(text));
     }
     let (day, month) = if order == DateOrder::Dmy { (a, b) } else { (b, a) };

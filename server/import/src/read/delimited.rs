@@ -178,16 +178,16 @@ pub fn next(lines: &mut Lines, syntax: impl Into<Syntax>) -> Result<Option<Recor
 
 /// Validates a record as UTF-8. The transcoder turns undecodable input into invalid UTF-8, so that is caught here too.
 fn record(lines: &mut Lines, line: u64, text: Vec<u8>, ends: Vec<(usize, bool)>) -> Result<Record, CellError> {
-    match String::from_utf8(text) {
-        Ok(text) => {
+    let bytes = match String::from_utf8(text) {
+        // The halves of a character may lie in two cells.
+        Ok(text) if ends.iter().all(|(end, _)| text.is_char_boundary(*end)) => {
             lines.note(text.as_bytes());
-            Ok(Record { line, text, ends, begins_file: false, is_unlike_copy: false })
+            return Ok(Record { line, text, ends, begins_file: false, is_unlike_copy: false });
         }
-        Err(error) => {
-            let shown = String::from_utf8_lossy(error.as_bytes()).into_owned();
-            Err(CellError::Invalid(line, lines.encoding_error(), shown))
-        }
-    }
+        Ok(text) => text.into_bytes(),
+        Err(error) => error.into_bytes(),
+    };
+    Err(CellError::Invalid(line, lines.encoding_error(), String::from_utf8_lossy(&bytes).into_owned()))
 }
 
 /// PostgreSQL's end-of-data marker.

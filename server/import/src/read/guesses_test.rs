@@ -20,7 +20,7 @@ static CATALOG: LazyLock<Catalog> = LazyLock::new(|| vivarium_catalog::sdl::decl
 
 fn reading(name: &str, bytes: &[u8], options: Value) -> Result<Reading, Stop> {
     let open = || Ok(Box::new(Cursor::new(bytes.to_vec())) as Box<dyn Read + Send>);
-    Reading::of(&open, name, (&CATALOG, &CATALOG.collections[0]), &serde_json::from_value(options).unwrap())
+    Reading::of(&open, name, (&*CATALOG, &CATALOG.collections[0]), &serde_json::from_value(options).unwrap())
 }
 
 /// The records and the guesses, or the option that is asked for and the question.
@@ -199,6 +199,8 @@ fn backslashes_are_read_as_their_format_means_them() {
 
 #[test]
 fn lines_in_another_encoding_are_counted() {
+    let halves = read("a.csv", b"name,city\n\xc3,\xa9\n", json!({ "encoding": "utf-8" }));
+    assert!(halves.starts_with("refused: The line has bytes"), "{halves}");
     let valid = "name\nZürich, Köln, München\n".replace(", ", "-").into_bytes();
     assert!(read("a.csv", [&valid[..], b"Jos\xe9\n"].concat(), json!({})).contains("only this one"));
     assert!(read("a.csv", [&valid[..], b"Jos\xe9\nRen\xe9\n"].concat(), json!({})).contains("but 2 are in another"));

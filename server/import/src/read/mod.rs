@@ -220,7 +220,7 @@ impl Reading {
         if let Layout::Table(table) = &self.layout { table.hashed_titles() } else { Vec::new() }
     }
 
-    /// Takes over the spelling of an earlier import's titles, so that `NAME` for `name` does not change a row's content.
+    /// Takes the spelling of an earlier import's titles, so that `NAME` for `name` does not change a row's content.
     pub fn hash_titles_as(&mut self, earlier: &[String]) {
         if let Layout::Table(table) = &mut self.layout {
             table.hash_titles_as(earlier);
@@ -258,7 +258,7 @@ impl Iterator for Rows {
     }
 }
 
-/// The objects of a JSON file as they are written, for a reader that has no schema. `collection` has no fields of theirs.
+/// The objects of a JSON file as they are written, for a caller whose collection is a placeholder.
 pub(crate) fn objects(
     open: Open<'_>,
     name: &str,

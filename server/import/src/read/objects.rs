@@ -155,7 +155,7 @@ impl Objects {
 
     /// Adds the values of an object to the evidence. Most objects need not be built for that.
     fn add(&mut self, lines: &mut Lines, line: u64, text: &[u8]) {
-        let shallow = serde_json::from_slice(text).ok().filter(|Shallow(members)| {
+        let shallow = serde_json::from_slice::<Shallow<'_>>(text).ok().filter(|Shallow(members)| {
             let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
             !is_wrapped && !self.wrapper.has_features && !self.members.is_empty()
         });

@@ -97,9 +97,9 @@ impl Reference {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         match value {
             Value::String(_) | Value::Number(_) => self.key(&text(value)),
-            Value::Object(_) => match (super::tagged::untagged(value.clone()), &self.former_id) {
-                (Value::String(_) | Value::Number(_), Some(key)) if self.keys.len() != 1 => Ok(Some(key)),
-                (inner @ (Value::String(_) | Value::Number(_)), _) => self.key(&text(&inner)),
+            Value::Object(_) => match (super::tagged::inner(value), &self.former_id) {
+                (Some(Value::String(_) | Value::Number(_)), Some(key)) if self.keys.len() != 1 => Ok(Some(key)),
+                (Some(inner @ (Value::String(_) | Value::Number(_))), _) => self.key(&text(&inner)),
                 _ => Ok(None),
             },
             _ => Ok(None),

@@ -18,8 +18,12 @@ pub fn plain(value: Value) -> Value {
 
 /// Removes the outermost type tag only.
 pub fn untagged(value: Value) -> Value {
-    let inner = value.as_object().and_then(tag);
-    inner.unwrap_or(value)
+    inner(&value).unwrap_or(value)
+}
+
+/// The value inside a type tag; `None` if there is no tag.
+pub fn inner(value: &Value) -> Option<Value> {
+    value.as_object().and_then(tag)
 }
 
 /// Strips the source database's metadata from a record. Values keep their tags.

@@ -38,7 +38,7 @@ impl Outcome {
 
 fn reading(bytes: &Cursor<impl AsRef<[u8]>>, name: &str, options: &ReadOptions) -> Result<Reading, Stop> {
     let open = || Ok(Box::new(Cursor::new(bytes.get_ref().as_ref().to_vec())) as Box<dyn Read + Send>);
-    Reading::of(&open, name, (&CATALOG, CATALOG.collection_named("Probe").unwrap()), options)
+    Reading::of(&open, name, (&*CATALOG, CATALOG.collection_named("Probe").unwrap()), options)
 }
 
 fn read(
@@ -434,7 +434,7 @@ fn sorted(record: &Map<String, Value>) -> Vec<(&String, &Value)> {
 proptest! {
     #[test]
     fn a_table_of_any_dialect_gives_its_records(records in prop::collection::vec(record(), 1..8), dialect in dialect()) {
-        let explicit = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
+        let explicit = ReadOptions { decimal: Some('.'), spreadsheet: Some(false), ..ReadOptions::default() };
         let outcome = read(Cursor::new(dialect.write(&records)), &format!("a.csv{}", dialect.packed), &explicit, usize::MAX);
         prop_assert_eq!((&outcome.end, outcome.refused.len()), (&None, 0), "{:?}", outcome);
         prop_assert_eq!(outcome.rows.len(), records.len());
@@ -482,7 +482,7 @@ proptest! {
             let outcome = read(Cursor::new(dialect.write(&records)), &format!("a.csv{}", dialect.packed), explicit, usize::MAX);
             outcome.rows.iter().map(|row| row.content).collect::<Vec<_>>()
         };
-        let explicit = ReadOptions { decimal: Some('.'), ..ReadOptions::default() };
+        let explicit = ReadOptions { decimal: Some('.'), spreadsheet: Some(false), ..ReadOptions::default() };
         let other = ReadOptions { null: vec![String::new()], columns: vec!["text=".into()], time_zone: Some("UTC".into()), ..explicit.clone() };
         let known = content(&plain, &explicit);
         prop_assert_eq!(known.len(), records.len());
@@ -583,7 +583,7 @@ fn joined_files_give_their_records_once() {
     assert_eq!(rows("need\nwant\nneed\n", "a.csv"), found("want need"));
     assert_eq!(rows("need\na\n\u{feff}need\nb\n", "a.csv"), found("a b"));
     let (needs, end) = rows("need,n\na,1\n\u{feff}n,need\n2,b\n", "a.csv");
-    assert!(needs == "a" && end.contains("a different header"), "{end}");
+    assert!(needs.is_empty() && end.contains("a different header"), "{end}");
 }
 
 #[test]

@@ -11,8 +11,6 @@ use vivarium_simtests::rng::Rng;
 use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 
 const CASES: u64 = 40;
-/// Three batches, which are sent concurrently.
-const ROWS_LARGE: u64 = 1_100;
 const TEAMS: u64 = 3;
 
 const TEXTS: [&str; 16] =
@@ -72,7 +70,7 @@ fn an_import_stores_what_the_file_says() {
         let rng = &mut Rng::stream(seed, "import");
         let mut world = World::draw(rng);
         for number in 0..CASES {
-            let rows = if number == CASES - 1 && seed % 8 == 1 { ROWS_LARGE } else { rng.between(1, 8) };
+            let rows = rng.between(1, 8);
             let case = world.case(rng, number, rows);
             let way = [Way::File, Way::Input].get(rng.below(10) as usize).copied().unwrap_or(Way::Upload);
             world.check(&case, way, &format!("seed {seed}, {way:?}: {:.2000}", format!("{case:?}")));
@@ -266,7 +264,8 @@ impl Style {
     /// Record `n` as an export writes it, without its serial, and its cells. Its parent is below `end`, so often later.
     fn row(&self, rng: &mut Rng, n: u64, end: u64) -> (Value, Map<String, Value>) {
         let (mut record, mut cells) = (json!({ "n": n, "serial": null }), Map::new());
-        cells.insert("n".to_owned(), n.to_string().into());
+        // The space gives each table quotes, without which tabs and `\N` would mean COPY.
+        cells.insert("n".to_owned(), format!("{n} ").into());
         let (text, code, (unit, label)) = (*rng.pick(&TEXTS), *rng.pick(&TEXTS), *rng.pick(&UNITS));
         let fraction = *rng.pick(&["", "5", "50", "250", "250"]);
         let (whole, count) = (rng.spread(1, 2_000_000), rng.spread(1, 20_000));

@@ -158,8 +158,8 @@ impl Table {
         match (&seen.mark, self.options.spreadsheet) {
             (Some((line, text)), None) if start.has_bom => {
                 let reason = format!(
-                    "The ' of \"{text}\" may only be there to keep a spreadsheet from evaluating it: pass --spreadsheet \
-                     to remove it, or --spreadsheet=false to keep it."
+                    "The ' of \"{text}\" may only be there to keep a spreadsheet from evaluating it: pass \
+                     --spreadsheet to remove it, or --spreadsheet=false to keep it."
                 );
                 findings.ask(*line, "", InputError::ambiguous("spreadsheet", reason));
             }
