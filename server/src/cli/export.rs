@@ -95,7 +95,7 @@ impl Export {
         let Written { records, formulas } = written.map_err(CopyError::Target)?;
         target.flush().map_err(CopyError::Target)?;
         if formulas > 0 {
-            let cells = if formulas == 1 { "1 cell".to_owned() } else { format!("{formulas} cells") };
+            let cells = vivarium_schema::counted(formulas, "cell");
             output::print_info(&format!(
                 "Warning: a spreadsheet would evaluate {cells} of {} as a formula. To open the file in one, export it \
                  with --spreadsheet.",

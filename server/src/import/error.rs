@@ -40,8 +40,11 @@ impl ImportError {
         let again = "running the same import again does not duplicate them.";
         let resume = match imported {
             Imported { records: 0, may_be_more: false } => "Nothing has been imported yet.".to_owned(),
+            Imported { records: 1, may_be_more: false } => {
+                "1 record is imported; running the same import again does not duplicate it.".to_owned()
+            }
             Imported { records, may_be_more: false } => format!("{records} records are imported; {again}"),
-            Imported { records: 0, may_be_more: true } => format!("Some records may be imported; {again}"),
+            Imported { records: 0 | 1, may_be_more: true } => format!("Some records may be imported; {again}"),
             Imported { records, may_be_more: true } => format!("At least {records} records are imported; {again}"),
         };
         let place = |name: &str, line: u64, field: &str| {

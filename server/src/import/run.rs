@@ -8,7 +8,7 @@ use super::order::Order;
 use super::progress::{Progress, ProgressOutput};
 use super::rejects::Rejects;
 use super::send::{BatchError, BatchResult, CancelFlag, Destination, RowRefusal, Sender};
-use super::source::{ImportSource, SourceContent, counted};
+use super::source::{ImportSource, SourceContent, with_position};
 use crate::terminal::{CliError, Exit};
 use serde::Serialize;
 use std::io::{self, Read};
@@ -218,7 +218,7 @@ impl Run<'_> {
         let needs_turns = order.needs_turns;
         lock(&self.files).push(File { summary, rejects, order });
         let progress = Progress::begin(&name, content.length(), self.options.show);
-        let (reader, position) = counted(content.into_reader());
+        let (reader, position) = with_position(content.into_reader());
         let rows = match (reading, parser) {
             (Some(reading), _) => reading.rows(reader).map(|rows| Box::new(rows) as Box<dyn Iterator<Item = NextRow>>),
             (None, parser) => parser.expect("a job without a parser was surveyed")(reader).map_err(Stop::from),

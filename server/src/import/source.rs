@@ -149,7 +149,7 @@ impl StoredBytes {
 }
 
 /// Counts the bytes that are read, for a progress bar.
-pub fn counted(inner: Box<dyn Read + Send>) -> (Box<dyn Read + Send>, Arc<AtomicU64>) {
+pub fn with_position(inner: Box<dyn Read + Send>) -> (Box<dyn Read + Send>, Arc<AtomicU64>) {
     let position = Arc::new(AtomicU64::new(0));
     (Box::new(CountingReader { inner, position: Arc::clone(&position) }), position)
 }

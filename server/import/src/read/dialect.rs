@@ -4,11 +4,11 @@
 
 use super::columns::Targets;
 use super::delimited::{self, Record, Syntax};
-use super::findings::counted;
 use super::lines::Lines;
 use super::open::{SAMPLE_BYTES, is_tabbed};
 use super::options::{FileFormat, InputError, ReadOptions};
 use std::io::Cursor;
+use vivarium_catalog::counted;
 
 /// Lines allowed above a header: a title, an empty line, a note.
 const ABOVE_MAX: usize = 10;

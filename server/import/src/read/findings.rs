@@ -56,8 +56,3 @@ impl Findings {
         Err(first)
     }
 }
-
-/// `1 line`, `2 lines`.
-pub fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}

@@ -16,6 +16,7 @@ use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Su
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use survey::Backslashes;
+use vivarium_catalog::counted;
 
 /// The null marker of database dumps, and of Vivarium's exports where an empty cell would mean the default.
 pub const NULL: &str = "\\N";
@@ -225,7 +226,8 @@ impl Table {
             Err(RowError::Invalid(RowProblem { line: record.line, field, reason }, shown()))
         };
         if !self.is_complete(record) {
-            let reason = format!("The line has {} cells, but the header has {}.", record.len(), self.columns.len());
+            let cells = counted(record.len(), "cell");
+            let reason = format!("The line has {cells}, but the header has {}.", self.columns.len());
             return wrong(String::new(), reason);
         }
         let mut tree = Map::with_capacity(self.columns.len());

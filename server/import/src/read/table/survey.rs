@@ -4,12 +4,13 @@ use super::{Line, NULL, Table, unmarked};
 use crate::read::columns::Targets;
 use crate::read::delimited::{self, Record};
 use crate::read::dialect::{self, Dialect};
-use crate::read::findings::{Findings, counted};
+use crate::read::findings::Findings;
 use crate::read::header::ColumnMapping;
 use crate::read::lines::Lines;
 use crate::read::notation::{Evidence, Notation, Surroundings};
 use crate::read::options::{FileFormat, InputError, ReadOptions};
 use crate::read::{Stop, Survey, spreadsheet};
+use vivarium_catalog::counted;
 
 /// What the beginning of the file has shown.
 #[derive(Clone, Copy)]
