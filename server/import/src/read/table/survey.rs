@@ -9,7 +9,7 @@ use crate::read::header::ColumnMapping;
 use crate::read::lines::Lines;
 use crate::read::notation::{Evidence, Notation, Surroundings};
 use crate::read::options::{FileFormat, InputError, ReadOptions};
-use crate::read::{Stop, Survey, spreadsheet};
+use crate::read::{Content, ContentHasher, Stop, Survey, spreadsheet};
 
 /// What the beginning of the file has shown.
 #[derive(Clone, Copy)]
@@ -84,7 +84,7 @@ impl Table {
         let mut findings = Findings::default();
         self.settle_layout(start, &seen, &mut findings);
         let Seen { cells, mut survey, last, .. } = seen;
-        survey.ends[1] = last.map(|last| self.content(&last)).unwrap_or_default();
+        survey.ends[1] = last.map(|last| fingerprint(&last)).unwrap_or_default();
         survey.undecodable = lines.undecodable();
         self.settle_columns(cells, targets, &mut survey, &mut findings);
         survey.guesses = findings.end(unknown)?;
@@ -129,7 +129,7 @@ impl Table {
             }
         }
         if seen.last.is_none() {
-            seen.survey.ends[0] = self.content(&record);
+            seen.survey.ends[0] = fingerprint(&record);
         }
         seen.last = Some(record);
     }
@@ -212,6 +212,13 @@ impl Untitled {
             _ => Untitled::Data(line),
         }
     }
+}
+
+/// A hash of a record's cells without their titles, whose spelling may differ in the next run.
+fn fingerprint(record: &Record) -> Content {
+    let mut content = ContentHasher::default();
+    record.cells().for_each(|(text, _)| content.add("", text));
+    content.end()
 }
 
 /// How backslashes in cells are interpreted.
