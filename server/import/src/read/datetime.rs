@@ -128,7 +128,9 @@ fn day(text: &str, options: &ReadOptions, order: DateOrder) -> Result<Date, Inpu
         let month = i8::try_from(month).ok()?;
         Date::new(year, month, i8::try_from(day).ok()?).ok()
     };
-    if let Some(reason) = options.date_order.and_then(|_| two_centuries(third)) {
+    if let Some(reason) =
+        options.date_order.filter(|_| first.len() != 4 || number(first).is_none()).and_then(|_| two_centuries(third))
+    {
         return Err(InputError::invalid(reason));
     }
     // A named month makes the day unambiguous.
@@ -301,6 +303,7 @@ mod tests {
             [date("1/2/29", &explicit), date("1/2/70", &explicit)],
             [Ok("2029-02-01".into()), Ok("1970-02-01".into())]
         );
+        assert_eq!(date("2024-03-31", &explicit).as_deref(), Ok("2024-03-31"));
         assert!(date("1/2/68", &explicit).unwrap_err().reason.contains("1968 or 2068"));
         assert!(date("29284", &none).unwrap_err().reason.contains("serial day number"));
         for text in ["2024-13-01", "2024-02-30", "x", "", "12", "2024-03-31 07:00"] {

@@ -13,7 +13,7 @@ type Row @collection {
 type Size { low: Decimal high: Decimal }
 type One @collection { id: ID! slug: String! @unique }
 type Two @collection { id: ID! number: Int! @unique legacy: Int! @unique }
-type Old @collection { id: ID! email: String! @unique oldId: String! @unique @column(name: "_id") }
+type Old @collection { id: ID! email: String! @unique former: String! @unique @column(name: "_id") }
 "#;
 
 static CATALOG: LazyLock<Catalog> = LazyLock::new(|| vivarium_catalog::sdl::declare(SCHEMA, None).unwrap());
@@ -119,7 +119,7 @@ fn a_reference_is_looked_up_in_the_key_that_it_means() {
         &json!({}),
         &[
             ("one_id\nx\n", "{one:x} | header in line 1; one_id is one.slug"),
-            ("old_id\n7\n", "{old:{oldId:7}} | header in line 1; old_id is old.oldId"),
+            ("old_id\n7\n", "{old:{former:7}} | header in line 1; old_id is old.former"),
             ("two_id\n1\n", "pass --columns \"two_id=two.number\" or --columns \"two_id=two.legacy\""),
             ("old\n7\n", "asks columns"),
             ("twos\n[1]\n", "--columns \"twos=twos.legacy\""),
@@ -131,7 +131,7 @@ fn a_reference_is_looked_up_in_the_key_that_it_means() {
         "a.jsonl",
         &json!({}),
         &[
-            ("{\"name\":\"x\"}\n{\"old\":{\"$oid\":\"65a1\"}}", "{old:{oldId:65a1}}"),
+            ("{\"name\":\"x\"}\n{\"old\":{\"$oid\":\"65a1\"}}", "{old:{former:65a1}}"),
             ("{\"name\":\"x\"}\n{\"two\":1}", "asks columns"),
         ],
     );

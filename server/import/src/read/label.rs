@@ -40,7 +40,7 @@ impl Labels {
 /// Lowercase, without the separators between words. One between digits stays: `1-2` is not `12`.
 fn fold(label: &str) -> String {
     let (mut folded, mut gap) = (String::new(), String::new());
-    for letter in label.trim_matches('_').chars() {
+    for letter in label.chars() {
         if matches!(letter, ' ' | '_' | '-' | '.' | '/') {
             gap.push(letter);
             continue;
@@ -64,19 +64,19 @@ mod tests {
     fn a_label_means_one_value_or_none() {
         let catalog = vivarium_catalog::sdl::declare(
             r#"type T @collection { id: ID! e: E }
-               enum E { A @sql(name: "A+") A2 @sql(name: "A-") B mW MW IN_PROGRESS PG_13 V1_2 _1 }"#,
+               enum E { A @sql(name: "A+") A2 @sql(name: "A-") B mW MW IN_PROGRESS PG_13 V1_2 }"#,
             None,
         )
         .unwrap();
         let vivarium_catalog::catalog::FieldKind::Enum(id) = catalog.collections[0].fields[0].kind else { panic!() };
         let labels = Labels::of(&catalog.enum_type(id).unwrap().values);
-        for (text, name) in [("A+", "A"), ("A-", "A2"), ("a-", "A2"), ("MW", "MW"), ("mW", "mW"), ("1", "_1")] {
+        for (text, name) in [("A+", "A"), ("A-", "A2"), ("a-", "A2"), ("MW", "MW"), ("mW", "mW")] {
             assert_eq!(labels.find(text), Some(name), "{text}");
         }
         for (text, name) in [("in progress", "IN_PROGRESS"), ("pg-13", "PG_13"), ("v1.2", "V1_2"), ("b", "B")] {
             assert_eq!(labels.find(text), Some(name), "{text}");
         }
-        for text in ["B+", "B-", "-B", "mw", "v12", "-1", ""] {
+        for text in ["B+", "B-", "-B", "mw", "v12", ""] {
             assert_eq!(labels.find(text), None, "{text}");
         }
     }
