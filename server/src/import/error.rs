@@ -10,7 +10,7 @@ pub enum ImportError {
     /// An invalid row, its file, and the option that would resolve it.
     Row(RowProblem, String, Option<&'static str>),
     /// A file cannot be read as it is.
-    InputError(InputError, String),
+    InputError(Box<InputError>, String),
     /// The database in this process refused a batch.
     Database(Box<ApiError>),
     /// The server or the source failed.
@@ -31,7 +31,7 @@ impl ImportError {
     pub fn of_file(stop: Stop, name: &str) -> ImportError {
         match stop {
             Stop::Unreadable(error) => CliError::new(Exit::File, format!("{name} cannot be read: {error}.")).into(),
-            Stop::Input(input_error) => ImportError::InputError(input_error, name.to_owned()),
+            Stop::Input(input_error) => ImportError::InputError(Box::new(input_error), name.to_owned()),
         }
     }
 
@@ -61,14 +61,16 @@ impl ImportError {
                 };
                 CliError::new(Exit::Refused, format!("{}: {reason}\n{way_out}{resume}", place(&name, line, &field)))
             }
-            ImportError::InputError(InputError { reason, place: Some(at), .. }, name) => {
-                let Place { line, field } = *at;
-                CliError::new(Exit::Refused, format!("{}: {reason}\n{resume}", place(&name, line, &field)))
-            }
-            ImportError::InputError(input_error, name) => {
-                let exit = if input_error.option == Some("format") { Exit::Usage } else { Exit::Refused };
-                CliError::new(exit, format!("{name}: {}", input_error.reason))
-            }
+            ImportError::InputError(input_error, name) => match *input_error {
+                InputError { reason, place: Some(at), .. } => {
+                    let Place { line, field } = *at;
+                    CliError::new(Exit::Refused, format!("{}: {reason}\n{resume}", place(&name, line, &field)))
+                }
+                InputError { reason, option, .. } => {
+                    let exit = if option == Some("format") { Exit::Usage } else { Exit::Refused };
+                    CliError::new(exit, format!("{name}: {reason}"))
+                }
+            },
             ImportError::Database(failure) => {
                 CliError::new(Exit::Refused, format!("{}\n{resume}", of_batch(&failure.message)))
             }

@@ -82,7 +82,7 @@ impl ImportError {
             ImportError::Row(problem, _, option) => {
                 Question { option: option.map(camel), message: problem.reason, line: Some(problem.line), column: None }
             }
-            ImportError::InputError(input_error, _) => Question::of(input_error),
+            ImportError::InputError(input_error, _) => Question::of(*input_error),
             ImportError::Database(failure) => {
                 let message = ImportError::Database(failure.clone()).failure(imported).message;
                 return Err(ApiError { message, ..*failure });

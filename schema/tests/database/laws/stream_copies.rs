@@ -145,10 +145,11 @@ fn by_id(response: &Json) -> Items {
 }
 
 /// The next message's body and version, or the response with which the subscription ends.
-async fn receive(subscription: &mut Subscription, context: &str) -> Result<(Json, Version), Json> {
-    match timeout(PATIENCE, subscription.next()).await.unwrap_or_else(|_| panic!("no message in {context}")) {
+async fn receive(subscription: &mut Subscription, context: &str) -> Result<(Json, Version), Box<Json>> {
+    let Ok(next) = timeout(PATIENCE, subscription.next()).await else { panic!("no message in {context}") };
+    match next {
         Ok(message) => Ok((serde_json::from_slice(&message.body).unwrap(), message.version)),
-        Err(end) => Err(json(&end.response)),
+        Err(end) => Err(Box::new(json(&end.response))),
     }
 }
 
@@ -205,10 +206,10 @@ impl Follower {
     }
 
     /// Applies the changes through a version, and resumes the stream first if it is disconnected.
-    async fn catch_up(&mut self, db: &Database, through: Version, context: &str) -> Result<(), Json> {
+    async fn catch_up(&mut self, db: &Database, through: Version, context: &str) -> Result<(), Box<Json>> {
         if self.stream.is_none() {
             let request = Request { resume_after: Some(self.token), ..subscription(&self.changes) };
-            self.stream = Some(db.subscribe(request, &self.session).await.map_err(|refused| json(&refused))?);
+            self.stream = Some(db.subscribe(request, &self.session).await.map_err(|refused| Box::new(json(&refused)))?);
         }
         while self.token < through {
             let (message, version) = receive(self.stream.as_mut().unwrap(), context).await?;

@@ -126,7 +126,7 @@ impl World {
             team_key: match (self.keys, team_title) {
                 (Keys::One, _) | (_, "team.number") => "number",
                 (Keys::TwoWithFormerId, "team_id") => "old",
-                _ => *rng.pick(&["number", "old"]),
+                _ => rng.pick(&["number", "old"]).to_owned(),
             },
         };
         let first = self.items.len() as u64;

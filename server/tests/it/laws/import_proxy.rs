@@ -112,7 +112,7 @@ fn draw(rng: &mut Rng, number: u64) -> Vec<Step> {
     let mut step = || match rng.below(6) {
         0 => (true, Answer::Relayed),
         1 => (rng.chance(1, 2), Answer::Closed),
-        _ => (rng.chance(2, 3), Answer::Own(*rng.pick(&STATUSES), *rng.pick(&BODIES))),
+        _ => (rng.chance(2, 3), Answer::Own(*rng.pick(&STATUSES), rng.pick(&BODIES).to_owned())),
     };
     let mut steps: Vec<Step> = (0..ANSWERS).map(|_| step()).collect();
     // The run begins with the first or the second request, so that batches get their share.
