@@ -81,6 +81,20 @@ export const DIRECTIVES: Directive[] = [
     args: ['to', 'role', 'where', 'check'],
   },
   {
+    name: 'condition',
+    on: ['type'],
+    given: '(name: "", where: {  })',
+    info: 'Names a filter that rules can share.',
+    args: ['name', 'where'],
+  },
+  {
+    name: 'deprecated',
+    on: ['field', 'value'],
+    given: '(reason: "")',
+    info: 'Tells clients to stop using it. It keeps working.',
+    args: ['reason'],
+  },
+  {
     name: 'account',
     on: ['type'],
     given: '(login: "email")',

@@ -101,7 +101,7 @@ export function Import({ collection, onClose, onDone }: { collection: Collection
             CSV or JSON, also packed with gzip or zstd:{' '}
             <input
               type="file"
-              accept=".csv,.tsv,.json,.jsonl,.ndjson,.gz,.zst"
+              accept=".csv,.tsv,.json,.jsonl,.ndjson,.geojson,.gz,.zst"
               onChange={event => choose(event.currentTarget.files?.[0])}
             />
           </label>
