@@ -90,7 +90,7 @@ pub(super) struct CheckEntry {
 
 impl Schema {
     pub(super) fn of(catalog: &Catalog) -> Result<Schema> {
-        let outline = Outline::parse(&sdl::without_extensions(&catalog.sdl))
+        let outline = Outline::parse(&sdl::without_extensions(&sdl::editable_text(catalog)))
             .map_err(|errors| Error { code: SqlState::INTERNAL_ERROR, ..invalid_schema(&errors) })?;
         // A collection that no role may list has no table, but its name and references still count.
         let mut listed = catalog.clone();

@@ -2,10 +2,11 @@
 
 use super::report::Report;
 use super::shape::Shapes;
-use super::{Origin, compile, default};
+use super::{Origin, compile, default, document, outline};
 use crate::Input;
 use crate::access::Parameter;
 use crate::catalog::{Catalog, Default, Field};
+use apollo_compiler::ast::Definition;
 
 /// The rule of these errors. Earlier releases accepted such schemas, so a stored one only gets a warning.
 pub(super) const RULE: &str = "caller-value";
@@ -31,15 +32,49 @@ pub fn stored_warnings(catalog: &Catalog) -> Vec<String> {
     }
     let Ok((today, errors)) = compile(&catalog.sdl, None, Origin::Stored) else { return Vec::new() };
     let mut warnings = Vec::from_iter(errors.into_iter().map(|error| error.message));
-    for (coordinate, stored) in defaults(catalog) {
-        if defaults(&today).any(|(other, value)| other == coordinate && value != stored) {
-            warnings.push(format!(
-                "The default of {coordinate} begins with $$, which means one $ from the next schema change on. To keep \
-                 both, write $$$."
-            ));
-        }
+    for coordinate in misread_defaults(catalog, &today) {
+        warnings.push(format!(
+            "The default of {coordinate} begins with $$, which means one $ in the next schema that you apply. To keep \
+             both, write $$$."
+        ));
     }
     warnings
+}
+
+/// The text from which an edit of a stored catalog begins. Defaults that an earlier release took literally are escaped,
+/// so that they keep their values.
+pub fn editable_text(catalog: &Catalog) -> String {
+    let mut text = catalog.sdl.clone();
+    if !defaults(catalog).any(|(_, value)| find_string(value, &|text| text.starts_with("$$")).is_some()) {
+        return text;
+    }
+    let (Ok((today, _)), Ok(parsed)) = (compile(&text, None, Origin::Stored), document::parse(&text)) else {
+        return text;
+    };
+    let misread = misread_defaults(catalog, &today);
+    // From the end, so that the spans stay valid. Those releases had no type extensions.
+    for definition in parsed.definitions.iter().rev() {
+        let Definition::ObjectTypeDefinition(object) = definition else { continue };
+        for field in
+            object.fields.iter().rev().filter(|field| misread.contains(&format!("{}.{}", object.name, field.name)))
+        {
+            let Some(directive) = field.directives.get("default") else { continue };
+            let Some(written) = directive.arguments.iter().find(|each| each.name == "value") else { continue };
+            let Some(span) = written.value.location() else { continue };
+            let value = outline::literal(&escaped(&default::input(&written.value)));
+            text.replace_range(span.offset()..span.end_offset(), &value);
+        }
+    }
+    text
+}
+
+/// The fields, as `Type.field`, whose stored default is not what its text means today.
+fn misread_defaults(stored: &Catalog, today: &Catalog) -> Vec<String> {
+    let differs = |coordinate: &str, value: &Input| defaults(today).any(|(at, now)| at == coordinate && now != value);
+    defaults(stored)
+        .filter(|(coordinate, value)| differs(coordinate, value))
+        .map(|(coordinate, _)| coordinate)
+        .collect()
 }
 
 /// In a schema with rules, reports the values of the caller that nothing would replace.

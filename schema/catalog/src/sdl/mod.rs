@@ -30,7 +30,7 @@ mod report;
 mod shape;
 mod table;
 
-pub use caller_value::{escaped, stored_warnings, unescaped};
+pub use caller_value::{editable_text, escaped, stored_warnings, unescaped};
 pub use extension::without_extensions;
 pub use feature_level::is_extended;
 

@@ -179,6 +179,17 @@ fn a_stored_schema_of_an_earlier_release_is_read_with_warnings() {
 }
 
 #[test]
+fn an_edit_keeps_the_defaults_that_an_earlier_release_stored() {
+    let text = r#"type Fee @collection { id: ID! a: String @default(value: "$$5") b: String @default(value: "$5")
+        c: JSON @default(value: { x: ["$$", "a$$"] }) }"#;
+    let escaped = text.replace(r#""$$"#, r#""$$$"#);
+    let mut stored = declare(&escaped);
+    assert_eq!(sdl::editable_text(&stored), escaped);
+    stored.sdl = text.to_owned();
+    assert_eq!(declare(&sdl::editable_text(&stored)).collections, stored.collections);
+}
+
+#[test]
 fn the_deepest_value_that_is_accepted_can_be_read_back() {
     let schema = |depth: usize| {
         let (open, close) = ("{ a: ".repeat(depth), "}".repeat(depth));

@@ -58,6 +58,7 @@ async fn a_plan_says_who_loses_or_gains_access() {
     NeedsBackfill User.role: Changes the type from Role to Role!. Records without a value get the default.
     Safe User.role: Changes the default of new records.
     Safe User: Users without role gain the access of its default. This concerns 1 of 2 records.
+    Safe User: New users get the role EDITOR by default, and its access.
 
     NeedsBackfill Draft.open: Changes the type from Boolean to Boolean!. Records without a value get the default.
     Safe Draft.open: Changes the default of new records.
@@ -87,6 +88,49 @@ async fn a_plan_says_what_begins_to_expire() {
     Safe Click.link: Changes onDelete from SET_NULL to CASCADE.
     Safe Click: Records are deleted when their Link expires (onDelete: CASCADE).
     "#);
+}
+
+#[tokio::test]
+async fn a_plan_names_each_collection_whose_expiry_newly_cascades() {
+    let before = r#"type Cart @collection { id: ID! at: DateTime }
+        type Item @collection @ttl(field: "until") {
+          id: ID! until: DateTime cart: Cart @relation(onDelete: CASCADE) }"#;
+    let after = before.replace("Cart @collection", r#"Cart @collection @ttl(field: "at")"#);
+    let said = "Safe Item: Records are deleted when their Cart expires (onDelete: CASCADE).\n";
+    let Host { main: db, .. } = &Host::open(before).await;
+    let planned = plan(db, &after).await;
+    assert!(planned.contains(said) && !planned.contains("their Item"), "{planned}");
+    let Host { main: db, .. } = &Host::open(&after.replace("CASCADE", "SET_NULL")).await;
+    assert!(plan(db, &after).await.contains(said));
+    apply(db, &after).await;
+    assert!(!plan(db, &after.replace("at: DateTime", "at: DateTime size: Int")).await.contains("CASCADE"));
+}
+
+#[tokio::test]
+async fn a_plan_says_what_other_values_mean() {
+    let before = r#"type Lock { code: String @hidden size: Int }
+        type Part { label: String pin: String @hidden lock: Lock team: Team }
+        type Team @collection @access(to: [READ], role: "user") { id: ID! listed: Boolean }
+        type Note @collection
+          @access(to: [READ], role: "user", where: { open: { isNull: false }, team: { listed: { eq: true } } }) {
+          id: ID! name: String main: Part open: String team: Team price: Decimal }"#;
+    let Host { main: db, .. } = &Host::open(before).await;
+    let values = "Note.open: A rule reads the field, so its new values can change";
+    for (from, to, said) in [
+        ("main: Part", "main: JSON", "can read what was hidden in it: pin, lock.code, team."),
+        ("open: String", r#"open: String @default(value: "a")"#, "Note.open: A rule reads the field, so the default"),
+        ("listed: Boolean", "listed: Boolean @default(value: true)", "Team.listed: A rule reads the field"),
+        ("open: String", "open: Int", values),
+        ("open: String", r#"open: String @computed(expr: "upper(name)")"#, values),
+        ("Decimal", "Decimal @precision(digits: 6, scale: 3)", "rewrites the values with scale 3"),
+    ] {
+        let planned = plan(db, &before.replace(from, to)).await;
+        assert!(planned.contains(said), "{planned}");
+    }
+    for (from, to) in [("main: Part", "main: JSON @hidden"), ("name: String", "name: Int")] {
+        let planned = plan(db, &before.replace(from, to)).await;
+        assert!(!planned.contains("was hidden") && !planned.contains("A rule reads"), "{planned}");
+    }
 }
 
 #[tokio::test]

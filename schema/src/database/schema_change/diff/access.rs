@@ -1,9 +1,8 @@
 //! The access that a schema change grants and revokes. Neither is breaking: revoking access must never need `--force`.
 
-use super::effect::Effect;
-use super::{Differ, Owner, Safety, account};
+use super::{Differ, Safety, account};
 use crate::access::{Grant, PUBLIC};
-use crate::catalog::{Catalog, Collection, Rule};
+use crate::catalog::{Catalog, Rule};
 
 impl Differ<'_> {
     pub(super) fn access(&mut self) {
@@ -12,19 +11,6 @@ impl Differ<'_> {
         }
         for (coordinate, sentence) in rule_changes(self.previous, self.next) {
             self.add(coordinate, Safety::Safe, sentence);
-        }
-    }
-
-    /// A default that fills a field can change which records a rule admits.
-    pub(super) fn filled_rule_fields(&mut self, before: Owner<'_>, collection: &Collection) {
-        let rules = collection.rules.iter().chain(collection.fields.iter().flat_map(|field| &field.rules));
-        let filters = Vec::from_iter(rules.filter_map(|rule| rule.filter.as_ref()));
-        for field in collection.fields.iter().filter(|field| filters.iter().any(|each| each.names(&field.name))) {
-            if let Some(old) = self.predecessor(before, field).filter(|old| field.fills_nulls_of(old)) {
-                let sentence = "A rule reads the field, so the default can change who has access to a record.";
-                let coordinate = format!("{}.{}", collection.name, field.name);
-                self.add_with(coordinate, Safety::Safe, sentence, Effect::ConcernsNulls(collection.id, old.id));
-            }
         }
     }
 }

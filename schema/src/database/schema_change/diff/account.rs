@@ -2,7 +2,8 @@
 
 use super::effect::Effect;
 use crate::access::grants;
-use crate::catalog::{Account, Catalog, Collection, EnumType, Field, FieldKind, Owner};
+use crate::catalog::{Account, Catalog, Collection, Default, EnumType, Field, FieldKind, Owner};
+use crate::sdl::outline::literal;
 use std::collections::BTreeSet;
 use vivarium_storage::FieldId;
 
@@ -32,8 +33,8 @@ pub(super) fn changes(previous: &Catalog, next: &Catalog) -> Vec<Consequence> {
     match (previous.users(), next.users()) {
         (Some(known), Some(collection)) if known.id == collection.id => {
             let users = Users { previous, next, known, collection };
-            let all = [users.login(), users.verified(), users.subject(), users.role()].into_iter().flatten();
-            let all = all.map(|(sentence, effect)| (collection.name.clone(), sentence, effect));
+            let all = [users.login(), users.verified(), users.subject(), users.role(), users.default_role()];
+            let all = all.into_iter().flatten().map(|(sentence, effect)| (collection.name.clone(), sentence, effect));
             all.chain(users.renamed_roles()).collect()
         }
         (known, collection) => {
@@ -104,6 +105,18 @@ impl<'a> Users<'a> {
                 field.name
             )),
         }
+    }
+
+    fn default_role(self) -> Option<(String, Effect)> {
+        let Argument::Kept(old, field) = self.argument(|account| account.role) else { return None };
+        let sentence = match &field.default {
+            Some(Default::Value(role)) => {
+                format!("New users get the role {} by default, and its access.", literal(role))
+            }
+            Some(_) => format!("New users get the role in the default of {}, and its access.", field.name),
+            None => "New users no longer get a role by default.".to_owned(),
+        };
+        (old.default != field.default).then_some((sentence, Effect::None))
     }
 
     /// Rules name roles as text, so they do not follow a renamed value of the enum.

@@ -55,6 +55,7 @@ impl Differ<'_> {
                     None => Effect::None,
                 };
                 self.add_with(&coordinate, Safety::Breaking, what, effect);
+                self.revealed_members(&coordinate, old, field);
                 self.defaults(&coordinate, old, field);
                 self.behaviour(&coordinate, old, field);
             } else if let Some(old) = before.fields.iter().find(|old| old.name == field.name) {
@@ -151,7 +152,7 @@ impl Differ<'_> {
     }
 
     /// The old field that `field` is converted from.
-    fn converted<'o>(&self, before: Owner<'o>, field: &Field) -> Option<&'o Field> {
+    pub(super) fn converted<'o>(&self, before: Owner<'o>, field: &Field) -> Option<&'o Field> {
         let from = self.next.converted_from(self.stored(before)?, field.id)?;
         before.fields.iter().find(|old| old.id == from)
     }
@@ -260,12 +261,20 @@ impl Differ<'_> {
                 old.precision.is_none_or(|old| new.scale < old.scale || new.digits - new.scale < old.digits - old.scale)
             });
             let scale = |field: &Field| field.precision.map(|precision| precision.scale);
-            let (safety, text) = if narrower {
-                (Safety::NeedsBackfill, "Narrows the precision; refused if a value does not fit.")
-            } else if field.precision.is_some() && scale(old) != scale(field) {
-                (Safety::NeedsBackfill, "Widens the precision, and writes more digits after the point.")
-            } else {
-                (Safety::Safe, "Widens the precision.")
+            let (safety, text) = match scale(field).filter(|new| scale(old) != Some(*new)) {
+                Some(new) if narrower => (
+                    Safety::NeedsBackfill,
+                    format!(
+                        "Narrows the precision, and rewrites the values with scale {new}; refused if one does not fit."
+                    ),
+                ),
+                None if narrower => {
+                    (Safety::NeedsBackfill, "Narrows the precision; refused if a value does not fit.".to_owned())
+                }
+                Some(_) => {
+                    (Safety::NeedsBackfill, "Widens the precision, and writes more digits after the point.".to_owned())
+                }
+                None => (Safety::Safe, "Widens the precision.".to_owned()),
             };
             self.add(coordinate, safety, text);
         }

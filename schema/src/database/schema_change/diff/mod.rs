@@ -3,6 +3,7 @@
 pub(super) mod access;
 mod account;
 mod effect;
+mod exposure;
 mod fields;
 mod relations;
 mod renames;
@@ -132,7 +133,7 @@ impl Differ<'_> {
         self.history(known, collection);
         self.ttl(before, known, collection);
         self.cascaded_expiry(known, collection);
-        self.filled_rule_fields(before, collection);
+        self.rule_fields(before, after);
         self.table(known, collection);
     }
 
@@ -179,6 +180,7 @@ impl Differ<'_> {
             );
             self.fields(Owner::of(known), Owner::of(embedded));
             self.checks(Owner::of(known), Owner::of(embedded));
+            self.rule_fields(Owner::of(known), Owner::of(embedded));
         }
     }
 

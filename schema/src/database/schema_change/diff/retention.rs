@@ -2,9 +2,9 @@
 
 use super::effect::Effect;
 use super::{Differ, Owner, Safety};
-use crate::catalog::{Collection, Scalar};
+use crate::catalog::{Catalog, Collection, OnDelete, Scalar, foreign_keys};
 use crate::scalar;
-use vivarium_storage::ValueRef;
+use vivarium_storage::{CollectionId, ValueRef};
 
 impl Differ<'_> {
     pub(super) fn history(&mut self, known: &Collection, collection: &Collection) {
@@ -54,16 +54,29 @@ impl Differ<'_> {
 
     /// Records that begin to expire because a record that they refer to does.
     pub(super) fn cascaded_expiry(&mut self, known: &Collection, collection: &Collection) {
-        if collection.ttl.is_some() || self.previous.may_expire(known.id) {
+        let (previous, next) = (self.previous, self.next);
+        if !next.may_expire(collection.id) {
             return;
         }
-        let next = self.next;
-        let sources = next.collections.iter().filter(|source| source.ttl.is_some());
-        for source in sources.filter(|source| next.cascades_from(collection.id, |each| each.id == source.id)) {
+        let (before, after) = (cascade_targets(previous, known.id), cascade_targets(next, collection.id));
+        let is_new =
+            |source: &&Collection| expires_with(next, &after, source.id) && !expires_with(previous, &before, source.id);
+        for source in next.collections.iter().filter(|source| source.ttl.is_some()).filter(is_new) {
             let sentence = format!("Records are deleted when their {} expires (onDelete: CASCADE).", source.name);
             self.add(&collection.name, Safety::Safe, sentence);
         }
     }
+}
+
+/// The collections that a collection refers to with `onDelete: CASCADE`.
+fn cascade_targets(catalog: &Catalog, id: CollectionId) -> Vec<CollectionId> {
+    let keys = foreign_keys(catalog).into_iter();
+    keys.filter(|key| key.collection.id == id && key.on_delete == OnDelete::Cascade).map(|key| key.target).collect()
+}
+
+/// Whether the `@ttl` of `source` deletes records of one of `targets`, directly or by a cascade.
+fn expires_with(catalog: &Catalog, targets: &[CollectionId], source: CollectionId) -> bool {
+    targets.iter().any(|target| catalog.cascades_from(*target, |each| each.id == source && each.ttl.is_some()))
 }
 
 /// A duration in SDL syntax, quoted.

@@ -19,6 +19,7 @@ use vivarium_consensus::Consistency;
 use vivarium_schema::catalog::Collection;
 use vivarium_schema::database::{ApplyOptions, Error};
 use vivarium_schema::sdl::edit::{self, NewCollection};
+use vivarium_schema::sdl::editable_text;
 use vivarium_schema::{Catalog, Code, Database, TransactionError};
 
 /// Each failed attempt means that a concurrent schema change was applied.
@@ -129,7 +130,7 @@ fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, HttpError> {
         let message = format!("The collection {} already exists at /rest/{}.", taken.name, taken.plural);
         return Err(HttpError::of(Code::UniqueViolation, message));
     }
-    let sdl = match catalog.sdl.trim_end() {
+    let sdl = match editable_text(catalog).trim_end() {
         "" => definition,
         declared => format!("{declared}\n\n{definition}"),
     };
@@ -138,7 +139,7 @@ fn add(catalog: &Catalog, new: &NewCollection) -> Result<Edit, HttpError> {
 
 fn remove(catalog: &Catalog, name: &str) -> Result<Edit, HttpError> {
     let name = &find(catalog, name)?.name;
-    let sdl = edit::without_type(&catalog.sdl, name).ok_or_else(|| {
+    let sdl = edit::without_type(&editable_text(catalog), name).ok_or_else(|| {
         HttpError::of(Code::PreconditionFailed, "The schema is being changed. Try again when the change is complete.")
     })?;
     Ok(Edit { sdl, removed: Some(name.clone()) })

@@ -51,6 +51,9 @@ impl Converter<'_> {
 
     /// Splits a merge patch into the arguments `data` and `merge`.
     pub fn patch(self, mut body: Object) -> Result<(Object, Object), HttpError> {
+        for field in &self.collection.fields {
+            self.drop_server_set_members(field, &mut body, Write::Update);
+        }
         self.record(&mut body, Write::Update)?;
         // The API has no merge for a field that is never readable, and `data` would replace all of it.
         let is_refused = |field: &&Field| {
@@ -95,11 +98,16 @@ impl Converter<'_> {
         for field in fields {
             if !write.takes(field) && is_server_set(field) {
                 object.shift_remove(&field.name);
-            } else if let (Shape::Embedded(embedded), Some(value)) =
-                (Shape::of(self.catalog, field), object.get_mut(&field.name))
-            {
-                objects(value).for_each(|object| self.drop_server_set(&embedded.fields, object, write));
+            } else {
+                self.drop_server_set_members(field, object, write);
             }
+        }
+    }
+
+    fn drop_server_set_members(self, field: &Field, object: &mut Object, write: Write) {
+        if let (Shape::Embedded(embedded), Some(value)) = (Shape::of(self.catalog, field), object.get_mut(&field.name))
+        {
+            objects(value).for_each(|object| self.drop_server_set(&embedded.fields, object, write));
         }
     }
 
@@ -216,5 +224,23 @@ fn to_json(default: &Input) -> Value {
         Input::List(elements) => elements.iter().map(to_json).collect(),
         Input::Object(members) => members.iter().map(|(name, value)| (name.clone(), to_json(value))).collect(),
         Input::Coerced(_) => unreachable!("defaults have no variables"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_patch_ignores_the_members_that_the_server_sets() {
+        let text = "type Part { label: String stamp: DateTime @readOnly }
+            type Note @collection { id: ID! main: Part parts: [Part!] }";
+        let catalog = vivarium_schema::sdl::declare(text, None).unwrap();
+        let converter = Converter { catalog: &catalog, collection: &catalog.collections[0] };
+        let part = json!({ "label": "m", "stamp": null });
+        let body = json!({ "main": part, "parts": [part] }).as_object().cloned().unwrap();
+        let Ok((data, merge)) = converter.patch(body) else { panic!("the patch was refused") };
+        assert_eq!(Value::Object(data), json!({ "parts": [{ "label": "m" }] }));
+        assert_eq!(Value::Object(merge), json!({ "main": { "label": "m" } }));
     }
 }
