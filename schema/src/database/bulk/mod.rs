@@ -6,6 +6,7 @@ mod batch;
 mod change_batch;
 mod changes;
 mod compare;
+mod logins;
 mod matching;
 mod order;
 mod read;

@@ -117,7 +117,7 @@ pub(super) struct BatchImport<'a> {
     pub(super) node: &'a Node,
     sequences: &'a Sequences,
     now_micros: i64,
-    batch: &'a BulkBatch,
+    pub(super) batch: &'a BulkBatch,
     pub(super) places: Option<Places>,
     written: BulkWritten,
     /// Incomplete records that a row of this batch has created or resumed.
@@ -295,6 +295,10 @@ impl<'a> BatchImport<'a> {
 
     /// Applies the conflict policy to an existing record.
     async fn reconcile(&mut self, row: &Row<'_>, found: Found) -> Result<(), TransactionError> {
+        if let Some(failure) = self.login_collision(row, found.id).await? {
+            self.refuse(row.at, &failure, false);
+            return Ok(());
+        }
         if row.given.begun {
             return self.complete(row, found.id).await;
         }
@@ -445,6 +449,7 @@ impl<'a> BatchImport<'a> {
     }
 
     fn remember(&mut self, row: &Row<'_>, id: DocumentId) {
+        self.remember_login(row, id);
         for key in row.kept.iter().filter(|_| !runtime::mutant("import-forgets-source-line")) {
             self.transaction.put(Space::Meta, key.clone(), id.0.to_vec());
         }

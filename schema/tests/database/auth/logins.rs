@@ -2,7 +2,7 @@
 
 use super::fixture::*;
 use serde_json::json;
-use vivarium_schema::{Code, Session};
+use vivarium_schema::{Code, GlobalId, Session};
 
 const PLAIN: &str = r#"type User @collection @history @access(to: [CREATE, READ], role: "user") {
     id: ID! name: String! @unique age: Int verifiedAt: DateTime @access(to: [READ])
@@ -52,6 +52,35 @@ fn colliding_logins_keep_their_users_and_are_reported() {
         let users = host.main.users(&Session::admin(), None, 10).await.unwrap();
         for user in &users {
             assert_eq!(user.collides_with.len(), if user.login.as_deref() == Some("Eve") { 0 } else { 2 });
+        }
+    });
+}
+
+#[test]
+fn an_import_refuses_the_second_of_two_logins_that_differ_only_in_case() {
+    run(async {
+        let host = with_stored(&["Eve"], "").await;
+        let users = ask(&host.main, "{ users { nodes { id } } }").await;
+        let with_id = |name: &str, byte: u8| {
+            let mut id = GlobalId::parse(users["data"]["users"]["nodes"][0]["id"].as_str().unwrap()).unwrap();
+            id.document.0[8..].fill(byte);
+            json!({ "id": id.to_string(), "name": name })
+        };
+        for [first, second] in [
+            [with_id("BOB", 1), with_id("bob", 2)],
+            [json!({ "name": "CY" }), json!({ "name": "cy" })],
+            [json!({ "name": "dee" }), json!({ "name": "Dee" })],
+        ] {
+            for (on_conflict, expected) in [("REFUSE", (1, 0, 0)), ("UPDATE", (0, 1, 0))] {
+                let (rows, file) =
+                    (json!([{ "record": first }, { "record": second }]), json!({ "file": "a", "token": 1 }));
+                let batch = json!({ "collection": "User", "onConflict": on_conflict, "run": file, "rows": rows });
+                let batch = serde_json::from_value(batch).unwrap();
+                let written = host.main.bulk_write(&batch).await.unwrap();
+                assert_eq!((written.created, written.there, written.updated), expected, "{second}");
+                assert_eq!((written.refused.len(), written.refused[0].row), (1, 1), "{second}");
+                assert!(written.refused[0].message.contains("differ only in case"), "{written:?}");
+            }
         }
     });
 }

@@ -244,7 +244,9 @@ impl<'a> World<'a> {
                 succeeded(&self.server.post(&format!("{}/auth/sign-up", self.prefix), None, &login(typed, PASSWORD)))
             }
         };
-        let expected = if matches!(way, Way::Bulk | Way::Upsert | Way::Import) && self.holder(typed).is_some() {
+        // An imported row with an id of its own is not the user that its login finds.
+        let is_matched = matches!((way, &chosen), (Way::Bulk | Way::Upsert, _) | (Way::Import, None));
+        let expected = if is_matched && self.holder(typed).is_some() {
             Ok(())
         } else if chosen.is_some() && role != Role::Admin {
             Err("FORBIDDEN".into())
