@@ -88,7 +88,11 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
         writeln!(body, "{}  {field}: {ty}{column}", comment(values)).expect("a string takes everything");
     }
     let table = if table.is_empty() { String::new() } else { format!(" @table({})", table.join(", ")) };
-    format!("{head}{table} {{\n{body}}}\n\n{embedded}")
+    let note = survey.place.as_ref().map_or_else(String::new, |place| {
+        let place = place.replace(char::is_control, " ");
+        format!("# The records are {place}.\n# If the whole object is one record, pass --records . (also to import).\n")
+    });
+    format!("{note}{head}{table} {{\n{body}}}\n\n{embedded}")
 }
 
 /// The field type for values seen in `of` rows, objects or elements. An embedded type is appended to `embedded`.

@@ -31,6 +31,8 @@ pub struct FileSurvey {
     pub rows: u64,
     /// The values of each column, by title.
     pub columns: Vec<(String, Values)>,
+    /// Where the records were guessed to be, if they are inside an object.
+    pub place: Option<String>,
     /// Hashes of the values in each column with a name like `id`; `None` once a value repeats.
     ids: BTreeMap<String, Option<BTreeSet<u64>>>,
 }
@@ -50,12 +52,16 @@ impl FileSurvey {
         if read::format(&file.display().to_string(), options) == Ok(FileFormat::Jsonl) {
             return self.add_objects(file, options);
         }
-        let (titles, options) = header(file, options)?;
-        let titles = renamed(titles, &options);
-        let mut data_titles = DataTitles::of(&titles, &options).map_err(|error| refusal(file, &error))?;
+        let titles = header(file, options)?;
+        self.add_table(file, &titles, options).map_err(|error| wider_header(file, options, &titles).unwrap_or(error))
+    }
+
+    fn add_table(&mut self, file: &Path, titles: &[String], options: &ReadOptions) -> Result<(), InferError> {
+        let titles = renamed(titles, options);
+        let mut data_titles = DataTitles::of(&titles, options).map_err(|error| refusal(file, &error))?;
         let catalog = declaration::texts(&titles);
         titles.iter().for_each(|title| _ = member(&mut self.columns, title));
-        let rows = open(file, &catalog, &options)?.map_err(|error| refusal(file, &error))?;
+        let rows = open(file, &catalog, options)?.map_err(|error| refusal(file, &error))?;
         let fields = &catalog.collections[0].fields;
         for next in rows {
             let mut record = next.map_err(|error| failure(file, error))?.record;
@@ -67,7 +73,7 @@ impl FileSurvey {
                 .zip(fields)
                 .filter_map(|(title, field)| Some((title.clone(), record.swap_remove(&field.name)?)));
             let add = |values: &mut Values, cell: Value| {
-                cell.as_str().into_iter().for_each(|text| values.add_cell(text, &options))
+                cell.as_str().into_iter().for_each(|text| values.add_cell(text, options))
             };
             self.add_row(cells, &ReadOptions::default(), add)?;
         }
@@ -77,7 +83,11 @@ impl FileSurvey {
     fn add_objects(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
         let (catalog, name) = (declaration::texts(&[]), file.display().to_string());
         let objects = read::objects(&|| bytes(file), &name, (&catalog, &catalog.collections[0]), options);
-        for next in split(file, objects)?.map_err(|error| refusal(file, &error))? {
+        let objects = split(file, objects)?.map_err(|error| refusal(file, &error))?;
+        if options.records.is_none() && self.place.is_none() {
+            self.place.clone_from(&objects.place);
+        }
+        for next in objects {
             let members = next.map_err(|error| failure(file, error))?;
             let id = tagged::document_id(&members);
             let members = tagged::record(members);
@@ -121,28 +131,41 @@ impl FileSurvey {
     }
 }
 
-/// A table's column titles, and the options that make them its header.
-fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOptions), InferError> {
-    let titles = |skip: Option<u64>| {
-        let options = ReadOptions { skip, ..options.clone() };
-        let titles: Vec<String> = match split(file, reading(file, &declaration::texts(&[]), &options))? {
-            Ok(reading) => reading.columns().iter().map(|column| column.title.clone()).collect(),
-            Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
-            Err(error) => error.header.into_iter().map(|(title, _)| title).collect(),
-        };
-        Ok((titles, options))
-    };
-    let first = titles(options.skip)?;
-    if first.0.len() > COLUMNS_MAX + options.columns.len() {
+/// A table's column titles, after skipping some lines.
+fn titles_after(file: &Path, options: &ReadOptions, skip: Option<u64>) -> Result<Vec<String>, InferError> {
+    let options = ReadOptions { skip, ..options.clone() };
+    match split(file, reading(file, &declaration::texts(&[]), &options))? {
+        Ok(reading) => Ok(reading.columns().iter().map(|column| column.title.clone()).collect()),
+        Err(error) if error.header.is_empty() => Err(refusal(file, &error)),
+        Err(error) => Ok(error.header.into_iter().map(|(title, _)| title).collect()),
+    }
+}
+
+/// How many titles are not empty.
+fn named(titles: &[String]) -> usize {
+    titles.iter().filter(|title| !title.is_empty()).count()
+}
+
+/// The number of lines above the first later line that can be the header.
+fn header_below(file: &Path, options: &ReadOptions, is_header: impl Fn(&[String]) -> bool) -> Option<u64> {
+    let after = |skip: u64| titles_after(file, options, Some(skip)).ok();
+    let first = (1..=TITLES_MAX).find(|skip| after(*skip).is_some_and(|titles| is_header(&titles)))?;
+    // Empty lines lead to the same titles.
+    let titles = after(first);
+    (first..=TITLES_MAX).take_while(|skip| after(*skip) == titles).last()
+}
+
+/// A table's column titles.
+fn header(file: &Path, options: &ReadOptions) -> Result<Vec<String>, InferError> {
+    let first = titles_after(file, options, options.skip)?;
+    if first.len() > COLUMNS_MAX + options.columns.len() {
         return Err(InferError::Refused(format!("{} has more than {COLUMNS_MAX} columns.", file.display())));
     }
-    let named = |titles: &[String]| titles.iter().filter(|title| !title.is_empty()).count();
     // pandas and R leave the first title empty.
-    if named(&first.0) > 1 || first.0.get(1).is_some_and(|second| !second.is_empty()) || options.skip.is_some() {
+    if named(&first) > 1 || first.get(1).is_some_and(|second| !second.is_empty()) || options.skip.is_some() {
         return Ok(first);
     }
-    let mut below = (1..=TITLES_MAX).map_while(|skip| Some((skip, titles(Some(skip)).ok()?.0)));
-    let Some((skip, _)) = below.find(|(_, titles)| named(titles) > 1) else { return Ok(first) };
+    let Some(skip) = header_below(file, options, |titles| named(titles) > 1) else { return Ok(first) };
     let message = format!(
         "{}: Line 1 has one name. If it is a title above the header, pass --skip {skip}; if it is the header, --skip 0.",
         file.display()
@@ -150,8 +173,23 @@ fn header(file: &Path, options: &ReadOptions) -> Result<(Vec<String>, ReadOption
     Err(InferError::Refused(message))
 }
 
+/// The question for a table that cannot be read under the titles `first`, if a later line has more names.
+fn wider_header(file: &Path, options: &ReadOptions, first: &[String]) -> Option<InferError> {
+    if options.skip.is_some() || first.first().is_some_and(String::is_empty) {
+        return None;
+    }
+    let is_wider = |titles: &[String]| named(titles) > named(first) && DataTitles::of(titles, options).is_ok();
+    let skip = header_below(file, options, is_wider)?;
+    Some(InferError::Refused(format!(
+        "{}: Line {} has more names than the first line. If it is the header, pass --skip {skip}; if the first line \
+         is, --skip 0.",
+        file.display(),
+        skip + 1
+    )))
+}
+
 /// The titles after applying `--columns`.
-fn renamed(titles: Vec<String>, options: &ReadOptions) -> Vec<String> {
+fn renamed(titles: &[String], options: &ReadOptions) -> Vec<String> {
     let name = |(at, title): (usize, &String)| {
         let numbered = format!("{title}#{}", titles[..=at].iter().filter(|other| *other == title).count());
         explicit(&numbered, options)

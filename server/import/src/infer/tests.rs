@@ -109,6 +109,12 @@ fn no_first_row_and_no_id_is_left_out() {
         ("a.csv", ",price\n0,9.5\n1,3.25\n", None, "price: Decimal!"),
         ("a.csv", ",mpg,cyl\nMazda,21,6\n", Some("=model"), "model: String!"),
         ("a.jsonl", r#"{"_id":{"$oid":"65a1"},"id":5}"#, None, r#"String! @unique @column(name: "_id")"#),
+        (
+            "a.json",
+            r#"{"id":5,"customer":"A","lines":[{"sku":"a"},{"sku":"b"}]}"#,
+            None,
+            "\"lines\", without id, customer.\n# If the whole object is one record, pass --records .",
+        ),
         ("a.jsonl", fauna, None, "ref: String!"),
     ] {
         let options = ReadOptions { columns: Vec::from_iter(columns.map(str::to_owned)), ..ReadOptions::default() };
@@ -123,6 +129,9 @@ fn files_that_no_schema_takes_whole_are_refused() {
         ("a.csv", "a,b\n1,2\n3\n", "line 3: The line has 1 cell,"),
         ("a.csv", "a,a\n1,2\n", "Two columns have the same name"),
         ("a.csv", "Staff list\nage,name\n1,Ann\n", "pass --skip 1"),
+        ("a.csv", "Report,,\n,,\nname,city,age\nAnn,Rome,31\n", "pass --skip 2"),
+        ("a.csv", "Report,May,\nname,city,age\nAnn,Rome,31\n", "pass --skip 1"),
+        ("a.csv", "Konto;Giro\nInhaber;Ann\n\nDatum;Text;Betrag\n01.03.2024;a;1,50\n", "pass --skip 3"),
         ("a.csv", "email,,\na@example.com,Ann,Bonn\n", "--skip 0"),
         ("a.csv", "name\nSmith, John\nDoe, Jane\n", "--skip 0"),
         ("a.csv", "\"\",\"mpg\"\n\"Mazda\",21\n\"Fiat\",22\n", "A column has no name"),

@@ -197,6 +197,9 @@ impl CellType {
         match self {
             CellType::Json => return Ok(value),
             CellType::Record(reference) => {
+                if let Some(key) = reference.by_former_id(&value) {
+                    return Ok(key);
+                }
                 let key = reference.key_of_json(&value)?;
                 let value = tagged::plain(value);
                 return Ok(if let Some(key) = key { key.with(value) } else { value });

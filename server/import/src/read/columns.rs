@@ -6,6 +6,7 @@ use super::reference::{KeyChoice, unique_fields};
 use std::collections::BTreeMap;
 use vivarium_catalog::Catalog;
 use vivarium_catalog::catalog::{Collection, Field, FieldKind};
+use vivarium_catalog::suggest::nearest;
 
 /// The deepest embedded value that a column can address.
 const DEPTH_MAX: usize = 4;
@@ -140,7 +141,7 @@ impl Targets {
                      a field, as in --columns \"{title}={}\".",
                     self.collection,
                     self.names().collect::<Vec<_>>().join(", "),
-                    self.names().next().unwrap_or("name")
+                    nearest(title, self.names()).unwrap_or("FIELD")
                 );
                 Err(InputError::ambiguous("columns", reason))
             }

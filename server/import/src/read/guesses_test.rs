@@ -133,8 +133,37 @@ fn a_reference_is_looked_up_in_the_key_that_it_means() {
         &[
             ("{\"name\":\"x\"}\n{\"old\":{\"$oid\":\"65a1\"}}", "{old:{former:65a1}}"),
             ("{\"name\":\"x\"}\n{\"two\":1}", "asks columns"),
+            (r#"{"old":{"id":"0x1"}}"#, "{old:{former:0x1}}"),
+            (r#"{"old":{"id":"103","coll":"olds"}}"#, "{old:{former:103}}"),
+            (r#"{"old":{"id":"AAAAB6urq6urq6urq6urq6urq6s"}}"#, "{old:{id:AAAAB6urq6urq6urq6urq6urq6s}}"),
         ],
     );
+}
+
+#[test]
+fn the_id_of_a_fauna_document_goes_to_the_field_for_ref() {
+    let sdl = r#"type Setting @collection {
+        id: ID! faunaId: String! @unique @column(name: "@ref") ownId: String @column(name: "id") key: String
+    }"#;
+    let catalog = vivarium_catalog::sdl::declare(sdl, None).unwrap();
+    let text = r#"{"ref":{"@ref":{"id":"302"}},"ts":1,"data":{"key":"noid"}}"#;
+    let open = || Ok(Box::new(Cursor::new(text)) as Box<dyn Read + Send>);
+    let reading = Reading::of(&open, "a.jsonl", (&catalog, &catalog.collections[0]), &ReadOptions::default()).unwrap();
+    let row = reading.rows(Box::new(text.as_bytes())).unwrap().next().unwrap().unwrap();
+    assert_eq!(Value::Object(row.record), json!({ "key": "noid", "faunaId": "302" }));
+}
+
+#[test]
+fn only_a_similar_field_is_suggested_for_an_unknown_column() {
+    check("a.csv", &json!({}), &[("name,ciyt\nx,y\n", "\"ciyt=city\""), ("name,xx\nx,y\n", "\"xx=FIELD\"")]);
+}
+
+#[test]
+fn a_rejected_row_keeps_its_cells_apart() {
+    let text = "name,n\n\"Lee, \"\"Ann\"\"\",x\n";
+    let mut rows = reading("a.csv", text.as_bytes(), json!({})).unwrap().rows(Box::new(text.as_bytes())).unwrap();
+    let Some(Err(RowError::Invalid(_, row))) = rows.next() else { panic!("the row is not rejected") };
+    assert_eq!(row, "\"Lee, \"\"Ann\"\"\",x");
 }
 
 #[test]

@@ -258,15 +258,30 @@ impl Iterator for Rows {
     }
 }
 
-/// The objects of a JSON file as they are written, for a caller whose collection is a placeholder.
+/// The objects of a JSON file as they are written.
+pub(crate) struct WrittenObjects {
+    /// Where they are and what is left out, if they are inside an object.
+    pub(crate) place: Option<String>,
+    objects: Objects,
+    lines: Lines,
+}
+
+impl Iterator for WrittenObjects {
+    type Item = Result<Map<String, Value>, RowError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.objects.next_members(&mut self.lines)
+    }
+}
+
+/// Begins to read the objects of a JSON file, for a caller whose collection is a placeholder.
 pub(crate) fn objects(
     open: Open<'_>,
     name: &str,
     (catalog, collection): (&Catalog, &Collection),
     options: &ReadOptions,
-) -> Result<impl Iterator<Item = Result<Map<String, Value>, RowError>> + use<>, Stop> {
+) -> Result<WrittenObjects, Stop> {
     let text = || Ok::<_, Stop>(open::text(open()?, options)??);
-    let (mut objects, _) = Objects::of(text()?, name, Targets::of(catalog, collection, options), options)?;
-    let mut lines = Lines::new(text()?.reader);
-    Ok(std::iter::from_fn(move || objects.next_members(&mut lines)))
+    let (objects, place) = Objects::of(text()?, name, Targets::of(catalog, collection, options), options)?;
+    Ok(WrittenObjects { place, objects, lines: Lines::new(text()?.reader) })
 }

@@ -314,7 +314,7 @@ impl Objects {
             content.add(name, &members[name].to_string());
         }
         let content = content.end();
-        let column = tagged::id_column(&members);
+        let column = if self.targets.has_column("@ref") { "@ref" } else { tagged::id_column(&members) };
         let has_field = || if column == "id" { self.targets.has_column(column) } else { self.targets.has(column) };
         if let Some(id) = id.filter(|_| has_field()) {
             members.entry(column).or_insert(id);

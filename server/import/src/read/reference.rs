@@ -52,7 +52,10 @@ impl Reference {
             },
             is_default: field.required && required.len() == 1,
         };
-        let is_former_id = |field: &&Field| matches!(field.column_names(), [name] if name == "id" || name == "_id");
+        // Beside Fauna's `@ref`, the column `id` is a value of the document.
+        let has_ref = all.iter().any(|field| matches!(field.column_names(), [name] if name == "@ref"));
+        let columns: &[&str] = if has_ref { &["@ref"] } else { &["id", "_id"] };
+        let is_former_id = |field: &&Field| matches!(field.column_names(), [name] if columns.contains(&name.as_str()));
         let former_ids: Vec<&Field> = all.iter().copied().filter(is_former_id).collect();
         let meant = match choice {
             KeyChoice::Named(name) => all.iter().copied().filter(|field| field.name == name).collect(),
@@ -90,6 +93,15 @@ impl Reference {
                 Err(InputError::ambiguous("columns", reason))
             }
         }
+    }
+
+    /// A reference such as `{"id": "0x1"}` as a key, if that is an id of the database that the file came from.
+    pub fn by_former_id(&self, value: &Value) -> Option<Value> {
+        let (key, members) = (self.former_id.as_ref()?, value.as_object()?);
+        let id = members.get("id")?;
+        let is_former = id.is_number() || id.as_str().is_some_and(|text| GlobalId::parse(text).is_none());
+        let is_bare = members.keys().all(|name| matches!(name.as_str(), "id" | "coll" | "__typename"));
+        (is_former && is_bare).then(|| key.with(id.clone()))
     }
 
     /// As [`Reference::key`], for a JSON value. A tagged one, such as MongoDB's `$oid`, is an id of its database.

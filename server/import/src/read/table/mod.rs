@@ -221,7 +221,8 @@ impl Table {
     /// The fields of a record, as an export writes them.
     fn values(&mut self, record: &Record) -> Result<Map<String, Value>, RowError> {
         let delimiter = char::from(self.syntax.delimiter);
-        let shown = || record.cells().map(|(text, _)| text).collect::<Vec<_>>().join(&delimiter.to_string());
+        let shown =
+            || record.cells().map(|(text, _)| quoted(text, delimiter)).collect::<Vec<_>>().join(&delimiter.to_string());
         let wrong = |field: String, reason: String| {
             Err(RowError::Invalid(RowProblem { line: record.line, field, reason }, shown()))
         };
@@ -279,6 +280,15 @@ impl Table {
             content.add(name, cells[*at]);
         }
         content.end()
+    }
+}
+
+/// A cell as CSV has it: in quotes, if it would otherwise not be read as one cell.
+fn quoted(text: &str, delimiter: char) -> String {
+    if text.contains([delimiter, '"', '\n', '\r']) {
+        format!("\"{}\"", text.replace('"', "\"\""))
+    } else {
+        text.to_owned()
     }
 }
 
