@@ -104,15 +104,16 @@ impl RecordKey {
         (name, input): (&str, &Input),
         path: &InputPath<'_>,
     ) -> Result<RecordKey, ApiError> {
+        let (mut single, mut several);
         let values = if let [element] = index.elements.as_slice() {
             let field = collection.field_at(catalog, &element.path).expect("an index's path leads to a field");
-            vec![key_value(catalog, field, input, (&collection.name, name), path)?]
+            single = key_value(catalog, field, input, (&collection.name, name), path)?;
+            single.as_mut().map(std::slice::from_mut)
         } else {
-            compound(catalog, (collection, index), input, path)?
+            several = compound(catalog, (collection, index), input, path)?.into_iter().collect::<Option<Vec<Value>>>();
+            several.as_deref_mut()
         };
-        let Some(mut values) = values.into_iter().collect::<Option<Vec<Value>>>() else {
-            return Ok(RecordKey::NoMatch);
-        };
+        let Some(values) = values else { return Ok(RecordKey::NoMatch) };
         let encode = |values: &[Value]| {
             let mut bytes = key::index(database, index.id);
             values
@@ -121,13 +122,13 @@ impl RecordKey {
                 .for_each(|(value, element)| encode_value(value, element.direction, &mut bytes));
             key::finish(bytes).ok()
         };
-        let Some(as_given) = encode(&values) else { return Ok(RecordKey::NoMatch) };
+        let Some(as_given) = encode(values) else { return Ok(RecordKey::NoMatch) };
         let login = catalog.login_of(collection.id);
         if let Some(at) = login.and_then(|login| index.elements.iter().position(|element| element.path == [login]))
             && let Value::String(login) = &mut values[at]
         {
             *login = normalize_login(login);
-            if let Some(normal) = encode(&values).filter(|normal| *normal != as_given) {
+            if let Some(normal) = encode(values).filter(|normal| *normal != as_given) {
                 return Ok(RecordKey::Login(Box::new([as_given, normal])));
             }
         }

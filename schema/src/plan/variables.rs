@@ -14,6 +14,7 @@ use apollo_compiler::schema::{ExtendedType, InputObjectType};
 use apollo_compiler::{Name, Node};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
+use std::sync::OnceLock;
 
 use super::did_you_mean::{input_field, object_form};
 use super::template::Templates;
@@ -25,9 +26,10 @@ pub(super) const USER: usize = usize::MAX;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Variables {
     values: Vec<Option<Input>>,
-    /// The value of [`USER`]. Without a user it stays that text, which is no record's id: a variable without a value
-    /// would drop its condition.
-    user: Option<Input>,
+    user: Option<GlobalId>,
+    /// The value of [`USER`], made on first use. Without a user it stays that text, which is no record's id: a variable
+    /// without a value would drop its condition.
+    user_value: OnceLock<Input>,
     /// Whether a value contained `"$user.id"`.
     pub(crate) names_user: bool,
     /// Probable typos in variable names.
@@ -37,7 +39,8 @@ pub(crate) struct Variables {
 impl Variables {
     /// The value of a variable, if it has one.
     pub(crate) fn get(&self, at: usize) -> Option<&Input> {
-        if at == USER { self.user.as_ref() } else { self.values.get(at).and_then(Option::as_ref) }
+        let user = || Input::String(self.user.map_or_else(|| USER_ID.to_owned(), |id| id.to_string()));
+        if at == USER { Some(self.user_value.get_or_init(user)) } else { self.values.get(at).and_then(Option::as_ref) }
     }
 
     /// Coerces the variables of a request.
@@ -51,8 +54,7 @@ impl Variables {
         json: Option<&str>,
         user: Option<GlobalId>,
     ) -> Result<Variables, Vec<ApiError>> {
-        let user = Input::String(user.map_or_else(|| USER_ID.to_owned(), |id| id.to_string()));
-        let caller = Variables { user: Some(user), ..Variables::default() };
+        let caller = Variables { user, ..Variables::default() };
         let definitions = operation.variables.as_slice();
         if definitions.is_empty() && json.is_none() {
             return Ok(caller);
