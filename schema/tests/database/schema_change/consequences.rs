@@ -54,6 +54,7 @@ async fn a_plan_says_who_loses_or_gains_access() {
     Breaking Role.CHIEF: Renames EDITOR to CHIEF. Records that hold it keep it.
     Safe Draft: A rule still says role: "EDITOR". Users whose role becomes CHIEF lose that access.
     Safe Draft: A rule already says role: "CHIEF". Users whose role was EDITOR gain that access.
+    Safe schema: A rule names the role "EDITOR", which the enum Role lacks, so only an API key or a JWT can have it.
 
     NeedsBackfill User.role: Changes the type from Role to Role!. Records without a value get the default.
     Safe User.role: Changes the default of new records.
