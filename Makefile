@@ -17,7 +17,7 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 check: ## Everything that CI runs
 	@./.ci/check
 
-long: sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
+long: test-long test-simulated sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
 
 # Lints
 
@@ -32,8 +32,10 @@ lint: clippy clippy-sim ## Format and clippy, also of the code that only simulat
 clippy:
 	cargo clippy --workspace --locked --all-targets -- -D warnings
 
+# With the simulator's profile, it shares build scripts and macros with that build.
 clippy-sim:
-	$(SIM_ENV) cargo clippy --locked --all-targets -p vivarium-simtests -p vivarium-consensus -p vivarium-storage -- -D warnings
+	$(SIM_ENV) cargo clippy --locked --profile sim --all-targets -p vivarium-simtests -p vivarium-consensus \
+		-p vivarium-storage -- -D warnings
 
 deny: ## Licences, bans and sources of all dependencies
 	@./.ci/install cargo-deny 0.19 0.20.2
@@ -66,6 +68,10 @@ test: nextest ## The Rust tests. T=pattern selects by name; CRATE=schema or EXE=
 test-slow: nextest
 	$(NEXTEST) --workspace --filterset '$(SLOW)'
 
+test-long: nextest ## The Rust tests named long_..., and all browser tests
+	$(NEXTEST) --workspace --run-ignored only --filterset 'test(/(^|::)long_[^:]*$$/)'
+	LONG_TESTS=1 playground/check.sh
+
 test-privileged: nextest ## As root: the tests that fill real disks and cut real networks
 	$(NEXTEST) --workspace --run-ignored only privileged_
 
@@ -87,21 +93,20 @@ test-deploy: binary ## As root: install the packages, and run the image and the 
 
 # Simulation
 
-SIMULATED_TESTS = $(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes
-
 build-sim:
 	simtests/sim --help > /dev/null
 
-test-simulated:
-	$(SIMULATED_TESTS) -- transport:: simulated::
+test-simulated: ## The tests of the transport, under madsim
+	$(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes -- transport:: simulated::
 
-sim: test-simulated ## The simulation's quick set: determinism, crash points, planted bugs
+sim: ## The simulation's quick set: determinism, crash points, planted bugs
 	simtests/quick.sh
 
 # Long runs
 
 SEEDS ?= 500
 sim-long: ## SEEDS=500: the swarm at full length, and shards, from a seed that the commit determines
+	simtests/quick.sh 4
 	from=$$((0x$$(git rev-parse --short=7 HEAD))) && simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 20 && \
 		simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 5 --profile shards
 

@@ -1,6 +1,6 @@
 //! Several transports under the simulator, with crashes, partitions and message faults.
 //!
-//! `make sim` runs these tests.
+//! `make test-simulated` runs these tests.
 
 use super::*;
 use madsim::Config;
