@@ -8,18 +8,22 @@ import './cluster.test.mjs';
 import './data.test.mjs';
 import './files.test.mjs';
 import './indexes.test.mjs';
-import './large-answer.test.mjs';
-import './large-schema.test.mjs';
-import './layout.test.mjs';
 import './live.test.mjs';
 import './newcomer.test.mjs';
 import './query.test.mjs';
 import './records.test.mjs';
 import './schema.test.mjs';
 import './shell.test.mjs';
+import { IS_LONG } from './stage.mjs';
+
+if (IS_LONG) {
+  await import('./large-answer.test.mjs');
+  await import('./large-schema.test.mjs');
+  await import('./layout.test.mjs');
+}
 
 test('no file of tests is left out', () => {
   const source = readFileSync(new URL(import.meta.url), 'utf8');
   for (const name of readdirSync(new URL('.', import.meta.url)).filter(name => name.endsWith('.test.mjs')))
-    assert.ok(source.includes(`import './${name}';`), `all.mjs does not import ${name}`);
+    assert.ok(source.includes(`'./${name}'`), `all.mjs does not import ${name}`);
 });

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, SHOP, shot, shows } from './stage.mjs';
+import { open, SCHEMES, Server, SHOP, shot, shows } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 130 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -312,7 +312,7 @@ describe('data', () => {
     await watched.context.close();
   });
 
-  for (const colorScheme of ['dark', 'light']) {
+  for (const colorScheme of SCHEMES) {
     test(`a finger opens a cell, chooses, saves and discards, ${colorScheme}`, async () => {
       const email = `c${colorScheme === 'dark' ? 8 : 9}@example.com`;
       const context = await chrome.newContext({
@@ -515,7 +515,7 @@ describe('data', () => {
     await watched.context.close();
   });
 
-  for (const scheme of ['dark', 'light']) {
+  for (const scheme of SCHEMES) {
     test(`axe finds nothing, ${scheme}`, async () => {
       const watched = await show({ scheme });
       const { page } = watched;

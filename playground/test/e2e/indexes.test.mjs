@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, SHOP, shot, shows, write } from './stage.mjs';
+import { open, SCHEMES, Server, SHOP, shot, shows, write } from './stage.mjs';
 
 describe('indexes', () => {
   let chrome;
@@ -21,7 +21,7 @@ describe('indexes', () => {
     await server?.remove();
   });
 
-  for (const scheme of ['dark', 'light']) {
+  for (const scheme of SCHEMES) {
     test(`indexes are listed, and what was slow is explained, ${scheme}`, async () => {
       const watched = await open(chrome, server, { scheme });
       const { page } = watched;

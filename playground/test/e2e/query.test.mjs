@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
+import { open, SCHEMES, Server, SHOP, shot, shows, textOf, write } from './stage.mjs';
 
 const CUSTOMERS = Array.from({ length: 12 }, (_, at) => ({
   email: `c${at}@example.com`,
@@ -358,7 +358,7 @@ describe('query', () => {
     await watched.context.close();
   });
 
-  for (const scheme of ['dark', 'light']) {
+  for (const scheme of SCHEMES) {
     test(`axe finds nothing, ${scheme}`, async () => {
       const watched = await ready({ scheme });
       const { page } = watched;

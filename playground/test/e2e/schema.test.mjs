@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { open, SCHEMES, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const NOTE = 'type Note @collection {\n  id: ID!\n  text: String!\n}\n';
 
@@ -180,7 +180,7 @@ describe('schema', () => {
     await watched.context.close();
   });
 
-  for (const scheme of ['dark', 'light']) {
+  for (const scheme of SCHEMES) {
     test(`axe finds nothing, ${scheme}`, async () => {
       const watched = await open(chrome, server, { hash: '#/schema', scheme });
       const { page } = watched;

@@ -15,6 +15,10 @@ const DIST = process.env.PLAYGROUND_DIST;
 const CHROMIUM = process.env.CHROMIUM ?? '/usr/bin/chromium';
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
+/** `make long` also runs the tests of sizes and layouts, and repeats others in the second colour scheme. */
+export const IS_LONG = Boolean(process.env.LONG_TESTS);
+export const SCHEMES = IS_LONG ? ['dark', 'light'] : ['dark'];
+
 export const SHOP = readFileSync(new URL('../../../examples/shop/schema.graphql', import.meta.url), 'utf8');
 
 /** A server of one node. `stop` and `start` restart it on the same port and data. */

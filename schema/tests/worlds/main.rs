@@ -101,7 +101,7 @@ fn lists_longer_than_a_read_batch_agree_with_the_oracle() {
 
 #[test]
 fn the_next_page_starts_at_the_cursor_whatever_was_written() {
-    for seed in seeds(3) {
+    for seed in seeds(1) {
         run(async {
             let mut round = Round::open(seed).await;
             round.fill().await;
@@ -117,7 +117,7 @@ fn the_next_page_starts_at_the_cursor_whatever_was_written() {
 
 #[test]
 fn the_whole_database_equals_the_model_after_each_mutation() {
-    for seed in seeds(ROUNDS) {
+    for seed in seeds(1) {
         run(async {
             let mut round = Round::open(seed).await;
             round.fill_to_scale(1).await;

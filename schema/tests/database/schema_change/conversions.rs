@@ -72,7 +72,8 @@ async fn values(database: &Database, kind: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_pair_of_types_converts_what_has_an_equal() {
+#[ignore = "make long"]
+fn long_every_pair_of_types_converts_what_has_an_equal() {
     run(async {
         let fixture = TestNode::open("").await;
         let mut table = String::new();

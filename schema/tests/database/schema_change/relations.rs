@@ -214,7 +214,8 @@ async fn fill(database: &Database, shape: &Shape, pairs: &Pairs) {
 }
 
 #[test]
-fn every_change_of_shape_keeps_what_the_new_one_takes() {
+#[ignore = "make long"]
+fn long_every_change_of_shape_keeps_what_the_new_one_takes() {
     run(async {
         let (fixture, mut number) = (TestNode::open("").await, 1);
         let all: [Pairs; 4] = [
