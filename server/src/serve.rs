@@ -115,7 +115,7 @@ async fn serve(
     // Opening a folder can be slow, and liveness probes must succeed meanwhile.
     let mut listener = Listener::open(socket, &settings.http, tls, &options.runtime.priority_threads())
         .map_err(|error| CliError::new(Exit::Address, error.to_string()))?;
-    let signals = ShutdownSignal::install(settings.until_input_ends)?;
+    let signals = ShutdownSignal::install(settings.until_input_ends)?.with_hangup()?;
     // A new folder may wait for its peers indefinitely, and scripts wait for this line.
     if settings.join_token.is_some() {
         announce(listener.address(), &settings)?;

@@ -1,7 +1,7 @@
 //! External shutdown requests: a signal or, with `--until-input-ends`, the end of standard input.
 
 use crate::terminal::{CliError, Exit};
-use std::io::Read;
+use std::io::{IsTerminal, Read};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -9,6 +9,8 @@ use tokio::sync::oneshot;
 pub struct ShutdownSignal {
     terminate: Signal,
     interrupt: Signal,
+    /// SIGHUP, if it is a request.
+    hangup: Option<Signal>,
     /// Resolves when standard input ends.
     input: Option<oneshot::Receiver<()>>,
 }
@@ -19,35 +21,57 @@ impl ShutdownSignal {
     /// # Errors
     /// When a handler or the thread cannot be created.
     pub fn install(until_input_ends: bool) -> Result<ShutdownSignal, CliError> {
-        let failed =
-            |error: std::io::Error| CliError::new(Exit::File, format!("Cannot install signal handlers: {error}."));
         let take = |kind| signal(kind).map_err(failed);
         let input = until_input_ends.then(read_to_end).transpose().map_err(failed)?;
         Ok(ShutdownSignal {
             terminate: take(SignalKind::terminate())?,
             interrupt: take(SignalKind::interrupt())?,
+            hangup: None,
             input,
         })
     }
 
+    /// Handles SIGHUP for a server. If the log goes to a terminal, the signal means that the terminal has closed, and
+    /// is a request to stop. Otherwise someone expects a reload, and the server only logs it. Needs a runtime.
+    ///
+    /// # Errors
+    /// When the handler cannot be created.
+    pub fn with_hangup(mut self) -> Result<ShutdownSignal, CliError> {
+        let mut hangup = signal(SignalKind::hangup()).map_err(failed)?;
+        if std::io::stderr().is_terminal() {
+            self.hangup = Some(hangup);
+        } else {
+            tokio::spawn(async move {
+                while hangup.recv().await.is_some() {
+                    tracing::warn!("SIGHUP is ignored: certificates reload by themselves, and settings need a restart");
+                }
+            });
+        }
+        Ok(self)
+    }
+
     /// Waits for the next request and returns its name.
     pub async fn next(&mut self) -> &'static str {
-        let Some(input) = &mut self.input else {
-            return tokio::select! {
-                _ = self.terminate.recv() => "SIGTERM",
-                _ = self.interrupt.recv() => "SIGINT",
-            };
-        };
+        let ShutdownSignal { terminate, interrupt, hangup, input } = self;
         tokio::select! {
-            _ = self.terminate.recv() => "SIGTERM",
-            _ = self.interrupt.recv() => "SIGINT",
+            _ = terminate.recv() => "SIGTERM",
+            _ = interrupt.recv() => "SIGINT",
+            Some(()) = async { hangup.as_mut()?.recv().await } => {
+                // Both the shell and the kernel send it, and a second request would stop the server immediately.
+                *hangup = None;
+                "SIGHUP"
+            }
             // End of file and a read error both mean that the parent process is gone.
-            _ = input => {
-                self.input = None;
+            Some(_) = async { Some(input.as_mut()?.await) } => {
+                *input = None;
                 "the end of standard input"
             }
         }
     }
+}
+
+fn failed(error: std::io::Error) -> CliError {
+    CliError::new(Exit::File, format!("Cannot install signal handlers: {error}."))
 }
 
 /// Reads on a thread of its own, which the process does not wait for.
