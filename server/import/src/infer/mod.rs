@@ -6,6 +6,7 @@ mod declaration;
 mod error;
 mod hint;
 mod names;
+mod preamble;
 mod survey;
 #[cfg(test)]
 mod tests;

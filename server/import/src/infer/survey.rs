@@ -2,6 +2,7 @@
 
 use super::InferError;
 use super::declaration::{self, is_id};
+use super::preamble::Preamble;
 use super::titles::DataTitles;
 use super::values::{Values, member};
 use crate::read::{self, FileFormat, InputError, ReadOptions, Reading, RowError, Rows, Stop, tagged};
@@ -15,8 +16,6 @@ use vivarium_catalog::Catalog;
 
 /// The column limit. Beyond it, member names are assumed to be data.
 const COLUMNS_MAX: usize = 1_000;
-/// The maximum number of title lines above a header.
-const TITLES_MAX: u64 = 5;
 /// Well below the size limit of an index key.
 const KEY_BYTES_MAX: usize = 1_000;
 
@@ -53,7 +52,13 @@ impl FileSurvey {
             return self.add_objects(file, options);
         }
         let titles = header(file, options)?;
-        self.add_table(file, &titles, options).map_err(|error| wider_header(file, options, &titles).unwrap_or(error))
+        let preamble = preamble(file, options)?;
+        let ask = |question: String| InferError::Refused(format!("{}: {question}", file.display()));
+        if let Some(question) = preamble.as_ref().and_then(|preamble| preamble.doubt(&titles)) {
+            return Err(ask(question));
+        }
+        let added = self.add_table(file, &titles, options);
+        added.map_err(|error| preamble.and_then(|preamble| preamble.better_header(&titles)).map_or(error, ask))
     }
 
     fn add_table(&mut self, file: &Path, titles: &[String], options: &ReadOptions) -> Result<(), InferError> {
@@ -131,61 +136,26 @@ impl FileSurvey {
     }
 }
 
-/// A table's column titles, after skipping some lines.
-fn titles_after(file: &Path, options: &ReadOptions, skip: Option<u64>) -> Result<Vec<String>, InferError> {
-    let options = ReadOptions { skip, ..options.clone() };
-    match split(file, reading(file, &declaration::texts(&[]), &options))? {
-        Ok(reading) => Ok(reading.columns().iter().map(|column| column.title.clone()).collect()),
-        Err(error) if error.header.is_empty() => Err(refusal(file, &error)),
-        Err(error) => Ok(error.header.into_iter().map(|(title, _)| title).collect()),
-    }
-}
-
-/// How many titles are not empty.
-fn named(titles: &[String]) -> usize {
-    titles.iter().filter(|title| !title.is_empty()).count()
-}
-
-/// The number of lines above the first later line that can be the header.
-fn header_below(file: &Path, options: &ReadOptions, is_header: impl Fn(&[String]) -> bool) -> Option<u64> {
-    let after = |skip: u64| titles_after(file, options, Some(skip)).ok();
-    let first = (1..=TITLES_MAX).find(|skip| after(*skip).is_some_and(|titles| is_header(&titles)))?;
-    // Empty lines lead to the same titles.
-    let titles = after(first);
-    (first..=TITLES_MAX).take_while(|skip| after(*skip) == titles).last()
-}
-
 /// A table's column titles.
 fn header(file: &Path, options: &ReadOptions) -> Result<Vec<String>, InferError> {
-    let first = titles_after(file, options, options.skip)?;
-    if first.len() > COLUMNS_MAX + options.columns.len() {
+    let titles: Vec<String> = match split(file, reading(file, &declaration::texts(&[]), options))? {
+        Ok(reading) => reading.columns().iter().map(|column| column.title.clone()).collect(),
+        Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
+        Err(error) => error.header.into_iter().map(|(title, _)| title).collect(),
+    };
+    if titles.len() > COLUMNS_MAX + options.columns.len() {
         return Err(InferError::Refused(format!("{} has more than {COLUMNS_MAX} columns.", file.display())));
     }
-    // pandas and R leave the first title empty.
-    if named(&first) > 1 || first.get(1).is_some_and(|second| !second.is_empty()) || options.skip.is_some() {
-        return Ok(first);
-    }
-    let Some(skip) = header_below(file, options, |titles| named(titles) > 1) else { return Ok(first) };
-    let message = format!(
-        "{}: Line 1 has one name. If it is a title above the header, pass --skip {skip}; if it is the header, --skip 0.",
-        file.display()
-    );
-    Err(InferError::Refused(message))
+    Ok(titles)
 }
 
-/// The question for a table that cannot be read under the titles `first`, if a later line has more names.
-fn wider_header(file: &Path, options: &ReadOptions, first: &[String]) -> Option<InferError> {
-    if options.skip.is_some() || first.first().is_some_and(String::is_empty) {
-        return None;
+/// The first records of a table, unless the user has said where its header is.
+fn preamble(file: &Path, options: &ReadOptions) -> Result<Option<Preamble>, InferError> {
+    if options.skip.is_some() || options.has_no_header() {
+        return Ok(None);
     }
-    let is_wider = |titles: &[String]| named(titles) > named(first) && DataTitles::of(titles, options).is_ok();
-    let skip = header_below(file, options, is_wider)?;
-    Some(InferError::Refused(format!(
-        "{}: Line {} has more names than the first line. If it is the header, pass --skip {skip}; if the first line \
-         is, --skip 0.",
-        file.display(),
-        skip + 1
-    )))
+    let samples = split(file, read::samples(&|| bytes(file), &file.display().to_string(), options))?;
+    Ok(Preamble::of(samples.map_err(|error| refusal(file, &error))?))
 }
 
 /// The titles after applying `--columns`.

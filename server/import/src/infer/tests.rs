@@ -4,6 +4,7 @@ use super::*;
 use insta::assert_snapshot;
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use vivarium_storage::runtime::mutation_testing::assert_killed;
 
 fn inferred(files: &[(&str, &str)], options: &ReadOptions) -> Result<String, InferError> {
     let folder = tempfile::tempdir().unwrap();
@@ -148,6 +149,35 @@ fn files_that_no_schema_takes_whole_are_refused() {
         let failure = inferred(&[(name, text)], &ReadOptions::default()).unwrap_err();
         assert!(failure.to_string().contains(words), "{text}: {failure}");
     }
+}
+
+#[test]
+fn the_proposed_skip_leads_to_the_header() {
+    let notes: String = (0..20).map(|note| format!("Note {note},x\n")).collect();
+    for above in [
+        "Report\nAccount,Giro\n",
+        "Report,,\nAccount,Giro,\n,,\n",
+        "Report,,\nFrom,May,2024\n",
+        "Report\nOwner,Ann,Lee\nBank,First,Rome\n",
+        "Owner,Ann,Lee\nBank,First,Rome\n\n",
+        "Exported,2024-05-01,10\nRows,2,3\n",
+        "Exported,by,Ann,today\n",
+        "\"A title of\ntwo lines\"\n\n\n",
+        "sep=,\nReport\n",
+        &notes,
+    ] {
+        let text = format!("{above}name,city,age\nAnn,Rome,31\nBob,Oslo,45\n");
+        let question = inferred(&[("a.csv", &text)], &ReadOptions::default()).unwrap_err().to_string();
+        let skip = question.split("--skip ").nth(1).and_then(|rest| rest.split(';').next()?.parse().ok());
+        assert_eq!(skip, Some(above.lines().count() as u64), "{text}: {question}");
+        let sdl = inferred(&[("a.csv", &text)], &ReadOptions { skip, ..ReadOptions::default() }).unwrap();
+        assert!(sdl.contains("name: String!\n  city: String!\n  age: Int!"), "{text}: {sdl}");
+    }
+}
+
+#[test]
+fn inference_kills_its_planted_bugs() {
+    assert_killed("infer-proposes-the-first-wide-line", "infer::tests::the_proposed_skip_leads_to_the_header");
 }
 
 #[test]

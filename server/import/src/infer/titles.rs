@@ -63,7 +63,8 @@ fn form(text: &str) -> Form {
 fn question(title: &str) -> InputError {
     let reason = format!(
         "\"{title}\" is no name, so the first line may not be the header. If the file has none, name its columns with \
-         --columns a,b,c; if a note stands above it, pass --skip 1; if this is the header, --skip 0."
+         --columns a,b,c; if notes stand above it, pass --skip with the number of their lines; if this is \
+         the header, --skip 0."
     );
     InputError::ambiguous("skip", reason)
 }

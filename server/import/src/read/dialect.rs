@@ -44,23 +44,10 @@ struct Candidate {
 /// # Errors
 /// When two delimiters fit, or the lines above the header may be rows.
 pub fn find(sample: &[u8], name: &str, targets: &Targets, options: &ReadOptions) -> Result<Dialect, InputError> {
-    let explicit = options.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok());
-    let first = sample.split(|byte| matches!(byte, b'\n' | b'\r')).next().unwrap_or_default();
-    // Some spreadsheets declare the delimiter in a `sep=` line.
-    let named = first.strip_prefix(b"sep=").and_then(|rest| rest.first().copied());
-    let escaped = options.format == Some(FileFormat::Copy);
     let is_tabbed = is_tabbed(name);
-    let implied = (escaped || (is_tabbed && (options.has_no_header() || sample.contains(&b'\t')))).then_some(b'\t');
-    let delimiters = match explicit.or(named).or(implied) {
-        Some(delimiter) => vec![delimiter],
-        None => DELIMITERS.map(|(delimiter, ..)| delimiter).to_vec(),
-    };
-    let from = usize::from(named.is_some() && options.skip.is_none());
-    let candidate = |delimiter: u8| {
-        let syntax = Syntax { escaped, backslashed: options.backslash_escapes, ..delimiter.into() };
-        candidate(sample, syntax, from, targets, options)
-    };
-    let mut candidates: Vec<Candidate> = delimiters.into_iter().filter_map(candidate).collect();
+    let from = usize::from(declared(sample).is_some() && options.skip.is_none());
+    let candidate = |syntax: Syntax| candidate(sample, syntax, from, targets, options);
+    let mut candidates: Vec<Candidate> = syntaxes(sample, name, options).into_iter().filter_map(candidate).collect();
     // Only the names of fields overrule the extension.
     candidates.sort_by_key(|Candidate { score: (known, fits, titles), dialect, .. }| {
         std::cmp::Reverse((*known, is_tabbed && dialect.delimiter == b'\t', *fits, *titles))
@@ -89,12 +76,39 @@ pub fn find(sample: &[u8], name: &str, targets: &Targets, options: &ReadOptions)
     Ok(best.dialect)
 }
 
+/// The first records that are not blank, under each delimiter that the table may have.
+pub fn samples(sample: &[u8], name: &str, options: &ReadOptions) -> Vec<Vec<Record>> {
+    let records = |syntax: Syntax| {
+        let (records, _) = rows(sample, syntax, u64::from(declared(sample).is_some()));
+        records.into_iter().filter(|record| !record.is_blank()).collect()
+    };
+    syntaxes(sample, name, options).into_iter().map(records).collect()
+}
+
 /// A delimiter as a summary names it, and as `--delimiter` takes it.
 pub fn words(delimiter: u8) -> (String, String) {
     match DELIMITERS.iter().find(|(known, ..)| *known == delimiter) {
         Some((_, name, option)) => ((*name).to_owned(), (*option).to_owned()),
         None => (format!("'{}' between cells", char::from(delimiter)), format!("'{}'", char::from(delimiter))),
     }
+}
+
+/// The delimiter that some spreadsheets declare in a first line `sep=`.
+fn declared(sample: &[u8]) -> Option<u8> {
+    sample.strip_prefix(b"sep=")?.first().copied().filter(|byte| !matches!(byte, b'\n' | b'\r'))
+}
+
+/// The ways in which the table may be written.
+fn syntaxes(sample: &[u8], name: &str, options: &ReadOptions) -> Vec<Syntax> {
+    let explicit = options.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok());
+    let escaped = options.format == Some(FileFormat::Copy);
+    let has_tabs = escaped || (is_tabbed(name) && (options.has_no_header() || sample.contains(&b'\t')));
+    let delimiters = match explicit.or(declared(sample)).or(has_tabs.then_some(b'\t')) {
+        Some(delimiter) => vec![delimiter],
+        None => DELIMITERS.map(|(delimiter, ..)| delimiter).to_vec(),
+    };
+    let syntax = |delimiter: u8| Syntax { escaped, backslashed: options.backslash_escapes, ..delimiter.into() };
+    delimiters.into_iter().map(syntax).collect()
 }
 
 fn candidate(

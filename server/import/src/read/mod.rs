@@ -285,3 +285,21 @@ pub(crate) fn objects(
     let (objects, place) = Objects::of(text()?, name, Targets::of(catalog, collection, options), options)?;
     Ok(WrittenObjects { place, objects, lines: Lines::new(text()?.reader) })
 }
+
+/// A record near the start of a table.
+pub(crate) struct SampleRow {
+    /// The line that it begins on, from 1.
+    pub(crate) line: u64,
+    /// Its cells, trimmed.
+    pub(crate) cells: Vec<String>,
+}
+
+/// The first records of a table that are not blank, under each delimiter that it may have.
+pub(crate) fn samples(open: Open<'_>, name: &str, options: &ReadOptions) -> Result<Vec<Vec<SampleRow>>, Stop> {
+    let row = |record: &delimited::Record| SampleRow {
+        line: record.line,
+        cells: record.cells().map(|(text, _)| text.trim().to_owned()).collect(),
+    };
+    let samples = dialect::samples(&open::text(open()?, options)??.sample, name, options);
+    Ok(samples.iter().map(|records| records.iter().map(row).collect()).collect())
+}
