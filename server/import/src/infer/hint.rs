@@ -2,6 +2,7 @@
 
 use crate::read::{DateOrder, ReadOptions, datetime, number};
 use vivarium_catalog::catalog::Scalar;
+use vivarium_storage::runtime::mutant;
 
 /// Different words that may stand for a missing value; a column with more is text.
 const WORDS_MAX: usize = 2;
@@ -20,6 +21,34 @@ pub struct Notations {
     /// The other cells.
     words: Vec<String>,
     is_text: bool,
+    groups: Groups,
+}
+
+/// How the cells of a column group their digits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Groups {
+    /// None has a separator.
+    #[default]
+    Unknown,
+    /// All that have one have this many of one kind, and at least two: `192.168.100.200`, `1.100.200`, `612.345.678`.
+    Fixed(usize),
+    /// As amounts do: with a sign, with decimals, or in different numbers.
+    Free,
+}
+
+impl Groups {
+    fn with(self, text: &str) -> Groups {
+        let mut separators = text.chars().filter(|letter| !letter.is_ascii_digit());
+        let Some(first) = separators.next().filter(|_| text.contains(|letter: char| letter.is_ascii_digit())) else {
+            return self;
+        };
+        let count = separators.try_fold(1, |count, other| (other == first).then_some(count + 1));
+        match (self, count) {
+            (Groups::Unknown, Some(count @ 2..)) => Groups::Fixed(count),
+            (Groups::Fixed(known), Some(count)) if known == count => self,
+            _ => Groups::Free,
+        }
+    }
 }
 
 impl Notations {
@@ -28,6 +57,7 @@ impl Notations {
         if self.is_text {
             return;
         }
+        self.groups = self.groups.with(text);
         let is_localized = || {
             let has_separator = text.contains([',', '.']) && !text.contains(' ');
             options.decimal.is_none() && has_separator && number::fit(text) != number::Fit::Neither
@@ -54,8 +84,17 @@ impl Notations {
         }
     }
 
+    /// Whether the cells look like numbers, but are as likely addresses, versions or phone numbers.
+    pub fn are_codes(&self) -> bool {
+        let is_fixed = matches!(self.groups, Groups::Fixed(_)) && !mutant("infer-takes-codes-for-numbers");
+        is_fixed && !self.is_text && self.numbers > 0 && self.dates == 0
+    }
+
     /// A comment that names the options, if there are any.
     pub fn hint(&self) -> Option<String> {
+        if self.are_codes() {
+            return Some("Codes, or whole numbers with separators of thousands. For numbers write BigInt.".to_owned());
+        }
         let (what, count) = match (self.numbers, self.dates) {
             (count @ 1.., 0) => ("Numbers", count),
             (0, count @ 1..) => ("Dates", count),

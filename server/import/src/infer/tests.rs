@@ -176,8 +176,33 @@ fn the_proposed_skip_leads_to_the_header() {
 }
 
 #[test]
+fn addresses_versions_and_phone_numbers_are_text() {
+    for (decimal, cells, expected) in [
+        (',', "192.168.100.200 172.217.168.110 0", "write BigInt.\n  a: String!"),
+        (',', "1.100.200 2.101.300", "a: String!"),
+        (',', "612.345.678 NA", "a: String\n"),
+        (',', "612'345'678", "a: String!"),
+        (',', "31.03.2024 1.4.2024", "--date-order they have a type.\n  a: String!"),
+        (',', "1.2.3 1.10", "a: String!"),
+        ('.', "100,200,300 101,202,303", "a: String!"),
+        ('.', "1. 2.", "a: String!"),
+        (',', "1.234.567 12.345", "a: Int!"),
+        (',', "1.234.567 -1.234.567", "a: Int!"),
+        (',', "1.234.567,50 2.345.678", "a: Decimal!"),
+    ] {
+        let text = format!("a;b\n{};x\n", cells.replace(' ', ";x\n"));
+        let options = ReadOptions { decimal: Some(decimal), ..ReadOptions::default() };
+        let sdl = inferred(&[("a.csv", &text)], &options).unwrap();
+        assert!(sdl.contains(expected), "{cells}: {sdl}");
+    }
+    let sdl = inferred(&[("a.csv", "a;b\n192.168.100.200;x\n")], &ReadOptions::default()).unwrap();
+    assert!(!sdl.contains("--decimal"), "{sdl}");
+}
+
+#[test]
 fn inference_kills_its_planted_bugs() {
     assert_killed("infer-proposes-the-first-wide-line", "infer::tests::the_proposed_skip_leads_to_the_header");
+    assert_killed("infer-takes-codes-for-numbers", "infer::tests::addresses_versions_and_phone_numbers_are_text");
 }
 
 #[test]

@@ -108,6 +108,7 @@ impl Values {
     /// The narrowest scalar that holds all values, if they are scalars.
     pub fn scalar(&self) -> Option<Scalar> {
         match &self.form {
+            Form::Scalars(_) if self.notations.are_codes() => Some(Scalar::String),
             Form::Scalars(fitting) if self.has_decimals && fitting.contains(&Scalar::Decimal) => Some(Scalar::Decimal),
             Form::Scalars(fitting) if self.count > 0 => SCALARS.into_iter().find(|scalar| fitting.contains(scalar)),
             Form::Scalars(_) | Form::Unknown => Some(Scalar::String),
@@ -203,7 +204,7 @@ pub fn member<'m>(members: &'m mut Vec<(String, Values)>, name: &str) -> &'m mut
     &mut members[at].1
 }
 
-/// A cell in JSON's syntax, if it is a number and not a code: `007` and `+49` are codes.
+/// A cell in JSON's syntax, if it is a number and not a code: `007`, `+49` and `1.` are codes.
 fn plain_number(text: &str, options: &ReadOptions) -> Option<String> {
     let unsigned = text.strip_prefix('-').unwrap_or(text).as_bytes();
     if !unsigned.first()?.is_ascii_digit() || matches!(unsigned, [b'0', b'0'..=b'9', ..]) || text == "-0" {
@@ -212,7 +213,7 @@ fn plain_number(text: &str, options: &ReadOptions) -> Option<String> {
     // `12e3` is as likely to be part of a hash as a number.
     let is_code = text.contains(['e', 'E']) && !text[1..].contains(['.', '+', '-']);
     match options.decimal {
-        _ if is_code || text.contains(' ') => None,
+        _ if is_code || text.contains(' ') || text.ends_with(['.', ',']) => None,
         Some(mark) => number::number(text, mark).ok(),
         None => text.parse::<serde_json::Number>().is_ok().then(|| text.to_owned()),
     }
