@@ -1,49 +1,8 @@
 //! Turns file names and titles into names for an API.
 
+use crate::read::ascii::ascii;
 use vivarium_catalog::catalog::capitalize;
 use vivarium_catalog::sdl;
-
-/// Lowercase letters of the Latin and Cyrillic alphabets, and how ASCII writes them.
-const LETTERS: [(&str, &str); 38] = [
-    ("àáâãäåāăąǎạảấầẩẫậắằẳẵặа", "a"),
-    ("б", "b"),
-    ("çćĉċč", "c"),
-    ("ďđðд", "d"),
-    ("èéêëēĕėęěẹẻẽếềểễệеёэє", "e"),
-    ("ф", "f"),
-    ("ĝğġģгґ", "g"),
-    ("ĥħ", "h"),
-    ("ìíîïĩīĭįıỉịиії", "i"),
-    ("ĵ", "j"),
-    ("ķк", "k"),
-    ("ĺļľŀłл", "l"),
-    ("м", "m"),
-    ("ñńņňн", "n"),
-    ("òóôõöøōŏőơọỏốồổỗộớờởỡợо", "o"),
-    ("п", "p"),
-    ("ŕŗřр", "r"),
-    ("śŝşšșс", "s"),
-    ("ţťŧțт", "t"),
-    ("ùúûüũūŭůűųưụủứừửữựу", "u"),
-    ("в", "v"),
-    ("ŵ", "w"),
-    ("ýÿŷỳỵỷỹйы", "y"),
-    ("źżžз", "z"),
-    ("æ", "ae"),
-    ("œ", "oe"),
-    ("ß", "ss"),
-    ("þ", "th"),
-    ("ж", "zh"),
-    ("х", "kh"),
-    ("ц", "ts"),
-    ("ч", "ch"),
-    ("ш", "sh"),
-    ("щ", "shch"),
-    ("ю", "yu"),
-    ("я", "ya"),
-    ("ĳ", "ij"),
-    ("ъь", ""),
-];
 
 /// Words that are the same in the singular.
 const UNCHANGED: [&str; 12] = [
@@ -123,15 +82,4 @@ pub fn singular(name: &str) -> String {
     let is_plural = !["ss", "us", "is"].iter().any(|ending| name.ends_with(ending));
     let is_right = |one: &String| is_plural && !one.is_empty() && sdl::root_fields(one).1.eq_ignore_ascii_case(name);
     candidates.into_iter().find(is_right).unwrap_or_else(|| name.to_owned())
-}
-
-/// A letter in ASCII; empty if it has no such form.
-fn ascii(letter: char) -> String {
-    if letter.is_ascii() {
-        return letter.to_string();
-    }
-    let lowercase = letter.to_lowercase().next().unwrap_or(letter);
-    let found = LETTERS.iter().find(|(letters, _)| letters.contains(lowercase)).map(|(_, ascii)| (*ascii).to_owned());
-    let found = found.or(lowercase.is_ascii().then(|| lowercase.to_string())).unwrap_or_default();
-    if letter.is_uppercase() { capitalize(&found) } else { found }
 }

@@ -1,5 +1,6 @@
 //! Maps columns to fields: by case-insensitive name, by dotted path such as `team.slug`, by `@column`, or by `--columns`.
 
+use super::ascii::spellings;
 use super::cell::{CellType, normalize_name};
 use super::options::{InputError, ReadOptions};
 use super::reference::{KeyChoice, unique_fields};
@@ -50,9 +51,11 @@ enum Match<'t> {
 pub fn collection<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Collection> {
     let all = || catalog.collections.iter();
     let is_table = |one: &&Collection| one.table.as_ref().is_some_and(|table| table.name.as_deref() == Some(name));
-    let is_alike =
-        |one: &&Collection| [&one.name, &one.plural].iter().any(|own| normalize_name(own) == normalize_name(name));
-    let only_alike = || all().find(is_alike).filter(|_| all().filter(is_alike).count() == 1);
+    let only = |wanted: String| {
+        let is_alike = |one: &&Collection| [&one.name, &one.plural].iter().any(|own| normalize_name(own) == wanted);
+        all().find(is_alike).filter(|_| all().filter(is_alike).count() == 1)
+    };
+    let only_alike = || std::iter::once(normalize_name(name)).chain(spellings(name)).find_map(only);
     catalog.collection_named(name).or_else(|| all().find(is_table)).or_else(only_alike)
 }
 
@@ -168,7 +171,12 @@ impl Targets {
         if let Some(target) = foreign.or(self.exact.get(name).map(|at| &self.all[*at])).or(self.keyed.get(name)) {
             return Match::Field(target);
         }
-        let wanted = normalize_name(name);
+        let mut wanted = normalize_name(name);
+        if !self.alike.contains_key(&wanted) {
+            // `ид` is a value of the file, and not the record's own id.
+            let is_field = |spelling: &String| spelling != "id" && self.alike.contains_key(spelling);
+            wanted = spellings(name).into_iter().find(is_field).unwrap_or(wanted);
+        }
         match self.alike.get(&wanted).filter(|_| !wanted.is_empty()).map(Vec::as_slice) {
             Some([one]) => Match::Field(self.by_key(&self.all[*one], &wanted)),
             Some([one, other, ..]) => Match::Several(&self.all[*one], &self.all[*other]),
@@ -249,7 +257,8 @@ mod tests {
     #[test]
     fn columns_find_their_fields() {
         let catalog = vivarium_catalog::sdl::declare(
-            r#"type Person @collection { id: ID! sampleNumber: Int name: String! team: Team @relation(inverse: "people") home: Place league: Team @relation }
+            r#"type Person @collection { id: ID! sampleNumber: Int name: String! empfanger: String groesse: Int field2019: Int
+                 team: Team @relation(inverse: "people") home: Place league: Team @relation }
                type Team @collection { id: ID! slug: String! @unique leagueId: Int @unique people: [Person!]! @relation(inverse: "team") }
                type Place { city: String }"#,
             None,
@@ -257,6 +266,7 @@ mod tests {
         .unwrap();
         let options = ReadOptions { columns: vec!["Who=name".into(), "Index=".into()], ..ReadOptions::default() };
         let targets = Targets::of(&catalog, catalog.collection_named("Person").unwrap(), &options);
+        assert_eq!(collection(&catalog, "Téams").unwrap().name, "Team");
         let path = |title: &str| match targets.find(title) {
             Ok(found) => found.map_or("left out".to_owned(), |target| target.path.join(".")),
             Err(input_error) => input_error.option.unwrap().to_owned(),
@@ -264,6 +274,12 @@ mod tests {
         for (title, expected) in [
             ("Sample Number", "sampleNumber"),
             ("NAME", "name"),
+            ("Empfänger", "empfanger"),
+            ("EMPFA\u{308}NGER", "empfanger"),
+            ("Größe", "groesse"),
+            ("2019", "field2019"),
+            ("name 名", "columns"),
+            ("ид", "columns"),
             ("Who", "name"),
             ("Index", "left out"),
             ("team", "team"),

@@ -3,6 +3,7 @@
 //! A file is read twice. The first pass checks each guess against all rows, and ends with a question that names an
 //! option if two readings fit. Only the second yields rows.
 
+pub(super) mod ascii;
 pub(super) mod cell;
 mod columns;
 pub(super) mod datetime;
