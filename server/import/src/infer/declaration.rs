@@ -92,7 +92,8 @@ fn collection(survey: &FileSurvey, suffix: &str) -> String {
         let place = place.replace(char::is_control, " ");
         format!("# The records are {place}.\n# If the whole object is one record, pass --records . (also to import).\n")
     });
-    format!("{note}{head}{table} {{\n{body}}}\n\n{embedded}")
+    let origin = survey.origin.map_or_else(String::new, |origin| format!("# The records are {origin}.\n"));
+    format!("{note}{origin}{head}{table} {{\n{body}}}\n\n{embedded}")
 }
 
 /// The field type for values seen in `of` rows, objects or elements. An embedded type is appended to `embedded`.

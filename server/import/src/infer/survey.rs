@@ -32,6 +32,8 @@ pub struct FileSurvey {
     pub columns: Vec<(String, Values)>,
     /// Where the records were guessed to be, if they are inside an object.
     pub place: Option<String>,
+    /// Which database's export the files are, if their objects are not records as they stand.
+    pub origin: Option<&'static str>,
     /// Hashes of the values in each column with a name like `id`; `None` once a value repeats.
     ids: BTreeMap<String, Option<BTreeSet<u64>>>,
 }
@@ -88,17 +90,18 @@ impl FileSurvey {
     fn add_objects(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
         let (catalog, name) = (declaration::texts(&[]), file.display().to_string());
         let objects = read::objects(&|| bytes(file), &name, (&catalog, &catalog.collections[0]), options);
-        let objects = split(file, objects)?.map_err(|error| refusal(file, &error))?;
+        let mut objects = split(file, objects)?.map_err(|error| refusal(file, &error))?;
         if options.records.is_none() && self.place.is_none() {
             self.place.clone_from(&objects.place);
         }
-        for next in objects {
+        for next in objects.by_ref() {
             let members = next.map_err(|error| failure(file, error))?;
             let id = tagged::document_id(&members);
             let members = tagged::record(members);
             let id = id.map(|id| (tagged::id_column(&members).to_owned(), id));
             self.add_row(id.into_iter().chain(members), options, |values, value| values.add_json(value, options, 0))?;
         }
+        self.origin = self.origin.or(objects.origin());
         Ok(())
     }
 

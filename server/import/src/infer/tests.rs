@@ -117,6 +117,8 @@ fn no_first_row_and_no_id_is_left_out() {
             "\"lines\", without id, customer.\n# If the whole object is one record, pass --records .",
         ),
         ("a.jsonl", fauna, None, "ref: String!"),
+        ("a.json", r#"{"Item":{"n":{"N":"1"},"tags":{"L":[{"S":"a"}]}}}"#, None, "n: Int!\n  tags: [String!]!\n}"),
+        ("a.json", r#"{"id":"1","coll":"A","ts":"2024-05-06T07:08:09Z","n":1}"#, None, "\"id\")\n  n: Int!\n}"),
     ] {
         let options = ReadOptions { columns: Vec::from_iter(columns.map(str::to_owned)), ..ReadOptions::default() };
         let sdl = inferred(&[(name, text)], &options).unwrap();
@@ -139,6 +141,7 @@ fn files_that_no_schema_takes_whole_are_refused() {
         ("a.jsonl", "{\"a\":[1,\"x\",0.123456789012345678901234567890123]}", "more digits"),
         ("a.jsonl", "{\"a\":1}\n{\"a\":", "line 2"),
         ("a.json", "[]", "no columns"),
+        ("a.json", r#"[{"uid":"0x1","name":"x"},{"uid":"0x1","dgraph.type":"A"}]"#, "An export of Dgraph"),
         ("a.csv", "a,a\n1,2\n", "--columns \"a#2=a2\""),
         ("a.csv", "Datum;Betrag, EUR\n01.02.2024;12,50\n", "--delimiter ';'"),
         ("a.csv", "Ann,34,2024-01-02\nBob,45,2024-02-03\n", "\"34\" is no name"),

@@ -154,6 +154,46 @@ fn the_id_of_a_fauna_document_goes_to_the_field_for_ref() {
 }
 
 #[test]
+fn the_exports_of_other_databases_give_their_records_or_stop() {
+    let item = r#"{"name":{"S":"x"},"a":{"N":"1.50"},"city":{"NULL":true},"sizes":{"L":[{"M":{"low":{"N":"2"}}}]}}"#;
+    let record = "{name:x,a:1.50,city:null,sizes:[{low:2}]} | ";
+    let document = |id: u8, coll: &str| format!(r#"{{"id":"{id}","coll":{coll},"ts":"2024-05-06T07:08:09Z","n":1}}"#);
+    check(
+        "a.json",
+        &json!({ "columns": ["id=code"] }),
+        &[
+            (&format!("{{\"Item\":{item}}}"), &format!("{record}items of DynamoDB")),
+            (item, record),
+            (&format!("{{\"Items\":[{item}],\"Count\":1}}"), record),
+            (
+                r#"{"Item":{"geometry":{"M":{"s":{"SS":["a"]},"n":{"NS":["1"]},"b":{"BOOL":true}}}}}"#,
+                "{s:[a],n:[1],b:true}",
+            ),
+            (&format!("{{\"Item\":{item}}}\n{{\"name\":\"y\"}}"), "asks -: The file begins with an item of DynamoDB"),
+            (r#"{"Metadata":{},"Keys":{"name":{"S":"x"}},"NewImage":{}}"#, "asks -: This is an incremental export"),
+            (r#"{"geometry":{"S":"x"}}"#, "{geometry:{S:x}} | "),
+            (&document(7, "\"Row\""), "{code:7,n:1} | documents of Fauna"),
+            (&document(7, r#"{"@mod":"Row"}"#), "{code:7,n:1} | documents of Fauna"),
+            (&format!("{}\n{}", document(7, "\"Row\""), document(8, "\"One\"")), "asks -: The file begins with a doc"),
+            (r#"[{"uid":"0x1","namespace":"0x0","Row.name":"x"}]"#, "asks -: An export of Dgraph"),
+            (
+                r#"[{"uid":"0x1","name":"x"},{"uid":"0x2","name":"y"},{"uid":"0x1","n":1}]"#,
+                "asks -: An export of Dgraph",
+            ),
+        ],
+    );
+    let response = r#"{"data":{"q":[{"uid":"0x1","name":"x"},{"uid":"0x2","name":"y","n":1},{"uid":"0x3","n":2}]}}"#;
+    check("a.json", &json!({ "columns": ["uid=code"] }), &[(response, "{code:0x2,name:y,n:1} {code:0x3,n:2} |")]);
+    check("g01.rdf.gz", &json!({}), &[("", "An export of Dgraph")]);
+}
+
+#[test]
+fn the_reader_kills_its_planted_bug() {
+    let test = "read::guesses_test::the_exports_of_other_databases_give_their_records_or_stop";
+    vivarium_storage::runtime::mutation_testing::assert_killed("import-ignores-the-origin", test);
+}
+
+#[test]
 fn only_a_similar_field_is_suggested_for_an_unknown_column() {
     check("a.csv", &json!({}), &[("name,ciyt\nx,y\n", "\"ciyt=city\""), ("name,xx\nx,y\n", "\"xx=FIELD\"")]);
 }

@@ -20,6 +20,7 @@ pub(super) mod number;
 mod objects;
 mod open;
 mod options;
+mod origin;
 mod outline;
 mod reference;
 pub mod spreadsheet;
@@ -117,7 +118,7 @@ pub enum RowError {
     Unreadable(io::Error),
     /// An invalid row and its raw text; reading can continue.
     Invalid(RowProblem, String),
-    /// A problem that affects later rows too, and the option that resolves it: the file has changed since its survey.
+    /// A problem that affects later rows too, and the option that resolves it, if there is one.
     Ambiguous(RowProblem, Option<&'static str>),
 }
 
@@ -265,6 +266,13 @@ pub(crate) struct WrittenObjects {
     pub(crate) place: Option<String>,
     objects: Objects,
     lines: Lines,
+}
+
+impl WrittenObjects {
+    /// Which database's export they are, once one has been read.
+    pub(crate) fn origin(&self) -> Option<&'static str> {
+        self.objects.origin()
+    }
 }
 
 impl Iterator for WrittenObjects {

@@ -8,6 +8,7 @@ use super::lines::{BOM, Lines, RECORD_BYTES_MAX};
 use super::notation::{Evidence, Notation, Surroundings};
 use super::open::{Text, is_json_lines};
 use super::options::{InputError, ReadOptions};
+use super::origin::Origin;
 use super::outline::{self, Member, Outline, Wrapper};
 use super::{Content, ContentHasher, NextRow, Row, RowError, RowProblem, Stop, Survey, tagged};
 use serde::de::{Deserialize, Deserializer, Error as _, MapAccess, Visitor};
@@ -25,6 +26,8 @@ pub struct Objects {
     layout: Layout,
     wrapper: Wrapper,
     position: Position,
+    /// Known after the first object.
+    origin: Option<Origin>,
     targets: Targets,
     /// A cache from member names to indexes into `fields`, or to why there is none. `None` skips the member.
     members: BTreeMap<String, Result<Option<usize>, String>>,
@@ -93,6 +96,7 @@ impl Objects {
             layout: if is_stream { Layout::Stream } else { Layout::Lines },
             wrapper,
             position: Position::default(),
+            origin: None,
             targets,
             members: BTreeMap::new(),
             fields: Vec::new(),
@@ -119,9 +123,10 @@ impl Objects {
                 survey.ends[0] = hash(&text);
             }
             survey.rows += 1;
-            self.add(lines, line, &text);
+            self.add(lines, line, &text)?;
             last = text;
         }
+        self.origin().into_iter().for_each(|origin| findings.note(origin));
         (survey.ends[1], survey.undecodable) = (hash(&last), lines.undecodable());
         if !self.wrapper.path.is_empty() && !std::mem::take(&mut self.position).has_list {
             let reason =
@@ -141,6 +146,11 @@ impl Objects {
         Ok(survey)
     }
 
+    /// Which database's export the objects are, as a phrase for a summary.
+    pub fn origin(&self) -> Option<&'static str> {
+        self.origin.as_ref()?.describe()
+    }
+
     /// The next object as a row.
     pub fn next(&mut self, lines: &mut Lines) -> Option<NextRow> {
         let next = self.next_raw(lines).transpose()?.map_err(RowError::from);
@@ -154,10 +164,10 @@ impl Objects {
     }
 
     /// Adds the values of an object to the evidence. Most objects need not be built for that.
-    fn add(&mut self, lines: &mut Lines, line: u64, text: &[u8]) {
+    fn add(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<(), InputError> {
         let shallow = serde_json::from_slice::<Shallow<'_>>(text).ok().filter(|Shallow(members)| {
             let is_wrapped = members.iter().any(|(name, _)| name == "@doc" || name == "ref");
-            !is_wrapped && !self.wrapper.has_features && !self.members.is_empty()
+            !is_wrapped && !self.wrapper.has_features && !self.members.is_empty() && self.origin == Some(Origin::Plain)
         });
         if let Some(Shallow(members)) = shallow {
             for (name, raw) in members {
@@ -171,11 +181,19 @@ impl Objects {
                     is_telling.then(|| serde_json::from_str(raw.get()).ok())?
                 });
             }
-        } else if let Ok(members) = self.parse(lines, line, text) {
-            for (name, value) in self.record(members).0 {
-                self.add_member(&name, line, |_| Some(value));
-            }
+            return Ok(());
         }
+        match self.parse(lines, line, text) {
+            Ok(members) => {
+                for (name, value) in self.record(members).0 {
+                    self.add_member(&name, line, |_| Some(value));
+                }
+            }
+            Err(RowError::Ambiguous(problem, _)) => return Err(InputError::broken(line, problem.reason)),
+            // The second pass rejects the row.
+            Err(RowError::Invalid(..) | RowError::Unreadable(_)) => {}
+        }
+        Ok(())
     }
 
     fn add_member(&mut self, name: &str, line: u64, value: impl FnOnce(&CellType) -> Option<Value>) {
@@ -288,11 +306,16 @@ impl Objects {
         Ok(lines.byte()?.is_some())
     }
 
-    fn parse(&self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
+    fn parse(&mut self, lines: &mut Lines, line: u64, text: &[u8]) -> Result<Map<String, Value>, RowError> {
         let reason = match serde_json::from_slice(text) {
             Ok(Members(members)) => {
                 lines.note(text);
-                return Ok(if self.wrapper.has_features { outline::feature(members, &self.targets) } else { members });
+                if self.wrapper.has_features {
+                    return Ok(outline::feature(members, &self.targets));
+                }
+                let stop = |reason: String| RowError::Ambiguous(RowProblem::of_line(line, reason), None);
+                let origin = self.origin.take().map_or_else(|| Origin::of(&members, &self.targets), Ok);
+                return self.origin.insert(origin.map_err(stop)?).record(members, &self.targets).map_err(stop);
             }
             Err(_) if std::str::from_utf8(text).is_err() => lines.encoding_error(),
             Err(error) => not_json(line, text, &error),

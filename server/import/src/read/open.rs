@@ -1,6 +1,7 @@
 //! Opens a file as UTF-8 text: decompresses, transcodes, and recognizes unsupported formats.
 
 use super::options::{FileFormat, InputError, ReadOptions};
+use super::origin::DGRAPH;
 use crate::decompress::decompress;
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::io::{self, Cursor, Read};
@@ -66,6 +67,8 @@ pub fn format(name: &str, options: &ReadOptions) -> Result<FileFormat, InputErro
         Some("jsonl" | "ndjson" | "json" | "geojson") => Ok(FileFormat::Jsonl),
         Some("csv" | "tsv" | "tab") => Ok(FileFormat::Csv),
         Some("xlsx" | "xls" | "ods") => Err(InputError::invalid(SPREADSHEET)),
+        Some("rdf") => Err(InputError::invalid(format!("RDF is not supported. {DGRAPH}"))),
+        Some("ion") => Err(InputError::invalid(ION)),
         Some("parquet") => Err(InputError::invalid(PARQUET)),
         Some("sql" | "dump") => Err(InputError::invalid(DUMP)),
         _ => Err(InputError::ambiguous(
@@ -109,6 +112,7 @@ fn ending(name: &str) -> Option<String> {
 
 const SPREADSHEET: &str =
     "This is a spreadsheet. Save it as \"CSV UTF-8\" in the program that made it, and import that file.";
+const ION: &str = "This is an Amazon Ion file. Export the table in the format DynamoDB JSON, and import that.";
 const PARQUET: &str = "This is a Parquet file. Write it as CSV or JSON lines first, as with: duckdb -c \"COPY 'FILE.parquet' TO 'FILE.csv'\".";
 pub(super) const DUMP: &str =
     "This is a database dump. Import a PostgreSQL dump on its own, with: vivarium import --format dump FILE.";

@@ -73,7 +73,7 @@ impl Outline {
     /// When there are several readings.
     pub fn wrapper(&self, targets: &Targets) -> Result<Wrapper, InputError> {
         let has = |name: &str| self.names.iter().any(|known| known == name);
-        let is_document = has("_id") || has("@doc") || (has("ref") && has("ts"));
+        let is_document = has("_id") || has("@doc") || ((has("ref") || has("coll")) && has("ts"));
         let can_hold_objects = |path: &Vec<String>| match targets.find(&path[0]) {
             Ok(Some(target)) => match &target.kind {
                 CellType::List(one) => matches!(**one, CellType::Members(_) | CellType::Record(_) | CellType::Json),
@@ -153,7 +153,9 @@ impl Outline {
 
     fn add_list(&mut self, lines: &mut Lines, path: &[String]) -> io::Result<bool> {
         lines.byte()?;
-        if token(lines)? == Some(b'{') && self.lists.len() < NAMES_MAX {
+        // DynamoDB writes a list within an item as `"tags": {"L": [...]}`.
+        let is_attribute = matches!(path, [_, .., last] if last == "L");
+        if token(lines)? == Some(b'{') && !is_attribute && self.lists.len() < NAMES_MAX {
             self.lists.push(path.to_vec());
         }
         while token(lines)? != Some(b']') {
