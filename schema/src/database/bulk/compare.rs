@@ -110,7 +110,7 @@ fn refers(value: ValueRef<'_>, to: DocumentId) -> bool {
 }
 
 /// Whether a stored value equals the stored form of an input.
-fn is_same(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &Input) -> bool {
+pub(super) fn is_same(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &Input) -> bool {
     match (field.list, given, stored) {
         (_, Input::Null, stored) => stored.is_null(),
         (Some(_), Input::List(given), ValueRef::List(stored)) => {

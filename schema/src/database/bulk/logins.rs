@@ -1,21 +1,23 @@
 //! Keeps two people whose logins differ only in case from becoming one user.
 //!
-//! Both rows find the same record, since a login is stored in its normal form. Their ids tell them apart, or else the
-//! spelling that the file had when it created the record.
+//! Both rows find the same record, since a login is stored in its normal form. Their ids tell them apart. Without one,
+//! a row is the stored user only if it has another of its keys, or spells the login as it was imported or is stored.
 
+use super::compare::is_same;
 use super::matching::Row;
-use super::source;
 use super::write::BatchImport;
+use super::{row, source};
 use crate::catalog::Field;
 use crate::login::normalize_login;
 use crate::record_key::RecordKey;
 use crate::{ApiError, Code, Input, TransactionError};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Document, DocumentId, Key, Space, ValueRef, key};
 
 impl<'a> BatchImport<'a> {
-    /// Notes how the file spells the login of a user that it has created.
+    /// Notes how a row spells the login of a user that it has created.
     pub(super) fn remember_login(&mut self, row: &Row<'_>, id: DocumentId) {
-        if let Some((key, value)) = self.login(row).and_then(|(_, login)| self.spelling_cell(login, id)) {
+        if let Some((key, value)) = self.login(row).map(|(_, login)| self.spelling_cell(login, id)) {
             self.transaction.put(Space::Meta, key, value);
         }
     }
@@ -27,25 +29,30 @@ impl<'a> BatchImport<'a> {
         found: DocumentId,
     ) -> Result<Option<ApiError>, TransactionError> {
         let Some((field, login)) = self.login(row) else { return Ok(None) };
-        let (whose, advice) = if let Some(RecordKey::Id(own)) = row.names.first() {
-            if *own == found {
-                return Ok(None);
-            }
-            let at = key::document(self.database, self.collection.id, found);
-            let cell = self.cells(Space::Document, vec![at]).await?.into_values().next();
-            let Some(cell) = cell else { return Ok(None) };
-            let stored = Document::trusted(&cell.value).field(field.id);
-            if !matches!(stored, ValueRef::String(text) if normalize_login(text) == normalize_login(login)) {
-                return Ok(None);
-            }
+        let has_id = match row.names.first() {
+            Some(RecordKey::Id(own)) if *own == found => return Ok(None),
+            first => matches!(first, Some(RecordKey::Id(_))),
+        };
+        let at = key::document(self.database, self.collection.id, found);
+        let Some(cell) = self.cells(Space::Document, vec![at]).await?.into_values().next() else { return Ok(None) };
+        let document = Document::trusted(&cell.value);
+        let ValueRef::String(stored) = document.field(field.id) else { return Ok(None) };
+        if normalize_login(stored) != normalize_login(login) {
+            return Ok(None);
+        }
+        let (whose, advice) = if has_id {
             ("with another id", "give the row that record's id")
         } else {
-            let Some((at, value)) = self.spelling_cell(login, found) else { return Ok(None) };
-            let cell = self.cells(Space::Meta, vec![at]).await?.into_values().next();
-            if !cell.is_some_and(|cell| cell.value.starts_with(&found.0) && cell.value[..] != value[..]) {
+            let (at, value) = self.spelling_cell(login, found);
+            let imported = self.cells(Space::Meta, vec![at]).await?.into_values().next();
+            let (is_alike, advice) = match imported.filter(|cell| cell.value.starts_with(&found.0)) {
+                Some(cell) => (cell.value[..] == value[..], "spell it as its import did, or give the row its id"),
+                None => (stored.trim() == login.trim(), "spell it as it is stored"),
+            };
+            if is_alike || self.shares_another_key(row, field, document) || mutant("import-merges-two-spellings") {
                 return Ok(None);
             }
-            ("that this file created with another spelling", "spell it as that row did")
+            ("that was created with another spelling", advice)
         };
         let message = format!(
             "A {} {whose} has the login \"{}\" already, and two logins that differ only in case are one. Change one \
@@ -56,6 +63,15 @@ impl<'a> BatchImport<'a> {
         Ok(Some(ApiError::new(Code::UniqueViolation, message).with("inputPath", serde_json::json!([field.name]))))
     }
 
+    /// Whether a row has the record's values in a unique key without the login.
+    fn shares_another_key(&self, given: &Row<'_>, login: &Field, document: Document<'_>) -> bool {
+        let is_shared = |field: &&Field| {
+            let value = given.input.field(&field.name).filter(|value| field.id != login.id && **value != Input::Null);
+            value.is_some_and(|value| is_same(self.catalog, field, document.field(field.id), value))
+        };
+        row::identities(self.collection).any(|fields| fields.iter().all(is_shared))
+    }
+
     /// The field that users sign in with, and a row's text for it.
     fn login<'r>(&self, row: &'r Row<'_>) -> Option<(&'a Field, &'r str)> {
         let collection = self.collection;
@@ -64,13 +80,12 @@ impl<'a> BatchImport<'a> {
         Some((field, login.as_str()))
     }
 
-    /// The cell of a login in the batch's file: the user's id and a hash of the spelling. It lies among the
-    /// collection's sources, under a name that no importer gives to a row.
-    fn spelling_cell(&self, login: &str, id: DocumentId) -> Option<(Key, Vec<u8>)> {
-        let file = &self.batch.run.as_ref()?.file;
+    /// The cell of an imported login: the user's id and a hash of the spelling. It lies among the collection's
+    /// sources, under a name that no importer gives to a row.
+    fn spelling_cell(&self, login: &str, id: DocumentId) -> (Key, Vec<u8>) {
         let hash = |text: &str| source::key(self.database, self.collection.id, text);
         let mut value = id.0.to_vec();
         value.extend_from_slice(&hash(login.trim()));
-        Some((hash(&format!("\0login {file}\0{}", normalize_login(login))), value))
+        (hash(&format!("\0login\0{}", normalize_login(login))), value)
     }
 }

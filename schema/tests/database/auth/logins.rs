@@ -5,7 +5,7 @@ use serde_json::json;
 use vivarium_schema::{Code, GlobalId, Session};
 
 const PLAIN: &str = r#"type User @collection @history @access(to: [CREATE, READ], role: "user") {
-    id: ID! name: String! @unique age: Int verifiedAt: DateTime @access(to: [READ])
+    id: ID! name: String! @unique age: Int number: Int @unique verifiedAt: DateTime @access(to: [READ])
 }"#;
 
 /// Users whose logins were stored before the collection had `@account`.
@@ -83,6 +83,36 @@ fn an_import_refuses_the_second_of_two_logins_that_differ_only_in_case() {
             }
         }
     });
+}
+
+#[test]
+fn a_row_of_another_file_is_a_stored_user_only_by_its_spelling_or_another_key() {
+    run(async {
+        let host = with_stored(&["eve"], "").await;
+        let steps = [
+            (json!({ "name": "BOB", "age": 1, "number": 7 }), "UPDATE", [1, 0, 0]),
+            (json!({ "name": "bob", "age": 2 }), "UPDATE", [0, 0, 1]),
+            (json!({ "name": "Bob", "age": 2, "number": 8 }), "IGNORE", [0, 0, 1]),
+            (json!({ "name": "Bob" }), "REFUSE", [0, 0, 1]),
+            (json!({ "name": "BOB", "age": 3 }), "UPDATE", [0, 1, 0]),
+            (json!({ "name": "bob", "age": 4, "number": 7 }), "UPDATE", [0, 1, 0]),
+            (json!({ "name": "EVE", "age": 5 }), "UPDATE", [0, 0, 1]),
+            (json!({ "name": "eve", "age": 6 }), "UPDATE", [0, 1, 0]),
+        ];
+        for (file, (record, on_conflict, expected)) in steps.into_iter().enumerate() {
+            let (rows, file) = (json!([{ "record": record }]), json!({ "file": file.to_string(), "token": 1 }));
+            let batch = json!({ "collection": "User", "onConflict": on_conflict, "run": file, "rows": rows });
+            let written = host.main.bulk_write(&serde_json::from_value(batch).unwrap()).await.unwrap();
+            assert_eq!([written.created, written.updated, written.refused.len() as u64], expected, "{record}");
+            assert!(written.refused.iter().all(|refusal| refusal.message.contains("differ only in case")));
+        }
+    });
+}
+
+#[test]
+fn imports_of_logins_kill_their_planted_bug() {
+    let test = "auth::logins::a_row_of_another_file_is_a_stored_user_only_by_its_spelling_or_another_key";
+    vivarium_storage::runtime::mutation_testing::assert_killed("import-merges-two-spellings", test);
 }
 
 #[test]

@@ -54,6 +54,8 @@ struct World<'a> {
     /// The signed-in user, who is never a target.
     own: String,
     users: Users,
+    /// By normal login: the user whom an import created with it, and the spelling in that row.
+    imported: BTreeMap<String, (String, String)>,
     /// Earlier states, with their versions.
     past: Vec<(String, Users)>,
 }
@@ -108,6 +110,7 @@ impl<'a> World<'a> {
             people: if is_text { &PEOPLE } else { &PEOPLE[..ADDRESSES] },
             own: String::new(),
             users: Users::new(),
+            imported: BTreeMap::new(),
             past: Vec::new(),
         };
         for _ in 0..world.rng.between(2, 6) {
@@ -246,12 +249,20 @@ impl<'a> World<'a> {
         };
         // An imported row with an id of its own is not the user that its login finds.
         let is_matched = matches!((way, &chosen), (Way::Bulk | Way::Upsert, _) | (Way::Import, None));
-        let expected = if is_matched && self.holder(typed).is_some() {
-            Ok(())
+        let expected = if let Some(holder) = self.holder(typed).filter(|_| is_matched) {
+            // Without an id, it is that user only in the spelling that was imported, or else that is stored.
+            let imported = self.imported.get(&normal(typed)).filter(|(id, _)| *id == holder);
+            let known = imported.map_or(&self.users[&holder], |(_, spelling)| spelling);
+            if way != Way::Import || known.trim() == typed.trim() { Ok(()) } else { Err("UNIQUE_VIOLATION".into()) }
         } else if chosen.is_some() && role != Role::Admin {
             Err("FORBIDDEN".into())
         } else {
-            self.expect_write(chosen.as_deref().unwrap_or("new"), typed)
+            let id = chosen.as_deref().unwrap_or("new");
+            let written = self.expect_write(id, typed);
+            if way == Way::Import && written.is_ok() {
+                self.imported.insert(normal(typed), (id.to_owned(), typed.to_owned()));
+            }
+            written
         };
         [actual, expected]
     }
@@ -338,7 +349,9 @@ impl<'a> World<'a> {
             if let Some(login) = self.users.remove("new") {
                 let earlier = &self.past[..self.past.len() - 1];
                 let id = stored.keys().find(|id| earlier.iter().all(|(_, users)| !users.contains_key(*id)));
-                self.users.insert(id.unwrap_or_else(|| panic!("{context}: no new id")).clone(), login);
+                let id = id.unwrap_or_else(|| panic!("{context}: no new id"));
+                self.imported.values_mut().filter(|(of, _)| of == "new").for_each(|(of, _)| of.clone_from(id));
+                self.users.insert(id.clone(), login);
             }
             assert_eq!(stored, self.users, "{context}");
             self.check_lookup(&context);
