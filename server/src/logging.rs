@@ -87,6 +87,12 @@ pub fn install(settings: &LogSettings) -> Result<(), CliError> {
     Ok(())
 }
 
+/// Logs what opening a data folder changes in it, for commands that open one without serving it.
+pub fn install_for_folders() {
+    let settings = LogSettings { format: LogFormat::Text, filter: "off,vivarium_storage=warn".to_owned() };
+    assert!(install(&settings).is_ok(), "the filter is valid");
+}
+
 /// Parses a filter. A word that is neither a level nor a known target is refused: it would silence the log.
 fn filter(text: &str) -> Result<EnvFilter, String> {
     let is_level =

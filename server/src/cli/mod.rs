@@ -124,6 +124,9 @@ pub fn run() -> ExitCode {
         }
         Err(error) => error.exit(),
     };
+    if matches!(cli.command, Command::Backup(_) | Command::Cluster(_) | Command::Restore(_)) {
+        crate::logging::install_for_folders();
+    }
     let ended = match cli.command {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),

@@ -371,7 +371,9 @@ fn files_of_file_managers_stop_nothing_and_are_not_deleted() {
     for name in ["0 copy.jnl", "notes.txt", "notes.txt.2"] {
         assert_eq!(std::fs::read_to_string(data.join("store/stray").join(name)).unwrap(), "mine");
     }
-    succeed(&["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("backup")]);
+    let output = crate::harness::run(&["backup", "--data", &test_dir.text("data"), "--out", &test_dir.text("backup")]);
+    let words = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && words.contains("moved a file that does not belong to the store"), "{words}");
 
     test_dir.write("data/log/00000001 copy.log", "");
     let (_, words) = refused(&["--data", &test_dir.text("data")]);
