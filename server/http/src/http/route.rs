@@ -98,8 +98,9 @@ impl Route {
         let is_above = |prefix: &&str| below.strip_prefix(*prefix).is_some_and(|rest| rest.starts_with('/'));
         let below = PREFIXES.into_iter().find(is_above).unwrap_or(below);
         let &(known, privilege, handler) = ROUTES.iter().find(|(known, ..)| *known == below)?;
-        let privilege =
-            if handler == Handler::Export && mutant("export-needs-no-privilege") { Privilege::Any } else { privilege };
+        let is_unguarded = (handler == Handler::Export && mutant("export-needs-no-privilege"))
+            || (handler == Handler::ImportFile && mutant("import-needs-no-privilege"));
+        let privilege = if is_unguarded { Privilege::Any } else { privilege };
         // Metrics and the list of databases are not specific to a database.
         let is_global = matches!(handler, Handler::Metrics | Handler::Rest(Resource::Databases));
         (!is_global || split_database(path).1 == path).then_some((Route { path: known, privilege, handler }, database))

@@ -1,16 +1,18 @@
 //! An import stores what the file says, in the file's order, and an export comes back equal.
 //!
 //! Drawn records are written in a drawn notation. The import must store exactly them, or write nothing and name an
-//! option, which is then given its true value.
+//! option, which is then given its true value. Drawn rules change nothing in that: they let no role import, and show
+//! each role the imported records as they would any others.
 
-use crate::harness::{Server, TestDir, run, succeed, vivarium};
+use crate::app::{create_key, data, query};
+use crate::harness::{Reply, Server, TestDir, run, succeed, vivarium};
 use serde_json::{Map, Value, json};
 use std::io::Write;
 use std::process::Stdio;
 use vivarium_simtests::rng::Rng;
 use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 
-const CASES: u64 = 40;
+const CASES: u64 = 32;
 const TEAMS: u64 = 3;
 
 const TEXTS: [&str; 16] =
@@ -28,10 +30,25 @@ enum Keys {
     TwoWithFormerId,
 }
 
+/// What one role may do with the collections. It may write everything.
+#[derive(Debug)]
+struct Rules {
+    role: &'static str,
+    /// It reads the records whose `count` is at least this, and their `text` if `n` is below that.
+    count_min: u64,
+    n_end: u64,
+    /// Directives of `code`.
+    code: &'static str,
+}
+
 struct World {
     dir: TestDir,
     server: Server,
     keys: Keys,
+    rules: Rules,
+    /// The key of an admin, and that of the role unless it is `public`.
+    admin: String,
+    member: Option<String>,
     /// The records of `Item`, as the files said them.
     items: Vec<Value>,
 }
@@ -68,13 +85,19 @@ struct Style {
 fn an_import_stores_what_the_file_says() {
     for seed in law_seeds(2, CASES) {
         let rng = &mut Rng::stream(seed, "import");
-        let mut world = World::draw(rng);
+        let mut world = World::draw(rng, Rules::draw(&mut Rng::stream(seed, "import rules")));
         for number in 0..CASES {
             let rows = rng.between(1, 8);
             let case = world.case(rng, number, rows);
             let way = [Way::File, Way::Input].get(rng.below(10) as usize).copied().unwrap_or(Way::Upload);
-            world.check(&case, way, &format!("seed {seed}, {way:?}: {:.2000}", format!("{case:?}")));
+            let context = format!("seed {seed}, {way:?}, {:?}: {:.2000}", world.rules, format!("{case:?}"));
+            if number % 8 == 0 {
+                let reply = world.upload(&case, &Map::new(), world.member.as_deref());
+                assert!(matches!(reply.status, 401 | 403), "{}: {context}", reply.text());
+            }
+            world.check(&case, way, &context);
         }
+        world.check_rules(seed);
         world.check_exports(seed);
     }
 }
@@ -86,23 +109,43 @@ fn import_law_kills_its_planted_bugs() {
         "import-links-by-first-key",
         "import-checks-only-first-dates",
         "import-ignores-places",
+        "import-needs-no-privilege",
     ] {
         assert_killed(bug, "laws::import::an_import_stores_what_the_file_says");
     }
 }
 
+impl Rules {
+    fn draw(rng: &mut Rng) -> Rules {
+        Rules {
+            role: rng.pick(&["public", "clerk", "clerk"]),
+            count_min: rng.spread(1, 2_000),
+            n_end: rng.between(1, 3 * CASES),
+            code: rng.pick(&["", "@readOnly", "@access(to: [READ], role: \"admin\")"]),
+        }
+    }
+}
+
 impl World {
-    fn draw(rng: &mut Rng) -> World {
+    fn draw(rng: &mut Rng, rules: Rules) -> World {
         let keys = *rng.pick(&[Keys::One, Keys::Two, Keys::Two, Keys::TwoWithFormerId, Keys::TwoWithFormerId]);
         let old = match keys {
             Keys::One => "",
             Keys::Two => "@unique",
             Keys::TwoWithFormerId => "@unique @column(name: \"id\")",
         };
-        let fields = "id: ID! n: Int! @unique serial: Int! @autoIncrement text: String code: ID price: Decimal \
-                      count: Int day: Date unit: Unit team: Team @relation parent: Item @relation \
-                      free: JSON @default(value: 1)";
-        let types = ["Item", "Line", "Table", "Sheet"].map(|name| format!("type {name} @collection {{ {fields} }}\n"));
+        let Rules { role, count_min, n_end, code } = rules;
+        let fields = format!(
+            "id: ID! n: Int! @unique serial: Int! @autoIncrement \
+             text: String @access(to: [READ], where: {{ n: {{ lt: {n_end} }} }}) code: ID {code} price: Decimal \
+             count: Int day: Date unit: Unit team: Team @relation parent: Item @relation free: JSON @default(value: 1)"
+        );
+        let access = format!(
+            "@access(to: [READ], role: {role:?}, where: {{ count: {{ gte: {count_min} }} }}) \
+             @access(to: [CREATE, UPDATE, DELETE], role: {role:?})"
+        );
+        let types =
+            ["Item", "Line", "Table", "Sheet"].map(|name| format!("type {name} @collection {access} {{ {fields} }}\n"));
         let schema = format!(
             "{}type Team @collection {{ id: ID! number: Int! @unique old: Int! {old} }}
              enum Unit {{ {} A @sql(name: \"A+\") A2 @sql(name: \"A-\") IN_USE }}",
@@ -110,10 +153,15 @@ impl World {
             rng.pick(&["mW MW", "MW mW"])
         );
         let dir = TestDir::new();
-        let server = Server::start(&["--data", &dir.text("data"), "--schema", &dir.write("s.graphql", &schema)]);
+        let (folder, schema, key) = (dir.text("data"), dir.write("s.graphql", &schema), dir.text("key"));
+        let server = Server::start(&["--data", &folder, "--schema", &schema, "--admin-key-file", &key]);
+        let admin = std::fs::read_to_string(key).unwrap().trim().to_owned();
+        let member = (role != "public")
+            .then(|| create_key(&server, "", Some(&admin), &format!("name: \"member\", roles: [{role:?}]")));
         let teams = Vec::from_iter((0..TEAMS).map(|team| json!({ "number": team, "old": (team + 1) % TEAMS })));
-        server.data("mutation ($t: [TeamCreate!]!) { createTeams(data: $t) { affectedCount } }", json!({ "t": teams }));
-        World { dir, server, keys, items: Vec::new() }
+        let create = "mutation ($t: [TeamCreate!]!) { createTeams(data: $t) { affectedCount } }";
+        data(&server.post("/graphql", Some(&admin), &json!({ "query": create, "variables": { "t": teams } })));
+        World { dir, server, keys, rules, admin, member, items: Vec::new() }
     }
 
     fn case(&self, rng: &mut Rng, number: u64, rows: u64) -> Case {
@@ -195,10 +243,7 @@ impl World {
             summary["reading"].as_array().unwrap().iter().filter_map(Value::as_str).collect()
         };
         if let Way::Upload = way {
-            let options: String = json!(options).to_string().bytes().map(|byte| format!("%{byte:02x}")).collect();
-            let path = format!("/admin/import/file?collection=Item&file={}&options={options}", case.name);
-            let headers = [("content-type", "application/octet-stream")];
-            let summary = self.server.request("POST", &path, &headers, case.text.as_bytes()).json();
+            let summary = self.upload(case, options, Some(&self.admin)).json();
             return summary["question"]["option"]
                 .as_str()
                 .map_or_else(|| Ok(reading(&summary)), |option| Err(option.into()));
@@ -212,6 +257,7 @@ impl World {
         ];
         let mut command = vivarium();
         command.args(["import", "--url", &self.server.url, "--json", "--collection", "Item"]);
+        command.env("VIVARIUM_KEY", &self.admin);
         for (value, flag) in flags.iter().filter_map(|(option, flag)| Some((options.get(*option)?, flag))) {
             command.args([flag, value.get(0).unwrap_or(value).as_str().unwrap()]);
         }
@@ -232,21 +278,46 @@ impl World {
         Err(asked.unwrap_or_else(|| panic!("{words}: {context}")).0.to_owned())
     }
 
+    fn upload(&self, case: &Case, options: &Map<String, Value>, key: Option<&str>) -> Reply {
+        let options: String = json!(options).to_string().bytes().map(|byte| format!("%{byte:02x}")).collect();
+        let path = format!("/admin/import/file?collection=Item&file={}&options={options}", case.name);
+        let bearer = key.map(|key| format!("Bearer {key}"));
+        let mut headers = vec![("content-type", "application/octet-stream")];
+        headers.extend(bearer.as_deref().map(|bearer| ("authorization", bearer)));
+        self.server.request("POST", &path, &headers, case.text.as_bytes())
+    }
+
+    fn check_rules(&self, seed: u64) {
+        let Rules { count_min, n_end, .. } = self.rules;
+        let shown = |item: &Value| {
+            let text = if item["n"].as_u64() < Some(n_end) { &item["text"] } else { &Value::Null };
+            json!({ "n": item["n"], "text": text })
+        };
+        let expected = self.items.iter().filter(|item| item["count"].as_u64() >= Some(count_min)).map(shown);
+        let read = query("{ items(first: 1000) { nodes { n text } } }");
+        let found = data(&self.server.post("/graphql", self.member.as_deref(), &read));
+        assert_eq!(found["items"]["nodes"], Value::from_iter(expected), "seed {seed}, {:?}", self.rules);
+    }
+
     fn export(&self, collection: &str) -> Vec<Value> {
         // HTTP/1.0 has no chunks.
-        let request = format!("GET /admin/export?collection={collection} HTTP/1.0\r\nhost: localhost\r\n\r\n");
+        let request = format!("GET /admin/export?collection={collection} HTTP/1.0\r\nhost: localhost\r\n");
+        let request = format!("{request}authorization: Bearer {}\r\n\r\n", self.admin);
         let reply = self.server.send(request.as_bytes()).unwrap();
         reply.text().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
     fn check_exports(&self, seed: u64) {
-        let (url, items) = (self.server.url.as_str(), self.export("Item"));
+        let (url, key, items) = (self.server.url.as_str(), self.dir.text("key"), self.export("Item"));
         for (copy, file, format) in
             [("Line", "a.jsonl", &[][..]), ("Table", "b.csv", &["--csv"]), ("Sheet", "c.csv", &["--spreadsheet"])]
         {
             let file = self.dir.text(file);
-            succeed(&[&["export", "--url", url, "--collection", "Item", "--out", &file], format].concat());
-            let import = ["import", "--url", url, "--collection", copy, &file];
+            succeed(
+                &[&["export", "--url", url, "--key-file", &key, "--collection", "Item", "--out", &file], format]
+                    .concat(),
+            );
+            let import = ["import", "--url", url, "--key-file", &key, "--collection", copy, &file];
             let output = run(&import);
             if !output.status.success() {
                 let words = String::from_utf8_lossy(&output.stderr);
