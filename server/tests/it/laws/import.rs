@@ -118,10 +118,10 @@ fn import_law_kills_its_planted_bugs() {
 impl Rules {
     fn draw(rng: &mut Rng) -> Rules {
         Rules {
-            role: rng.pick(&["public", "clerk", "clerk"]),
+            role: rng.pick::<&str>(&["public", "clerk", "clerk"]),
             count_min: rng.spread(1, 2_000),
             n_end: rng.between(1, 3 * CASES),
-            code: rng.pick(&["", "@readOnly", "@access(to: [READ], role: \"admin\")"]),
+            code: rng.pick::<&str>(&["", "@readOnly", "@access(to: [READ], role: \"admin\")"]),
         }
     }
 }
