@@ -5,6 +5,9 @@ use vivarium_schema::{Code, TransactionError, database};
 
 pub fn refused(abort: TransactionError) -> Error {
     match abort {
+        TransactionError::Failed(failure) if failure.extra.iter().any(|(name, _)| *name == "outcome") => {
+            with_unknown_outcome(coded(failure.message, failure.code))
+        }
         TransactionError::Failed(failure) => coded(failure.message, failure.code),
         TransactionError::Consensus(error) => unexpected_of_node(&error),
     }
@@ -32,6 +35,10 @@ pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
             Code::Unavailable,
             format!("Too few replicas of {shards} are reachable. Check `vivarium cluster shards` and try again."),
         ),
+        Node::UnknownOutcome => {
+            let message = "It is not known whether the request took effect. Check that before retrying.";
+            return with_unknown_outcome(coded(message.into(), Code::Unavailable));
+        }
         Node::Reopened => (Code::Unavailable, "This node is catching up. Try again.".into()),
         Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),
         Node::DeadlineExceeded => {
@@ -53,4 +60,30 @@ pub fn coded(message: String, code: Code) -> Error {
         let name = serde_json::to_value(code).ok().and_then(|name| name.as_str().map(str::to_owned));
         extensions.set("code", name.unwrap_or_default());
     })
+}
+
+/// Marks the error of a request that may have committed, as the data plane does.
+fn with_unknown_outcome(error: Error) -> Error {
+    error.extend_with(|_, extensions| extensions.set("outcome", "UNKNOWN"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+    use vivarium_consensus::Error as Node;
+
+    fn extensions(error: Error) -> Value {
+        json!(error.extensions)
+    }
+
+    #[test]
+    fn an_unknown_outcome_is_reported_however_it_arrives() {
+        let unknown = || TransactionError::from(Node::UnknownOutcome);
+        let of_schema_change = unexpected(&database::Error::Consensus(Node::UnknownOutcome));
+        for error in [refused(unknown()), refused(unknown().into_failure().into()), of_schema_change] {
+            assert_eq!(extensions(error), json!({ "code": "UNAVAILABLE", "outcome": "UNKNOWN" }));
+        }
+        assert_eq!(extensions(refused(Node::Reopened.into())), json!({ "code": "UNAVAILABLE" }));
+    }
 }
