@@ -14,6 +14,7 @@ mod meta;
 pub mod plan;
 pub mod query;
 mod record_key;
+mod resume_token;
 mod sequence;
 pub mod surrogate;
 mod transaction_error;
@@ -25,6 +26,7 @@ pub use database::{
     Database, EndReason, Explain, LiveMetrics, Message, OperationKind, Request, Response, Subscription,
     SubscriptionEnd, Timing,
 };
+pub use resume_token::ResumeToken;
 pub use transaction_error::TransactionError;
 pub use vivarium_catalog::counted;
 pub use vivarium_catalog::{ApiError, Catalog, Code, CoercedScalar, GlobalId, Input, PathItem, did_you_mean, value_at};

@@ -121,6 +121,21 @@ def test_a_stream_outlives_its_key_only_if_there_is_a_new_one() -> None:
                 next(stream)
 
 
+def test_a_stream_does_not_continue_for_a_caller_who_sees_other_records() -> None:
+    rule = '@access(to: [READ, SUBSCRIBE], role: "reader", where: { name: { eq: "a" } })'
+    with vivarium_db.start(SCHEMA) as db:
+        db.apply_schema(f"{SCHEMA.read_text()} type Memo @collection {rule} {{ id: ID! name: String }}")
+        db.create_key("root", "admin", cluster=True)
+        keys = [db.create_key("old", "admin"), db.create_key("new", "reader")]
+        with Vivarium(db.url, lambda: keys[0]) as client:
+            stream = client.subscribe("subscription { memoChanges { kind } }")
+            next(stream)
+            keys.pop(0)
+            db.admin('mutation { revokeKey(name: "old") }')
+            with pytest.raises(errors.InvalidCursorError, match="other roles"):
+                next(stream)
+
+
 def test_a_schema_change_is_refused_until_it_is_accepted(db: Vivarium) -> None:
     with pytest.raises(errors.SchemaError, match=r"line 1: .*Nothing"):
         db.apply_schema("type A @collection { id: ID! b: Nothing }")

@@ -86,7 +86,7 @@ export class OutcomeUnknownError extends Error {
 export interface Result {
   data?: unknown;
   errors?: ResponseErrors;
-  extensions?: { version?: string };
+  extensions?: { version?: string; token?: string };
 }
 
 /** Returns `undefined` for any text that is not a response of Vivarium, such as the error page of a proxy. */

@@ -1,5 +1,5 @@
 // A subscription over NDJSON that reconnects automatically.
-// Invariant: a new connection starts after the version of the last message that was yielded.
+// Invariant: a new connection starts after the token of the last message that was yielded.
 
 import { Attempt, askedDelayMs, isTransient } from './attempt.js';
 import { errorOf, NetworkError, parseResult, type ResponseError, VivariumError } from './errors.js';
@@ -10,7 +10,7 @@ const NEWLINE = 0x0a;
 const NO_STREAMS = 'A subscription needs a `fetch` that streams responses. In React Native, pass that of `expo/fetch`.';
 
 export interface SubscribeOptions {
-  /** The `version` of the last message that was processed. It replaces the `after` argument of a change stream. */
+  /** The `token` of the last message that was processed, or a version. It replaces the `after` of a change stream. */
   after?: string | undefined;
   operationName?: string | undefined;
   headers?: HeadersInit | undefined;
@@ -22,8 +22,10 @@ export interface Message<Data> {
   data: Data;
   /** The errors of fields that are null in `data`. */
   errors: ResponseError[] | undefined;
-  /** The snapshot of a live query's result, or the resume token of a change stream. */
+  /** The snapshot of a live query's result, or the version up to which a change stream is complete. */
   version: string;
+  /** The `after` that resumes a change stream. Unlike `version`, it is refused for a caller with other rights. */
+  token: string;
 }
 
 /** Why a connection ended. */
@@ -40,7 +42,7 @@ export async function* subscribe<Data>(
 ): AsyncGenerator<Message<Data>, void> {
   const { signal } = options;
   const began = performance.now();
-  let delivered: { version: string; credential: string | null } | undefined;
+  let delivered: { version: string; token: string; credential: string | null } | undefined;
   if (!session.mayStream) throw new TypeError(NO_STREAMS);
   for (let failures = 0; !signal?.aborted; failures++) {
     const token = await session.token();
@@ -50,7 +52,7 @@ export async function* subscribe<Data>(
     // A subscription starts with a strong read, which needs no version.
     headers.delete('prefer-version');
     const credential = headers.get('authorization');
-    const after = delivered?.version ?? options.after;
+    const after = delivered?.token ?? options.after;
     if (after !== undefined) headers.set('last-event-id', after);
 
     const attempt = new Attempt(session, signal);
@@ -63,7 +65,7 @@ export async function* subscribe<Data>(
         const { version } = next.value;
         // A reconnect repeats the version if nothing has committed. Another credential may see other data at it.
         if (version === delivered?.version && credential === delivered.credential) continue;
-        delivered = { version, credential };
+        delivered = { version, token: next.value.token, credential };
         session.observe(version);
         yield next.value;
       }
@@ -111,7 +113,7 @@ async function* messages<Data>(attempt: Attempt, init: RequestInit): AsyncGenera
     if (result?.data === undefined) return interruption(line);
     const version = result.extensions?.version;
     if (version === undefined) throw new TypeError('The operation is not a subscription.');
-    yield { data: result.data as Data, errors: result.errors, version };
+    yield { data: result.data as Data, errors: result.errors, version, token: result.extensions?.token ?? version };
   }
   throw new NetworkError(`${attempt.node} ended the stream.`);
 }

@@ -53,6 +53,25 @@ test('after replays the changes since a version', async () => {
   await stream.return();
 });
 
+test('a reconnect sends the token of the last message, which is refused under other rights', async () => {
+  const sent: (string | null)[] = [];
+  const recording: typeof fetch = (url, init) => {
+    sent.push(new Headers(init?.headers).get('last-event-id'));
+    return fetch(url, init);
+  };
+  const db = connect({ url: server.origin, fetch: recording, timeoutMs: 300 });
+  const controller = new AbortController();
+  const stream = db.subscribe(Changes, {}, { signal: controller.signal });
+  const first = (await stream.next()).value;
+  assert.equal(first?.token, `${first?.version}-0000000000000000`);
+  const pending = stream.next();
+  await until('a reconnect', () => sent.includes(first?.token ?? ''));
+  controller.abort();
+  await pending;
+  const after = `${first?.version}-0000000000000001`;
+  await assert.rejects(direct(server).subscribe(Changes, {}, { after }).next(), { code: 'INVALID_CURSOR' });
+});
+
 test('a live query replaces a silent connection, and does not repeat its snapshot', async t => {
   const proxy = await FaultyProxy.start(t, server);
   const live = 'subscription { notes(where: { text: { eq: "live" } }) { totalCount } }';

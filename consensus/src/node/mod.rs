@@ -282,6 +282,15 @@ impl Node {
         Box::pin(async move { membership::members_below(&self.running()?, required).await })
     }
 
+    /// Whether the local store records at least the level `required` for every other member. It asks no node, so it
+    /// misses a restart in the last seconds: before writing data, use [`Node::members_below`].
+    ///
+    /// # Errors
+    /// As [`Node::members_below`].
+    pub fn all_members_run(&self, required: FeatureLevel) -> Result<bool> {
+        membership::all_members_run(&self.running()?, required)
+    }
+
     /// The members below [`FeatureLevel::CONVERSIONS`].
     ///
     /// # Errors

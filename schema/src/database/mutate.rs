@@ -263,7 +263,7 @@ fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Response, Tran
     patches.extend(remembered.times.into_iter().map(place(Placeholder::Time)));
     patches.sort_unstable_by_key(|(at, _)| *at);
     let answer = ResponseData { data: remembered.data, patches, failures: Vec::new() };
-    let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, plan: None };
+    let extensions = Extensions { cost: Some(remembered.cost), warnings: remembered.warnings, ..Extensions::default() };
     Ok(response::executed(request, answer, &extensions, outcome.version, true))
 }
 

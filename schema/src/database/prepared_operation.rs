@@ -105,7 +105,7 @@ impl PreparedOperation {
             return Extensions { cost: Some(self.bound.cost), ..Extensions::default() };
         }
         let plan = request.explain.map(|_| self.explained().tree().json());
-        Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan }
+        Extensions { cost: Some(self.bound.cost), warnings: self.bound.warnings.clone(), plan, token: None }
     }
 
     pub(super) fn explained(&self) -> Explainer<'_> {

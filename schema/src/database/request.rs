@@ -1,6 +1,6 @@
 //! Requests and responses.
 
-use crate::Code;
+use crate::{Code, ResumeToken};
 use std::time::Duration;
 use vivarium_storage::Version;
 
@@ -33,7 +33,7 @@ pub struct Request {
     /// `x-explain`: puts the plan into `extensions.plan`.
     pub explain: Option<Explain>,
     /// `Last-Event-ID`: replaces the `after` argument of a change stream.
-    pub resume_after: Option<Version>,
+    pub resume_after: Option<ResumeToken>,
 }
 
 impl Request {

@@ -2,7 +2,7 @@
 
 use super::request::{Request, Response};
 use crate::execute::{Placeholder, ResponseData};
-use crate::{ApiError, Code, TransactionError, scalar};
+use crate::{ApiError, Code, ResumeToken, TransactionError, scalar};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 use vivarium_consensus::Error;
@@ -20,6 +20,8 @@ pub(super) struct Extensions {
     pub(super) warnings: Vec<String>,
     /// The plan that `x-explain` requested.
     pub(super) plan: Option<Value>,
+    /// Of a message of a change stream. It is written only together with the version.
+    pub(super) token: Option<ResumeToken>,
 }
 
 /// The response to a request that was not executed.
@@ -122,6 +124,9 @@ fn write_extensions(extensions: &Extensions, version: Option<Version>, out: &mut
         out.extend_from_slice(b"\"version\":\"");
         scalar::write_version(version, out);
         out.push(b'"');
+        if let Some(token) = extensions.token {
+            out.extend_from_slice(format!(",\"token\":\"{token}\"").as_bytes());
+        }
         comma = b",";
     }
     if !extensions.warnings.is_empty() {

@@ -9,7 +9,7 @@ use crate::query::planner::aggregate::AggregatePlan;
 use crate::query::read::analysis::Analysis;
 use crate::query::{Cursor, Order, SelectPlan, Signature, Window};
 use crate::record_key::RecordKey;
-use crate::{ApiError, Code, GlobalId};
+use crate::{ApiError, Code, GlobalId, ResumeToken};
 use vivarium_storage::{CollectionId, Version};
 
 /// A plan's slots, filled in.
@@ -78,7 +78,7 @@ impl Bound {
     }
 
     /// The collection and the `after` argument, if the operation is a change stream.
-    pub(crate) fn change_stream(&self) -> Option<(CollectionId, Option<Version>)> {
+    pub(crate) fn change_stream(&self) -> Option<(CollectionId, Option<ResumeToken>)> {
         let BoundSlot::Changes(changes) = self.slots.first()? else { return None };
         Some((changes.collection, changes.after))
     }

@@ -11,7 +11,7 @@ use crate::catalog::{ChangeKind, Collection};
 use crate::error::bad_argument;
 use crate::filter::Filter;
 use crate::record_key::RecordKey;
-use crate::{ApiError, Code, Input};
+use crate::{ApiError, Code, Input, ResumeToken};
 use vivarium_storage::{CollectionId, FieldId, Version};
 
 /// A selection over changes of one collection's records.
@@ -62,7 +62,7 @@ pub(crate) struct BoundChanges {
     pub(crate) collection: CollectionId,
     pub(crate) filter: Option<Filter>,
     pub(crate) kinds: Vec<ChangeKind>,
-    pub(crate) after: Option<Version>,
+    pub(crate) after: Option<ResumeToken>,
 }
 
 /// A page of a record's history.
@@ -142,10 +142,20 @@ impl Binder<'_> {
         if kinds.is_empty() {
             return Err(bad_argument("kinds", "No change has one of these kinds: name one, or leave kinds out."));
         }
-        let after = self
-            .version(slot.after.as_ref(), "after")
-            .map_err(|failure| ApiError { code: Code::InvalidCursor, ..failure })?;
+        let after =
+            self.token(slot.after.as_ref()).map_err(|failure| ApiError { code: Code::InvalidCursor, ..failure })?;
         Ok(BoundChanges { collection: slot.collection, filter, kinds, after })
+    }
+
+    fn token(&self, after: Option<&Template>) -> Result<Option<ResumeToken>, ApiError> {
+        let token = match self.value(after).as_deref().map(Input::source) {
+            Some(Input::String(text)) if text.contains('-') => ResumeToken::parse(text),
+            _ => None,
+        };
+        match token {
+            Some(token) => Ok(Some(token)),
+            None => Ok(self.version(after, "after")?.map(ResumeToken::from)),
+        }
     }
 
     pub(super) fn history(&self, slot: &HistorySlot) -> Result<BoundHistory, ApiError> {

@@ -52,7 +52,9 @@ class Message:
     errors: Sequence[ResponseError]
     """The errors of fields that are null in `data`."""
     version: str
-    """The snapshot of a live query's result, or the resume token of a change stream."""
+    """The snapshot of a live query's result, or the version up to which a change stream is complete."""
+    token: str = ""
+    """The `after` that resumes a change stream. Unlike `version`, it is refused for a caller with other rights."""
 
 
 @dataclass(frozen=True)
@@ -73,4 +75,6 @@ class ChangeBatch(Generic[T]):
 
     changes: list[Change[T]]
     version: str
-    """The `after` that resumes after this batch."""
+    """The version up to which the stream is complete."""
+    token: str = ""
+    """The `after` that resumes after this batch. Unlike `version`, it is refused for a caller with other rights."""

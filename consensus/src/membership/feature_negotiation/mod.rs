@@ -36,6 +36,22 @@ pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLeve
     Ok(outdated.map(|(member, _)| member.node).collect())
 }
 
+/// See [`crate::Node::all_members_run`].
+///
+/// # Errors
+/// Storage errors.
+pub(crate) fn all_members_run(node: &Arc<RunningNode>, required: FeatureLevel) -> Result<bool> {
+    let others = members(node).into_iter().filter(|member| member.node != node.identity.node);
+    let keys: Vec<_> = others.map(|member| FeatureLevel::key(member.node)).collect();
+    let snapshot = node.store.snapshot();
+    for row in snapshot.get_many(Space::Meta, &keys, snapshot.version())? {
+        if FeatureLevel::decode(row.as_ref())? < required {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
 /// Keeps the recorded levels current. Runs on every node, because the leader may be of a release that records none.
 #[derive(Default)]
 pub(crate) struct FeatureLevelNegotiator {

@@ -40,7 +40,7 @@ fn stream(collection: &Collection, names: &TypeNames) -> Member {
         Member::new("where", collection.where_type()).described("Only records that match before or after the commit."),
         Member::new("kinds", format!("[{}!]", names.unused("ChangeKind"))).described("Only these; all by default."),
         Member::new("after", "CommitVersion")
-            .described("Resumes after the `extensions.version` of an earlier message."),
+            .described("Resumes after a version, or after the `extensions.token` of an earlier message."),
     ];
     Member::new(collection.changes_field(), list_type(collection, names))
         .with(arguments)

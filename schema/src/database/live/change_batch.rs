@@ -8,11 +8,11 @@ use crate::database::authorize::Authorization;
 use crate::database::operation::{new_json_writer, too_large};
 use crate::database::past::{describe, name_collection, too_old};
 use crate::database::prepared_operation::PreparedOperation;
-use crate::database::response;
+use crate::database::response::{self, Extensions};
 use crate::database::transact::OpenTransaction;
 use crate::execute::{Resolver, ResponseData, write_changes};
 use crate::query::Reader;
-use crate::{ApiError, Code, Database, TransactionError};
+use crate::{ApiError, Code, Database, ResumeToken, TransactionError};
 use std::time::Duration;
 use vivarium_consensus::{ChangePage, Error, ReadLimit, ReadSet, Transaction};
 use vivarium_storage::Version;
@@ -25,6 +25,7 @@ const TIME_MAX: Duration = Duration::from_millis(100);
 
 pub(super) struct Batch {
     pub(super) message: Message,
+    pub(super) token: ResumeToken,
     pub(super) is_empty: bool,
     /// The collection, the catalog and the credential; `None` if the snapshot has more changes.
     pub(super) reads: Option<ReadSet>,
@@ -40,13 +41,13 @@ struct Rendered {
 }
 
 impl Batch {
-    /// Reads the changes after a version, in the transaction in which `caller` was authorized.
+    /// Reads the changes after a token of this caller, in the transaction in which `caller` was authorized.
     pub(super) async fn read(
         subscriber: &Subscriber,
         (caller, mut transaction): (Authorization, OpenTransaction),
-        after: Version,
+        token: ResumeToken,
     ) -> Result<Batch, Interruption> {
-        let (Subscriber { database, request, .. }, began) = (subscriber, runtime::now());
+        let (Subscriber { database, request, .. }, began, after) = (subscriber, runtime::now(), token.version);
         check_reach(&caller, after, transaction.watermark())?;
         let today = caller.schema.clone();
         let caller = database.reach_back(caller, (request, &[]), after, &mut transaction).await?;
@@ -60,7 +61,7 @@ impl Batch {
         }
         // The selection's reads are not watched.
         transaction.read_only();
-        let continuity = Continuity { subscriber, caller: &ready.caller, collection, token: after };
+        let continuity = Continuity::new(subscriber, &ready, collection, token);
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
         let rendered = render(database, &ready, &mut transaction, &page).await;
         let Rendered { data, changes, mut through } =
@@ -69,10 +70,14 @@ impl Batch {
             runtime::sleep(Duration::from_millis(20)).await;
             through = database.node().store()?.position().version;
         }
-        let body = response::executed(request, data, &ready.extensions(request), through, false).body;
+        let token = Box::pin(continuity.token_at(through, &mut transaction)).await?;
+        let extensions = Extensions { token: Some(token), ..ready.extensions(request) };
+        let body = response::executed(request, data, &extensions, through, false).body;
+        let event_id = if ready.caller.principal.claims.is_some() { token } else { through.into() };
         let took = (runtime::now() - began).saturating_sub(transaction.remote_wait());
         Ok(Batch {
-            message: Message { body: body.into(), version: through },
+            message: Message { body: body.into(), version: through, event_id },
+            token,
             is_empty: changes == 0,
             reads: (through == transaction.version()).then(|| transaction.into_reads()),
             recheck_after: subscriber.recheck_after(&ready.caller),

@@ -5,7 +5,7 @@
 use super::change_batch::Batch;
 use super::message::{Interruption, Message};
 use super::subscriber::{Subscriber, retrying};
-use crate::{ApiError, Code};
+use crate::{ApiError, Code, ResumeToken};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Node, ReadSet};
@@ -21,7 +21,7 @@ const TOKEN_AGE_MICROS_MAX: u64 = 60_000_000;
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct ChangeStream {
-    position: Version,
+    position: ResumeToken,
     /// The read set to watch; `None` while there are more changes to read.
     reads: Option<ReadSet>,
     recheck_after: Option<Duration>,
@@ -33,17 +33,17 @@ impl ChangeStream {
     /// Starts after the token, or else after the newest commit.
     pub(super) async fn start(
         subscriber: &Arc<Subscriber>,
-        token: Option<Version>,
+        token: Option<ResumeToken>,
         newest: Version,
     ) -> Result<(ChangeStream, Message), Interruption> {
-        if let Some(token) = token.filter(|token| *token > newest) {
+        if let Some(token) = token.filter(|token| token.version > newest) {
             let message =
-                format!("The token {token} is beyond the newest commit: use `extensions.version` of a message.");
+                format!("The token {token} is beyond the newest commit: use `extensions.token` of a message.");
             return Err(ApiError::new(Code::InvalidCursor, message).into());
         }
         let after = match token {
-            Some(token) if mutant("feed-repeats-commit-of-token") => Version(token.0.saturating_sub(1)),
-            token => token.unwrap_or(newest),
+            Some(token) if mutant("feed-repeats-commit-of-token") => Version(token.version.0.saturating_sub(1)).into(),
+            token => token.unwrap_or(newest.into()),
         };
         refresh_idle_version(subscriber.database.node(), newest).await;
         Ok(ChangeStream::after(read(subscriber.clone(), after).await?))
@@ -55,14 +55,14 @@ impl ChangeStream {
         loop {
             if let Some(reads) = self.reads.take() {
                 let due = self.recheck_after.map_or(heartbeat, |wait| heartbeat.min(self.read_at + wait));
-                let changed = Box::pin(database.node().changed(reads, self.position));
+                let changed = Box::pin(database.node().changed(reads, self.position.version));
                 runtime::timeout(due.saturating_duration_since(runtime::now()), changed).await.unwrap_or(());
                 if let Some(left) = (self.read_at + PAUSE).checked_duration_since(runtime::now()) {
                     runtime::sleep(left).await;
                 }
             }
             if runtime::now() >= heartbeat {
-                Box::pin(refresh_idle_version(database.node(), self.position)).await;
+                Box::pin(refresh_idle_version(database.node(), self.position.version)).await;
             }
             let batch =
                 retrying(|| database.inner.subscriptions.evaluate(self.took, read(subscriber.clone(), self.position)))
@@ -81,13 +81,13 @@ impl ChangeStream {
     }
 
     fn after(batch: Batch) -> (ChangeStream, Message) {
-        let Batch { message, reads, recheck_after, took, .. } = batch;
-        (ChangeStream { position: message.version, reads, recheck_after, read_at: runtime::now(), took }, message)
+        let Batch { message, token, reads, recheck_after, took, .. } = batch;
+        (ChangeStream { position: token, reads, recheck_after, read_at: runtime::now(), took }, message)
     }
 }
 
-async fn read(subscriber: Arc<Subscriber>, after: Version) -> Result<Batch, Interruption> {
-    Batch::read(&subscriber, subscriber.authorize(after).await?, after).await
+async fn read(subscriber: Arc<Subscriber>, after: ResumeToken) -> Result<Batch, Interruption> {
+    Batch::read(&subscriber, subscriber.authorize(after.version).await?, after).await
 }
 
 /// Makes the leader of an idle database write an empty commit. A new leader judges a token's age by its version, and

@@ -1,16 +1,18 @@
 //! Ends a change stream where records change for its subscriber without a write: at a schema change that alters a field
-//! or a rule that it reads, and when the subscriber's own rights change.
+//! or a rule that it reads, when the subscriber's own rights change, and when a caller with other rights resumes it.
 //!
-//! Both are decided from the token alone, so a running stream and a resumed one end alike.
+//! All are decided from the token alone, so a running stream and a resumed one end alike.
 
 use super::footprint::{Footprint, Viewer};
 use super::subscriber::Subscriber;
 use crate::database::authorize::Authorization;
+use crate::database::fingerprint::hash;
 use crate::database::past::{describe, too_old};
+use crate::database::prepared_operation::PreparedOperation;
 use crate::database::schema_change::Archived;
 use crate::view::{Record, View};
-use crate::{ApiError, Catalog, TransactionError};
-use vivarium_consensus::{ChangePage, Error, Transaction};
+use crate::{ApiError, Catalog, ResumeToken, TransactionError, auth};
+use vivarium_consensus::{ChangePage, Error, FeatureLevel, Transaction};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Version};
 
@@ -19,13 +21,57 @@ const SCHEMA_CHANGES_MAX: usize = 16;
 
 /// A stream at a token, and its caller in the newest snapshot.
 pub(super) struct Continuity<'a> {
-    pub(super) subscriber: &'a Subscriber,
-    pub(super) caller: &'a Authorization,
-    pub(super) collection: CollectionId,
-    pub(super) token: Version,
+    subscriber: &'a Subscriber,
+    caller: &'a Authorization,
+    /// The operation contains `"$user.id"` or `me`.
+    names_user: bool,
+    collection: CollectionId,
+    token: Version,
+    /// The token's digest.
+    rights: Option<u64>,
 }
 
-impl Continuity<'_> {
+impl<'a> Continuity<'a> {
+    pub(super) fn new(
+        subscriber: &'a Subscriber,
+        ready: &'a PreparedOperation,
+        collection: CollectionId,
+        ResumeToken { version, rights }: ResumeToken,
+    ) -> Continuity<'a> {
+        let (caller, names_user) = (&ready.caller, ready.names_user());
+        Continuity { subscriber, caller, names_user, collection, token: version, rights }
+    }
+
+    /// Checks a token that a client presents.
+    ///
+    /// # Errors
+    /// `INVALID_CURSOR` if it was issued to a caller who saw other records or fields.
+    pub(super) async fn check_caller(&self, transaction: &mut Transaction) -> Result<(), TransactionError> {
+        let Some(rights) = self.rights.filter(|_| !mutant("stream-resumes-under-other-claims")) else { return Ok(()) };
+        if rights == self.rights_at(self.token, transaction).await? {
+            return Ok(());
+        }
+        let cause = "The token was issued under other roles, $user or $jwt values, or for a stream with other rules";
+        Err(ending(cause, self.token).into())
+    }
+
+    /// The token of a message that is complete up to `version`.
+    pub(super) async fn token_at(
+        &self,
+        version: Version,
+        transaction: &mut Transaction,
+    ) -> Result<ResumeToken, TransactionError> {
+        // The token may be presented to any member, and earlier releases accept only versions.
+        if self.rights.is_none() && !self.subscriber.database.node().all_members_run(FeatureLevel::EXTENDED_SDL)? {
+            return Ok(version.into());
+        }
+        let rights = match self.rights.filter(|_| self.is_unchanged()) {
+            Some(rights) => rights,
+            None => self.rights_at(version, transaction).await?,
+        };
+        Ok(ResumeToken { version, rights: Some(rights) })
+    }
+
     /// Ends the page before the first such schema change, so that the subscriber still gets every earlier write.
     ///
     /// # Errors
@@ -35,10 +81,10 @@ impl Continuity<'_> {
         page: &mut ChangePage,
         transaction: &mut Transaction,
     ) -> Result<(), TransactionError> {
-        let written = self.caller.user_version().filter(|written| *written > self.token);
-        if written.is_none() && self.token >= self.caller.schema.version {
+        if self.is_unchanged() {
             return Ok(());
         }
+        let written = self.caller.user_version().filter(|written| *written > self.token);
         let user = self.user_at(transaction.version(), transaction).await?;
         let viewer = Viewer { principal: &self.caller.principal, user: user.as_ref().map(Record::document) };
         if let Some(written) = written.filter(|_| !mutant("stream-outlives-its-rights")) {
@@ -51,6 +97,35 @@ impl Continuity<'_> {
         page.commits.retain(|commit| commit.version <= through);
         page.through = through;
         ending.filter(|_| page.commits.is_empty()).map_or(Ok(()), |ending| Err(ending.into()))
+    }
+
+    /// Whether neither the schema nor the caller's record was written after the token.
+    fn is_unchanged(&self) -> bool {
+        self.token >= self.caller.schema.version && self.caller.user_version() <= Some(self.token)
+    }
+
+    /// A digest of what limits the caller's view of the stream; 0 if nothing does. It uses the catalog of `version`, so
+    /// that a later schema change does not alter it.
+    async fn rights_at(&self, version: Version, transaction: &mut Transaction) -> Result<u64, TransactionError> {
+        let (today, principal) = (&self.caller.schema, &self.caller.principal);
+        let earlier = match version < today.version && self.caller.policy().is_some() {
+            true => Some(self.archived(version, transaction).await?.catalog()?),
+            false => None,
+        };
+        let user = self.user_at(transaction.version(), transaction).await?;
+        // The key keeps a caller from guessing the values of its hidden fields.
+        let key = auth::cursor_key(transaction, self.subscriber.database.id()).await?.unwrap_or_default();
+        let catalog: &Catalog = earlier.as_ref().unwrap_or(&today.catalog);
+        let viewer = Viewer { principal, user: user.as_ref().map(Record::document) };
+        let restrictions =
+            Footprint::new(catalog, self.collection, &self.subscriber.request, viewer).restrictions(viewer);
+        let mut parts: Vec<&[u8]> = restrictions.iter().map(String::as_bytes).collect();
+        parts.extend(principal.user.as_ref().filter(|_| self.names_user).map(|id| &id.0[..]));
+        if parts.is_empty() {
+            return Ok(0);
+        }
+        let digest = hash([&key[..]].into_iter().chain(parts));
+        Ok(u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
     }
 
     /// Fails if the caller's record, last `written` after the token, gave it other rights at the token.

@@ -73,6 +73,15 @@ impl<'c> Footprint<'c> {
         self.guards.iter().any(|guard| guard.conditions(self.catalog, viewer) != guard.conditions(next, other))
     }
 
+    /// The conditions that limit what the viewer sees, as text. Viewers with equal ones see the same.
+    pub(super) fn restrictions(&self, viewer: Viewer<'_>) -> BTreeSet<String> {
+        let restriction = |guard: &Guard<'_>| {
+            let conditions = guard.conditions(self.catalog, viewer)?;
+            Some(serde_json::json!([guard.collection.0, guard.field, guard.operation, conditions]).to_string())
+        };
+        self.guards.iter().filter_map(restriction).collect()
+    }
+
     /// Whether a write to a user's record can change what it sees.
     pub(super) fn depends_on_user_record(&self) -> bool {
         let has_stored_roles = self.catalog.account.is_some_and(|account| account.role.is_some());

@@ -1,7 +1,7 @@
 //! What a subscription yields: messages, and the reason for its end.
 
 use crate::database::{Request, Response, response};
-use crate::{ApiError, Code, TransactionError};
+use crate::{ApiError, Code, ResumeToken, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::Error;
 use vivarium_storage::Version;
@@ -11,8 +11,11 @@ use vivarium_storage::Version;
 pub struct Message {
     /// A GraphQL response as one line of JSON. The subscribers of one live query share it.
     pub body: Arc<[u8]>,
-    /// The snapshot of a live query's result, or the resume token of a change stream.
+    /// The snapshot of a live query's result, or the version up to which a change stream is complete.
     pub version: Version,
+    /// For clients that resume by themselves, with `Last-Event-ID`. It is the plain version, which programs may rely on,
+    /// unless the caller of a change stream has a JWT, whose claims can differ at a reconnect.
+    pub event_id: ResumeToken,
 }
 
 /// The end of a subscription.

@@ -23,6 +23,7 @@ use super::prepared_operation::PreparedOperation;
 use super::{Database, Request, Response, response};
 use crate::{ApiError, Code, Session};
 use change_stream::ChangeStream;
+use continuity::Continuity;
 use live_query::LiveQuery;
 use message::Interruption;
 use monitor::Monitor;
@@ -155,18 +156,21 @@ async fn start(subscriber: &Arc<Subscriber>, session: &Session) -> Result<Subscr
     let (subscriptions, limits) = (&database.inner.subscriptions, &database.inner.limits);
     let mut reserved =
         vec![subscriptions.admit_subscription(limits)?, subscriptions.reserve_memory(limits, request.text_bytes())?];
-    let (caller, transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;
+    let (caller, mut transaction) = database.authorize_newest(session, operation::deadline(limits, request)).await?;
     let ready = PreparedOperation::new(database, caller, request).await?;
     if !ready.prepared.operation.is_subscription() {
         let message = "This operation is not a subscription: send it as an ordinary request.";
         return Err(ApiError::new(Code::OperationNotAllowed, message).into());
     }
     let is_change_stream = ready.bound.change_stream().is_some();
-    let (producer, first) = if let Some((_, after)) = ready.bound.change_stream() {
+    let (producer, first) = if let Some((collection, after)) = ready.bound.change_stream() {
         reserved.push(subscriptions.count_change_stream());
-        let newest = transaction.version();
+        let (newest, token) = (transaction.version(), request.resume_after.or(after));
+        if let Some(token) = token {
+            Box::pin(Continuity::new(subscriber, &ready, collection, token).check_caller(&mut transaction)).await?;
+        }
         drop(transaction);
-        let (stream, first) = ChangeStream::start(subscriber, request.resume_after.or(after), newest).await?;
+        let (stream, first) = ChangeStream::start(subscriber, token, newest).await?;
         (Producer::ChangeStream(stream), first)
     } else {
         let (query, first) = LiveQuery::start(subscriber, ready, transaction.version(), transaction).await?;

@@ -237,7 +237,8 @@ impl Query {
         let body = response::executed(&self.request, data, &ready.extensions(&self.request), version, false).body;
         // The pause bounds work, so a slow network or an outage of a replica must not lengthen it.
         let took = ready.prepare + (runtime::now() - began).saturating_sub(transaction.remote_wait());
-        Ok((LiveResult { message: Message { body: body.into(), version }, digest, took }, transaction.into_reads()))
+        let message = Message { body: body.into(), version, event_id: version.into() };
+        Ok((LiveResult { message, digest, took }, transaction.into_reads()))
     }
 
     fn reserve_memory(&self, answer: &LiveResult, reads: &ReadSet) -> Result<Reservation, ApiError> {

@@ -208,7 +208,7 @@ impl Follower {
     /// Applies the changes through a version, and resumes the stream first if it is disconnected.
     async fn catch_up(&mut self, db: &Database, through: Version, context: &str) -> Result<(), Box<Json>> {
         if self.stream.is_none() {
-            let request = Request { resume_after: Some(self.token), ..subscription(&self.changes) };
+            let request = Request { resume_after: Some(self.token.into()), ..subscription(&self.changes) };
             self.stream = Some(db.subscribe(request, &self.session).await.map_err(|refused| Box::new(json(&refused)))?);
         }
         while self.token < through {

@@ -2,6 +2,7 @@
 
 use super::fixture::*;
 use crate::auth::fixture::{ANN, USERS, bearer, new_key};
+use serde_json::json;
 use std::time::Duration;
 use vivarium_schema::auth::{Expiry, NewKey, Origin, Scope};
 
@@ -120,4 +121,40 @@ async fn a_token_is_refused_if_the_rights_of_its_time_are_unknown() {
     subscribe_as(db, &ann, &resumed, "").await;
     age_history(db).await;
     assert_error(&refusal(db, &ann, &resumed).await, "INVALID_CURSOR", "its rights then are unknown");
+}
+
+#[tokio::test]
+async fn a_token_resumes_only_for_callers_who_see_the_same() {
+    let schema = FILES.replace("$user.team", "$jwt.team").replace("text: String", "text: String owner: User");
+    let Host { main: db, .. } = &Host::open(&schema).await;
+    let first = async |session: &Session, field: &str| {
+        let message = db.subscribe(subscription(field), session).await.ok().unwrap().next().await.unwrap();
+        let body: Json = serde_json::from_slice(&message.body).unwrap();
+        (body["extensions"]["token"].as_str().unwrap().to_owned(), message)
+    };
+    let resumed = |token: &str| format!("fileChanges(after: {token:?}) {{ kind }}");
+    let jwt = |team: &str, issued: u64| with_claims(None, json!({ "team": team, "iat": issued }));
+    let (token, message) = first(&jwt("red", 1), CHANGES).await;
+    let (unlimited, of_admin) = first(&Session::admin(), CHANGES).await;
+    assert_eq!((message.event_id.to_string(), of_admin.event_id), (token.clone(), of_admin.version.into()));
+    create(db, "File", "a", r#"team: "red""#).await;
+    subscribe_as(db, &jwt("red", 2), &resumed(&token), "CREATED").await;
+    subscribe_as(db, &role("auditor"), &resumed(&unlimited), "CREATED").await;
+    subscribe_as(db, &jwt("blue", 2), &resumed(&message.version.to_string()), "").await;
+    for (session, token) in [(jwt("blue", 2), &token), (Session::admin(), &token), (jwt("red", 2), &unlimited)] {
+        assert_error(&refusal(db, &session, &resumed(token)).await, "INVALID_CURSOR", "issued under other");
+    }
+    // A change of the rules ends the stream only after the earlier writes.
+    apply(db, &schema.replace("eq: \"$jwt.team\"", "in: [\"$jwt.team\", \"all\"]")).await;
+    let mut stream = subscribe_as(db, &jwt("red", 2), &resumed(&token), "CREATED").await;
+    assert_eq!(stream.end().await, (EndReason::Failed, Code::InvalidCursor));
+
+    let open = r#"@access(to: [READ, SUBSCRIBE], role: "user")"#;
+    apply(db, &schema.replace("@collection", &format!("@collection {open}"))).await;
+    let (ann, bob) = (user(db, "ann", "red").await, user(db, "bob", "red").await);
+    let own =
+        |after: &str| format!(r#"fileChanges(where: {{ owner: {{ id: {{ eq: "$user.id" }} }} }} {after}) {{ kind }}"#);
+    let after = format!("after: {:?}", first(&ann, &own("")).await.0);
+    subscribe_as(db, &ann, &own(&after), "").await;
+    assert_error(&refusal(db, &bob, &own(&after)).await, "INVALID_CURSOR", "issued under other");
 }

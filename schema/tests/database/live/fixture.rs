@@ -10,7 +10,7 @@ use std::time::Duration;
 use vivarium_consensus::{CommitOptions, Consistency};
 use vivarium_schema::GlobalId;
 use vivarium_schema::access::Principal;
-use vivarium_storage::{Space, runtime};
+use vivarium_storage::{DocumentId, Space, runtime};
 
 pub const TASKS: &str = r#"
     type Task @collection { id: ID! name: String! @unique rank: Int @index note: String project: Project @relation(inverse: "tasks") }
@@ -87,7 +87,8 @@ pub async fn replay(
     after: Version,
     through: Version,
 ) -> Vec<String> {
-    let subscribed = database.subscribe(Request { resume_after: Some(after), ..subscription(field) }, session).await;
+    let subscribed =
+        database.subscribe(Request { resume_after: Some(after.into()), ..subscription(field) }, session).await;
     let subscription = subscribed.unwrap_or_else(|refused| panic!("{}", json(&refused)));
     let (mut stream, mut messages) = (Subscriber { subscription, version: after }, Vec::new());
     while stream.version < through {
@@ -135,9 +136,21 @@ pub async fn delete(database: &Database, collection: &str, name: &str) -> Versio
 /// Creates a user of [`FILES`].
 pub async fn user(database: &Database, name: &str, team: &str) -> Session {
     create(database, "User", name, &format!("team: {team:?}")).await;
+    let id = user_id(database, name).await;
+    let (user, name) = (Some(id.document), id.to_string());
+    Session::assume(Principal { roles: ["user".to_owned()].into(), user, claims: None, name })
+}
+
+pub async fn user_id(database: &Database, name: &str) -> GlobalId {
     let id = values(&ask(database, &Session::admin(), &format!("{{ user(by: {{ name: {name:?} }}) {{ id }} }}")).await);
-    let user = Some(GlobalId::parse(&id).unwrap().document);
-    Session::assume(Principal { roles: ["user".to_owned()].into(), user, claims: None, name: id })
+    GlobalId::parse(&id).unwrap()
+}
+
+/// A caller with a JWT that has these claims.
+pub fn with_claims(user: Option<DocumentId>, claims: Json) -> Session {
+    let Json::Object(claims) = claims else { panic!("claims are an object") };
+    let (roles, claims) = (["user".to_owned()].into(), Some(claims.into()));
+    Session::assume(Principal { roles, user, claims, name: format!("jwt:{user:?}") })
 }
 
 pub fn role(name: &str) -> Session {

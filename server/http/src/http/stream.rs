@@ -17,8 +17,7 @@ use poem::{Body, Request, Response};
 use std::io;
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
-use vivarium_schema::{Code, EndReason};
-use vivarium_storage::Version;
+use vivarium_schema::{Code, EndReason, ResumeToken};
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 /// `EventSource` ignores an event without a `data` field.
@@ -111,7 +110,7 @@ impl ResponseStream {
         match next {
             Ok(message) => match service.response_memory().reserve_message(message.body.len()) {
                 Ok(memory) => {
-                    Continue(response_memory::hold(format.message(&message.body, Some(message.version)), memory))
+                    Continue(response_memory::hold(format.message(&message.body, Some(message.event_id)), memory))
                 }
                 Err(refusal) => refused(refusal),
             },
@@ -124,13 +123,11 @@ impl ResponseStream {
 }
 
 impl StreamFormat {
-    fn message(self, json: &[u8], id: Option<Version>) -> Vec<u8> {
+    fn message(self, json: &[u8], id: Option<ResumeToken>) -> Vec<u8> {
         match (self, id) {
             (StreamFormat::Ndjson, _) => one_line("", json, "\n"),
             (StreamFormat::EventStream, None) => one_line("event: next\ndata: ", json, "\n\n"),
-            (StreamFormat::EventStream, Some(id)) => {
-                one_line(&format!("event: next\nid: {}\ndata: ", id.0), json, "\n\n")
-            }
+            (StreamFormat::EventStream, Some(id)) => one_line(&format!("event: next\nid: {id}\ndata: "), json, "\n\n"),
         }
     }
 
@@ -196,10 +193,12 @@ fn respond(format: StreamFormat, body: Body, request_id: &str) -> Response {
     response
 }
 
-fn last_event_id(request: &Request) -> Result<Option<Version>, HttpError> {
+fn last_event_id(request: &Request) -> Result<Option<ResumeToken>, HttpError> {
     let Some(value) = request.headers().get(&LAST_EVENT_ID).filter(|value| !value.is_empty()) else { return Ok(None) };
-    match value.to_str().map(str::parse) {
-        Ok(Ok(version)) => Ok(Some(Version(version))),
-        _ => Err(HttpError::bad_request("Last-Event-ID must be the version of the last message received.")),
+    match value.to_str().map(ResumeToken::parse) {
+        Ok(Some(token)) => Ok(Some(token)),
+        _ => {
+            Err(HttpError::bad_request("Last-Event-ID must be the token or the version of the last message received."))
+        }
     }
 }

@@ -158,7 +158,7 @@ class AsyncVivarium:
         after: str | None = None,
         operation_name: str | None = None,
     ) -> AsyncGenerator[Message, None]:
-        """The messages of a live query, or of a change stream after a version. Iterating connects."""
+        """The messages of a live query, or of a change stream after a token or version. Iterating connects."""
         if not re.search(r"\bsubscription\b", query):
             raise ValueError("the operation is not a subscription")
         call = graphql_call(f"{self._prefix}/graphql", query, variables, operation_name)

@@ -59,20 +59,19 @@ class AsyncTransport:
             await asyncio.sleep(retry.delay(node, error, response, headers.get("authorization")))
 
     async def subscribe(self, call: Call, after: str | None) -> AsyncGenerator[Message, None]:
-        """Invariant: a new connection starts after the version of the last message that was yielded."""
+        """Invariant: a new connection starts after the token of the last message that was yielded."""
         retry = Retry(self.session, call)
         delivered: Position | None = None
         while True:
             node, credential = self.session.node, self.session.authorization()
-            token = delivered.version if delivered else after
-            headers = credential | {"accept": "application/x-ndjson"} | ({"last-event-id": token} if token else {})
+            headers = credential | {"accept": "application/x-ndjson"} | ({"last-event-id": after} if after else {})
             try:
                 async with aclosing(self._messages(call, self._request(node, call, headers))) as messages:
                     async for message in messages:
                         retry.delivered()
                         position = Position(message.version, credential.get("authorization"))
                         if not position.repeats(delivered):
-                            delivered = position
+                            delivered, after = position, message.token
                             self.session.observe(message.version)
                             yield message
                 delay = retry.delay(node, NetworkError(f"{node} ended the stream"), None)
@@ -133,4 +132,4 @@ def _message(line: bytes, response: httpx.Response) -> Message:
     version = result.get("extensions", {}).get("version")
     if version is None:
         raise ValueError("the operation is not a subscription")
-    return Message(result["data"], error.errors if error else (), version)
+    return Message(result["data"], error.errors if error else (), version, result["extensions"].get("token", version))

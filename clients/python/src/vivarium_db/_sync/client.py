@@ -157,7 +157,7 @@ class Vivarium:
         after: str | None = None,
         operation_name: str | None = None,
     ) -> Generator[Message, None, None]:
-        """The messages of a live query, or of a change stream after a version. Iterating connects."""
+        """The messages of a live query, or of a change stream after a token or version. Iterating connects."""
         if not re.search(r"\bsubscription\b", query):
             raise ValueError("the operation is not a subscription")
         call = graphql_call(f"{self._prefix}/graphql", query, variables, operation_name)

@@ -109,7 +109,7 @@ class Collection(Generic[T]):
     def changes(
         self, where: Mapping[str, Any] | None = None, *, after: str | None = None
     ) -> Generator[ChangeBatch[T], None, None]:
-        """Yields every change once, in commit order, after the version `after` (default: now).
+        """Yields every change once, in commit order, after the token or version `after` (default: now).
 
         `where` is GraphQL's input. The first batch comes immediately, and an idle stream yields one every 10 seconds.
         """
@@ -120,7 +120,8 @@ class Collection(Generic[T]):
             for message in messages:
                 if message.errors:
                     raise message.errors[0]
-                yield ChangeBatch([self._change(change) for change in message.data["changes"]], message.version)
+                changes = [self._change(change) for change in message.data["changes"]]
+                yield ChangeBatch(changes, message.version, message.token)
 
     def _update(self, record: T) -> T:
         written = Saver(self._reader, self._prefix, self.name, self._path_of(record)).save(record)

@@ -1,0 +1,53 @@
+//! The position of a change stream: a version, and a digest of the rights under which the changes up to it were read.
+
+use std::fmt;
+use vivarium_storage::Version;
+
+const RIGHTS_DIGITS: usize = 16;
+
+/// Where a change stream resumes. Its text is `VERSION` or `VERSION-RIGHTS`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ResumeToken {
+    /// The stream continues after this commit.
+    pub version: Version,
+    /// A caller with another digest is refused. `None` accepts every caller.
+    pub(crate) rights: Option<u64>,
+}
+
+impl ResumeToken {
+    /// Parses a token or a plain version.
+    pub fn parse(text: &str) -> Option<ResumeToken> {
+        let Some((version, rights)) = text.split_once('-') else { return Some(Version(text.parse().ok()?).into()) };
+        let rights = u64::from_str_radix(rights, 16).ok().filter(|_| rights.len() == RIGHTS_DIGITS)?;
+        Some(ResumeToken { version: Version(version.parse().ok()?), rights: Some(rights) })
+    }
+}
+
+impl From<Version> for ResumeToken {
+    fn from(version: Version) -> ResumeToken {
+        ResumeToken { version, rights: None }
+    }
+}
+
+impl fmt::Display for ResumeToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016}", self.version.0)?;
+        self.rights.map_or(Ok(()), |rights| write!(f, "-{rights:0RIGHTS_DIGITS$x}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_keeps_its_text() {
+        for (rights, text) in [(None, "0000000000000007"), (Some(255), "0000000000000007-00000000000000ff")] {
+            let token = ResumeToken { version: Version(7), rights };
+            assert_eq!((token.to_string().as_str(), ResumeToken::parse(text)), (text, Some(token)));
+        }
+        for text in ["", "-7", "7-", "7-ff", "7-00000000000000fg", "-00000000000000ff"] {
+            assert_eq!(ResumeToken::parse(text), None, "{text}");
+        }
+    }
+}
