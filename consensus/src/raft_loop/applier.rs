@@ -165,6 +165,7 @@ impl Applier {
         self.config.progress.dequeue(bytes);
         let driver_waits = self.config.progress.advance(applied.position);
         self.config.watches.publish(applied.written);
+        self.config.watches.reach(applied.position.version);
         for pair in responders.into_iter().zip(applied.outcomes) {
             if let (Some(responder), Some(outcome)) = pair {
                 responder.respond(Ok(outcome));

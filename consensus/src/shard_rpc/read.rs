@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use vivarium_storage::engine::{Bytes, ChangePage, CommitChanges, Scan, Shard, ShardReader, ShardSet};
 use vivarium_storage::runtime::buggify;
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Result, Space, Version};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Result, Space, Version};
 
 /// The size at which a result is cut off: a few milliseconds of work.
 const ANSWER_BYTES: usize = 1 << 20;
@@ -36,6 +36,12 @@ pub(crate) enum ShardRead {
     /// Keep the shards readable for an export with this random id.
     Pin {
         id: u64,
+    },
+    /// The writes of the links in a range. Releases before level 5 do not answer it.
+    Links {
+        range: KeyRange,
+        after: Version,
+        limit: usize,
     },
 }
 
@@ -81,6 +87,7 @@ impl ShardRead {
                 scans.iter().fold(ShardSet::EMPTY, |all, (_, scan)| all | ShardSet::of_range(*space, &scan.range))
             }
             ShardRead::Versions { key, .. } => Shard::of_key(Space::Document, key).into_iter().collect(),
+            ShardRead::Links { range, .. } => ShardSet::of_range(Space::Index, range),
             ShardRead::Changes { .. } | ShardRead::Pin { .. } => ShardSet::ALL,
         }
     }
@@ -109,7 +116,7 @@ impl ShardRead {
     pub(super) fn is_of_pairs(&self) -> bool {
         match self {
             ShardRead::Get { space, .. } | ShardRead::Scan { space, .. } => *space == Space::KeyValue,
-            ShardRead::Changes { .. } | ShardRead::Versions { .. } => false,
+            ShardRead::Changes { .. } | ShardRead::Versions { .. } | ShardRead::Links { .. } => false,
             ShardRead::Pin { .. } => true,
         }
     }
@@ -130,6 +137,11 @@ impl ShardRead {
             }
             ShardRead::Changes { collection, after, limit } => {
                 Ok(whole(ReadResult::Changes(reader.changes(collection, after, limit)?)))
+            }
+            ShardRead::Links { range, after, limit } => {
+                let (page, rest) = reader.link_changes(&range, after, limit)?;
+                let rest = rest.map(|range| ShardRead::Links { range, after, limit });
+                Ok(ReadPage { found: ReadResult::Changes(page), rest })
             }
             ShardRead::Versions { limit: 0, .. } => Ok(whole(ReadResult::Versions(Vec::new()))),
             ShardRead::Versions { key, limit } => Ok(whole(ReadResult::Versions(reader.versions(&key, limit)?))),

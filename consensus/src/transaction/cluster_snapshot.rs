@@ -6,9 +6,9 @@ use crate::shard_rpc::{LocalShards, ReadResult, Row, ScanValues, ShardRead};
 use crate::{Error, Result};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard};
+use vivarium_storage::engine::{Bytes, Change, ChangePage, CommitChanges, Scan, Shard, ShardSet};
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, KeyRange, Snapshot, Space, Version};
 
 /// Link tombstones have the database 0.
 const TOMBSTONES_END: [u8; 4] = [0, 0, 0, 1];
@@ -137,13 +137,38 @@ impl<'a> RoutedReader<'a> {
         after: Version,
         limit: usize,
     ) -> BoxFuture<'a, Result<ChangePage>> {
+        self.merge_changes(ShardRead::Changes { collection, after, limit }, after, limit)
+    }
+
+    /// The commits after `after` that wrote links or link tombstones in a range. Also for a store with all shards.
+    pub fn link_changes(self, range: &'a KeyRange, after: Version, limit: usize) -> BoxFuture<'a, Result<ChangePage>> {
+        let read = ShardRead::Links { range: range.clone(), after, limit };
+        if !read.shards().is_empty() {
+            return self.merge_changes(read, after, limit);
+        }
+        // Every node has the tombstones.
+        Box::pin(async move {
+            let reader = self.snapshot.read_shards(ShardSet::EMPTY, self.at).expect("the snapshot has the version");
+            let (mut writes, mut rest) = (Vec::new(), Some(range.clone()));
+            while let Some(range) = rest {
+                let (page, next) = reader.link_changes(&range, after, usize::MAX)?;
+                for commit in &page.commits {
+                    writes.extend(commit.changes.iter().map(|change| (commit.version, change.id)));
+                }
+                rest = next;
+            }
+            Ok(ChangePage::of_links(writes, self.at, limit))
+        })
+    }
+
+    fn merge_changes(self, read: ShardRead, after: Version, limit: usize) -> BoxFuture<'a, Result<ChangePage>> {
         Box::pin(async move {
             let (mut through, mut merged) = (self.at, BTreeMap::<Version, Vec<Change>>::new());
             let gone = |error| match error {
                 Error::VersionGone { oldest, .. } => Error::VersionGone { version: after, oldest },
                 error => error,
             };
-            for found in self.read(ShardRead::Changes { collection, after, limit }).await.map_err(gone)? {
+            for found in self.read(read).await.map_err(gone)? {
                 let ReadResult::Changes(page) = found else { return Err(malformed()) };
                 // A planted bug: a page of changes extends to the end of the furthest replica's page.
                 through =

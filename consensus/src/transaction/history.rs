@@ -6,7 +6,7 @@ use crate::state_machine::FeatureLevel;
 use crate::{Error, Result};
 use vivarium_storage::engine::{ChangePage, CommitChanges, Retention};
 use vivarium_storage::runtime::{BoxFuture, sometimes};
-use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Space, Version, key};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, KeyRange, Space, Version, key};
 
 impl Transaction {
     /// A read-only transaction at `version`, on the same snapshot and under the same read limit. It does not see this
@@ -76,6 +76,32 @@ impl Transaction {
             let page = page.map_err(|error| self.routed_error(error))?;
             self.budget.charge(page.commits.len()).await?;
             Ok(page)
+        })
+    }
+
+    /// As [`Transaction::changes`], for a range of one index of links or of their tombstones. Each change has the id at
+    /// the end of its key; a write that changed nothing may be among them. The range joins the read set.
+    ///
+    /// # Errors
+    /// As [`Transaction::get_many`] at the version `after`.
+    pub fn link_changes<'f>(
+        &'f mut self,
+        range: &'f KeyRange,
+        after: Version,
+        limit: usize,
+    ) -> BoxFuture<'f, Result<ChangePage>> {
+        Box::pin(async move {
+            self.node.progress.check_reads()?;
+            self.batches += 1;
+            if self.recording {
+                self.read_set.range(Space::Index, range.clone());
+            }
+            // A reader that keeps up need not walk the range.
+            if let Some(writes) = self.node.watches.recent_links(range, after, self.version) {
+                return Ok(ChangePage::of_links(writes, self.version, limit));
+            }
+            self.at(after)?.prepare_reads(Space::Index, Some(&range.start))?;
+            self.reader().link_changes(range, after, limit).await.map_err(|error| self.routed_error(error))
         })
     }
 

@@ -263,9 +263,12 @@ impl Transaction {
 
     /// The reader of a space, if the store lacks some of its shards.
     fn routed(&self, space: Space) -> Option<RoutedReader<'_>> {
+        (!self.snapshot.holdings().is_complete() && space != Space::Meta).then(|| self.reader())
+    }
+
+    fn reader(&self) -> RoutedReader<'_> {
         let (shards, snapshot) = (&*self.node.shards, &*self.snapshot);
-        let reader = || RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget) };
-        (!snapshot.holdings().is_complete() && space != Space::Meta).then(reader)
+        RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget) }
     }
 
     fn routed_error(&self, error: Error) -> Error {

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 use vivarium_storage::runtime::{buggify, mutant, sometimes};
-use vivarium_storage::{Key, Space, Version};
+use vivarium_storage::{DocumentId, Key, KeyRange, Space, Version};
 
 /// Memory for recent writes: some 15,000 keys, which a registration checks within a millisecond.
 const RECENT_BYTES_MAX: usize = 1 << 20;
@@ -36,6 +36,8 @@ struct State {
     recent: VecDeque<WrittenKey>,
     recent_bytes: usize,
     floor: Version,
+    /// The writes of all commits up to this one have been published.
+    reached: Version,
     is_closed: bool,
 }
 
@@ -50,7 +52,7 @@ pub(crate) struct Watch {
 impl WatchTable {
     /// The table of a store that is at `version`.
     pub fn new(version: Version) -> WatchTable {
-        WatchTable(Mutex::new(State { floor: version, ..State::default() }))
+        WatchTable(Mutex::new(State { floor: version, reached: version, ..State::default() }))
     }
 
     /// Registers a watch; `None` if a commit after `since` may already have written into `reads`.
@@ -75,6 +77,29 @@ impl WatchTable {
         drop(state);
         // Wakes the tasks, which take the lock.
         drop(fired);
+    }
+
+    /// Notes that the writes of all commits up to `version` have been published.
+    pub fn reach(&self, version: Version) {
+        self.state().reached = version;
+    }
+
+    /// The writes into a range of an index after `after` and up to `through`, each with the id at the end of its key;
+    /// `None` unless the table has them all.
+    pub fn recent_links(
+        &self,
+        range: &KeyRange,
+        after: Version,
+        through: Version,
+    ) -> Option<Vec<(Version, DocumentId)>> {
+        let state = self.state();
+        if state.is_closed || after < state.floor || state.reached < through {
+            return None;
+        }
+        let later = state.recent.iter().rev().take_while(|write| write.version > after);
+        let within = later.filter(|write| write.version <= through && write.space == Space::Index);
+        let links = within.filter(|write| range.covers(&write.key));
+        links.map(|write| Some((write.version, DocumentId(*write.key.last_chunk()?)))).collect()
     }
 
     /// Fires watches for writes that are not applied yet; used only by a planted bug.

@@ -63,17 +63,18 @@ enum Purpose<'a> {
 type Seen = Option<(Record, bool)>;
 
 /// Appends a commit's changes to a stream's list, which has `written` elements so far. May set `out.too_large`.
+/// `concerned` are records that the commit did not write, but whose relations it changed.
 pub(crate) async fn write_changes(
     resolver: &mut Resolver<'_>,
     root: &Selected<Root>,
-    commit: &CommitChanges,
+    (commit, concerned): (&CommitChanges, &[DocumentId]),
     out: &mut JsonWriter<'_>,
     written: &mut usize,
 ) -> Result<(), TransactionError> {
     let Root::Changes(plan) = &root.kind else { unreachable!("a change stream has no other root field") };
     let bound = resolver.bound.changes(plan.slot);
-    let level =
-        resolver.commit(plan, commit, Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds }).await?;
+    let purpose = Purpose::Stream { filter: bound.filter.as_ref(), kinds: &bound.kinds };
+    let level = resolver.commit(plan, (commit, concerned), purpose).await?;
     for change in &level.changes {
         out.answer.data.extend((*written > 0).then_some(b','));
         let failures = out.answer.failures.len();
@@ -101,7 +102,7 @@ impl Resolver<'_> {
             let wanted = bound.first - levels.len();
             let commits = self.reader.view.versions(plan.collection, id, through, wanted).await?;
             for commit in &commits {
-                let level = self.commit(plan, commit, Purpose::History).await?;
+                let level = self.commit(plan, (commit, &[]), Purpose::History).await?;
                 levels.extend((!level.changes.is_empty()).then_some(level));
                 through = preceding(commit.version);
             }
@@ -115,25 +116,31 @@ impl Resolver<'_> {
     async fn commit(
         &mut self,
         plan: &ChangePlan,
-        commit: &CommitChanges,
+        (commit, concerned): (&CommitChanges, &[DocumentId]),
         purpose: Purpose<'_>,
     ) -> Result<CommitLevel, TransactionError> {
         let (version, collection) = (commit.version, self.reader.view.collection(plan.collection));
         let earlier = if mutant("feed-reads-old-state-at-commit") { version } else { preceding(version) };
-        let ids_unless = |absent| commit.changes.iter().map(move |change| (change.kind != absent).then_some(change.id));
+        let written = commit.changes.iter().map(|change| (change.id, Some(change.kind)));
+        let writes: Vec<(DocumentId, Option<WriteKind>)> =
+            written.chain(concerned.iter().map(|id| (*id, None))).collect();
+        let ids_unless = |absent| writes.iter().map(move |(id, write)| (*write != Some(absent)).then_some(*id));
         let filtered_at = if mutant("feed-filters-relations-after-commit") { version } else { earlier };
         let old = self.seen(plan, ids_unless(WriteKind::Created).collect(), (earlier, filtered_at), purpose).await?;
         let new = self.seen(plan, ids_unless(WriteKind::Deleted).collect(), (version, version), purpose).await?;
         let (mut changes, mut before, mut after) = (Vec::new(), State::default(), State::default());
-        for ((write, mut old), new) in commit.changes.iter().zip(old).zip(new) {
+        for ((&(id, write), mut old), new) in writes.iter().zip(old).zip(new) {
             let is_due =
                 |record: &Record| collection.expiry(record.document()).is_some_and(|at| at <= runtime::micros(version));
             let kind = match (&old, &new) {
                 (None, Some((_, true))) => ChangeKind::Created,
                 (Some((_, false)), Some((_, true))) => ChangeKind::Entered,
-                (Some((_, true)), Some((_, true))) => ChangeKind::Updated,
+                // Without a write, the two differ only if the rule of a field has begun or ceased to mask it.
+                (Some((old, true)), Some((new, true))) if write.is_some() || old.bytes() != new.bytes() => {
+                    ChangeKind::Updated
+                }
                 (Some((_, true)), Some((_, false))) if !mutant("feed-omits-record-leaving-filter") => ChangeKind::Left,
-                (Some((record, true)), None) if write.kind == WriteKind::Deleted && is_due(record) => {
+                (Some((record, true)), None) if write == Some(WriteKind::Deleted) && is_due(record) => {
                     ChangeKind::Expired
                 }
                 (Some((_, true)), None) => ChangeKind::Deleted,
@@ -143,8 +150,8 @@ impl Resolver<'_> {
                 continue;
             }
             // A record that a rule now hides is reported without its content.
-            old.take_if(|_| new.is_none() && write.kind != WriteKind::Deleted);
-            changes.push(Change { kind, id: write.id, before: before.push(old), after: after.push(new) });
+            old.take_if(|_| new.is_none() && write != Some(WriteKind::Deleted));
+            changes.push(Change { kind, id, before: before.push(old), after: after.push(new) });
         }
         let differing = differing_fields(plan, &changes, [&before, &after]);
         self.read_below(plan, (&mut before, &differing), (Side::Before, earlier), purpose).await?;

@@ -4,7 +4,7 @@
 
 use crate::meta::{self, EXPIRY};
 use serde::{Deserialize, Serialize};
-use vivarium_consensus::{Result, Transaction};
+use vivarium_consensus::{ChangePage, CommitChanges, Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::{CollectionId, DatabaseId, Key, KeyRange, Space, Version};
 
@@ -41,6 +41,28 @@ impl Horizons {
             current => current,
         };
         cell.map_or_else(|| Ok(Horizons::default()), |cell| meta::decode(&cell.value))
+    }
+
+    /// The first commits after `after` that replaced the horizons, without their changes. The horizons join the read set.
+    pub(crate) async fn changes(
+        transaction: &mut Transaction,
+        database: DatabaseId,
+        after: Version,
+        limit: usize,
+    ) -> Result<ChangePage> {
+        let (key, mut through) = (meta::key(EXPIRY, database, &[CURRENT]), transaction.version());
+        transaction.depend_on(Space::Meta, &key);
+        let mut versions = Vec::from_iter(transaction.peek(&key)?.map(|cell| cell.version).filter(|at| *at > after));
+        if !versions.is_empty() {
+            let start = replaced_until(database, after).end;
+            let range = KeyRange { start, end: replaced_until(database, through).end };
+            let rows = transaction.scan_rows(Space::Meta, &Scan { range, reverse: false, limit }).await?;
+            let since = rows.iter().filter_map(|(key, _)| Some(Version(u64::from_be_bytes(*key.last_chunk()?))));
+            versions = since.chain(versions).take(limit).collect();
+            through = versions.get(limit - 1).copied().unwrap_or(through);
+        }
+        let commits = versions.into_iter().map(|version| CommitChanges { version, changes: Vec::new() }).collect();
+        Ok(ChangePage { commits, through })
     }
 
     /// Replaces the horizons that the transaction has read, and prunes those that no read from `oldest` on needs.

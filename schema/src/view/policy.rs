@@ -114,6 +114,12 @@ impl Policy {
         }
     }
 
+    /// The conditions that decide which records of the collection, and which of their fields, are visible.
+    pub(crate) fn read_conditions(&self, collection: CollectionId) -> impl Iterator<Item = &Filter> {
+        let compiled = self.of(collection);
+        compiled.read.iter().chain(compiled.masks.iter().map(|(_, filter)| filter))
+    }
+
     /// Whether some records of the collection may be hidden.
     pub(crate) fn hides(&self, collection: CollectionId) -> bool {
         self.of(collection).read.is_some()

@@ -15,6 +15,7 @@ mod foreign_files;
 mod header;
 mod journal_repair;
 mod keyspaces;
+mod link_changes;
 mod lost;
 mod pending;
 mod ranges;

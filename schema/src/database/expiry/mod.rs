@@ -24,6 +24,7 @@ use vivarium_storage::runtime;
 use vivarium_storage::runtime::BoxFuture;
 
 pub use clock::ClockJump;
+pub(super) use queue::Queue;
 
 /// Expiries that are closer together than this share a commit.
 const PAUSE_MIN: Duration = Duration::from_millis(10);

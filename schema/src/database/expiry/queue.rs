@@ -9,17 +9,17 @@ use vivarium_storage::key::{self, Direction};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Value, ValueRef};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Queue {
+pub(in crate::database) enum Queue {
     Records(CollectionId, Ttl),
     Buckets,
 }
 
 /// A row of a queue.
-pub(super) struct Item {
+pub(in crate::database) struct Item {
     pub(super) key: Key,
     pub(super) expiry: i64,
     /// `None` for a key-value entry.
-    pub(super) record: Option<DocumentId>,
+    pub(in crate::database) record: Option<DocumentId>,
 }
 
 impl Queue {
@@ -41,7 +41,7 @@ impl Queue {
     }
 
     /// The key between the items that expire up to `time` and the later ones.
-    pub(super) fn after(self, database: DatabaseId, time: i64) -> Key {
+    pub(in crate::database) fn after(self, database: DatabaseId, time: i64) -> Key {
         let time = time.saturating_add(1);
         let Queue::Records(_, ttl) = self else { return layout::queue_prefix(database, time) };
         let mut bound = key::index(database, ttl.index);
@@ -50,7 +50,7 @@ impl Queue {
     }
 
     /// The first `limit` items from `start` on that expire up to `until`.
-    pub(super) async fn items(
+    pub(in crate::database) async fn items(
         self,
         view: &mut View<'_>,
         start: Key,

@@ -2,6 +2,7 @@
 
 use super::continuity::Continuity;
 use super::message::{Interruption, Message};
+use super::related_changes::RelatedChanges;
 use super::subscriber::Subscriber;
 use crate::catalog::{AccessOperation, Collection};
 use crate::database::authorize::Authorization;
@@ -27,7 +28,7 @@ pub(super) struct Batch {
     pub(super) message: Message,
     pub(super) token: ResumeToken,
     pub(super) is_empty: bool,
-    /// The collection, the catalog and the credential; `None` if the snapshot has more changes.
+    /// The collection, what its filter and rules follow, the catalog and the credential; `None` if the snapshot has more changes.
     pub(super) reads: Option<ReadSet>,
     pub(super) recheck_after: Option<Duration>,
     pub(super) took: Duration,
@@ -59,11 +60,14 @@ impl Batch {
         if page.commits.len() > 1 && mutant("feed-skips-commit-after-token") {
             page.commits.remove(0);
         }
+        let mut related = RelatedChanges::of(&ready, collection);
+        let read = Box::pin(related.read((&mut *transaction, database.id()), &mut page, (after, limit))).await;
+        read.map_err(|error| name_collection(&ready.caller.api.catalog, error.into()))?;
         // The selection's reads are not watched.
         transaction.read_only();
         let continuity = Continuity::new(subscriber, &ready, collection, token);
         Box::pin(continuity.limit(&mut page, &mut transaction)).await?;
-        let rendered = render(database, &ready, &mut transaction, &page).await;
+        let rendered = render(database, &ready, &mut transaction, &page, &related).await;
         let Rendered { data, changes, mut through } =
             rendered.map_err(|abort| name_collection(&ready.caller.api.catalog, abort))?;
         if changes == 0 && mutant("empty-message-overshoots-token") {
@@ -96,6 +100,7 @@ async fn render(
     ready: &PreparedOperation,
     transaction: &mut Transaction,
     page: &ChangePage,
+    related: &RelatedChanges<'_>,
 ) -> Result<Rendered, TransactionError> {
     let (limits, began, deadline) = (&database.inner.limits, runtime::now(), database.default_deadline());
     transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline });
@@ -106,8 +111,14 @@ async fn render(
     for commit in &page.commits {
         let complete = (changes, out.answer.data.len(), out.answer.failures.len());
         let reader = Reader::new(ready.caller.view(database, transaction), deadline, limits.memory_bytes_max);
-        let written =
-            write_changes(&mut Resolver::new(reader, &ready.bound), root, commit, &mut out, &mut changes).await;
+        let concerned = Box::pin(related.concerned(&reader.view, commit)).await;
+        let written = match concerned {
+            Ok(concerned) => {
+                let resolver = &mut Resolver::new(reader, &ready.bound);
+                write_changes(resolver, root, (commit, &concerned), &mut out, &mut changes).await
+            }
+            Err(abort) => Err(abort),
+        };
         let written = if out.too_large { Err(too_large(limits).into()) } else { written };
         match written {
             Ok(()) => {}

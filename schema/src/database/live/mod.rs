@@ -5,11 +5,13 @@
 mod change_batch;
 mod change_stream;
 mod continuity;
+mod dependency;
 mod footprint;
 mod live_query;
 mod message;
 mod monitor;
 mod race;
+mod related_changes;
 mod shared_live_query;
 mod subscriber;
 mod subscription_registry;

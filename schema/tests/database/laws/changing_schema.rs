@@ -1,6 +1,7 @@
 //! Drawn schemas whose fields each have two forms, with rules and records, for the laws about schema changes.
 
 use crate::fixtures::rng::Rng;
+use crate::live::fixture::{Database, Session, ask, values, write};
 use serde_json::{Map, Value, json};
 
 /// A time that no test reaches.
@@ -102,7 +103,26 @@ pub enum Rule {
     /// For those whose stored role is `reader`.
     Readers,
     IsNull(&'static str, bool),
+    /// One of [`RELATED`].
+    Related(&'static str),
+    /// By a claim of the caller's JWT.
+    ClaimedTeam,
 }
+
+/// Conditions on items that follow each kind of relation. Only rules may use the first two.
+pub const RELATED: [&str; 9] = [
+    r#"{ readers: { some: { id: { eq: "$user.id" } } } }"#,
+    r#"{ rack: { keepers: { some: { team: { eq: "$jwt.team" } } } } }"#,
+    "{ rack: { lit: { eq: true } } }",
+    "{ rack: { isNull: false } }",
+    "{ spot: { rack: { lit: { eq: true } } } }",
+    "{ racks: { some: { lit: { eq: true } } } }",
+    "{ labels: { every: { lit: { eq: true } } } }",
+    "{ labels: { count: { gt: 0 } } }",
+    "{ rack: { items: { some: { base: { gt: 4 } } } } }",
+];
+/// How many racks and labels there are.
+pub const RELATIVES: usize = 2;
 
 #[derive(Clone)]
 pub struct Schema {
@@ -127,7 +147,8 @@ impl Schema {
 
     pub fn draw_rule(&self, rng: &mut Rng) -> Rule {
         let is_null = Rule::IsNull(self.draw_scalar(rng), rng.percent(50));
-        *rng.pick(&[Rule::All, Rule::OwnTeam, Rule::OwnTeam, Rule::Readers, is_null, is_null])
+        let related = Rule::Related(*rng.pick(&RELATED));
+        *rng.pick(&[Rule::All, Rule::OwnTeam, Rule::ClaimedTeam, Rule::Readers, is_null, is_null, related, related])
     }
 
     /// The name of a field that is not an embedded value.
@@ -149,6 +170,8 @@ impl Schema {
         let rule = match self.rule {
             Rule::All => r#"role: "user""#.to_owned(),
             Rule::OwnTeam => r#"role: "user", where: { team: { eq: "$user.team" } }"#.to_owned(),
+            Rule::ClaimedTeam => r#"role: "user", where: { team: { eq: "$jwt.team" } }"#.to_owned(),
+            Rule::Related(condition) => format!(r#"role: "user", where: {condition}"#),
             Rule::Readers => r#"role: "reader""#.to_owned(),
             Rule::IsNull(field, is_null) => format!(r#"role: "user", where: {{ {field}: {{ isNull: {is_null} }} }}"#),
         };
@@ -160,8 +183,15 @@ impl Schema {
             r#"type Item @collection @ttl(field: "since") @access(to: [READ, SUBSCRIBE], {rule})
   @access(to: [READ, SUBSCRIBE], role: "user", where: {{ name: {{ eq: "marker" }} }}) {{
   id: ID! name: String! @unique team: String base: Int {base}
+  rack: Rack @relation(inverse: "items") spot: Spot racks: [Rack!]! readers: [User!]!
+  labels: [Label!]! @relation(inverse: "item", onDelete: SET_NULL)
   {fields}
 }}
+type Spot {{ rack: Rack }}
+type Rack @collection @access(to: [READ], role: "user", where: {{ keepers: {{ some: {{ id: {{ eq: "$user.id" }} }} }} }}) {{
+  id: ID! name: String! @unique lit: Boolean items: [Item!]! @relation(inverse: "rack") keepers: [User!]! }}
+type Label @collection @access(to: [READ], role: "user") {{
+  id: ID! name: String! @unique lit: Boolean item: Item @relation(inverse: "labels") }}
 type Seat @collection {{ id: ID! no: Int {seat} }}
 type User @collection @account(login: "name", role: "role") {{
   id: ID! name: String! @unique team: String role: String }}
@@ -175,9 +205,9 @@ type User @collection @account(login: "name", role: "role") {{
             [("name", json!(name)), ("team", json!(rng.pick(&["red", "blue"]))), ("base", json!(rng.below(9)))];
         let mut item = Map::from_iter(common.map(|(name, value)| (name.to_owned(), value)));
         for (variant, form) in &self.fields {
-            let values: Vec<Value> = serde_json::from_str(variant.forms[*form].values).unwrap();
-            if !values.is_empty() {
-                item.insert(variant.name.to_owned(), rng.pick(&values).clone());
+            let choices: Vec<Value> = serde_json::from_str(variant.forms[*form].values).unwrap();
+            if !choices.is_empty() {
+                item.insert(variant.name.to_owned(), rng.pick(&choices).clone());
             }
         }
         item
@@ -197,4 +227,36 @@ pub fn deletion(name: &str) -> (&'static str, Value) {
         "mutation ($name: String!) { deleteItems(where: { name: { eq: $name } }) { affectedCount } }",
         json!({ "name": name }),
     )
+}
+
+/// Creates the racks and labels, which the user `ann` must precede.
+pub async fn create_relatives(database: &Database) {
+    let all =
+        |more: &str| String::from_iter((0..RELATIVES).map(|at| format!(r#"{{ name: "{at}" lit: true {more} }}"#)));
+    let racks = all(r#"keepers: { connect: { name: "ann" } }"#);
+    write(database, &format!("createRacks(data: [{racks}]) {{ __typename }} createLabels(data: [{}])", all(""))).await;
+}
+
+/// Changes a relation of an item, or a rack or a label, and returns the mutation field. It may find nothing to change.
+pub async fn relate(database: &Database, items: usize, rng: &mut Rng) -> String {
+    let [item, one] = [format!("item{}", rng.below(items)), rng.below(RELATIVES).to_string()];
+    let (verb, lit) = (if rng.percent(60) { "connect" } else { "disconnect" }, rng.percent(50));
+    let link = |name: &str| format!("{{ {verb}: {{ name: {name:?} }} }}");
+    let refer = |name: &str| if verb == "connect" { link(name) } else { "null".to_owned() };
+    let (collection, name, data) = match rng.below(9) {
+        0 | 1 => {
+            let rack = ask(database, &Session::admin(), &format!("{{ rack(by: {{ name: {one:?} }}) {{ id }} }}")).await;
+            ("Item", &item, format!("rack: {}, spot: {{ rack: {:?} }}", refer(&one), values(&rack)))
+        }
+        2 | 3 => ("Item", &item, format!("racks: {}, readers: {}", link(&one), link("ann"))),
+        4 | 5 => ("Rack", &one, format!("lit: {lit}")),
+        6 => ("Rack", &one, format!("keepers: {}", link("ann"))),
+        7 => ("Label", &one, format!("lit: {lit}")),
+        _ => ("Label", &one, format!("item: {}", refer(&item))),
+    };
+    let field = format!("update{collection}(by: {{ name: {name:?} }}, data: {{ {data} }})");
+    let response = ask(database, &Session::admin(), &format!("mutation {{ {field} {{ __typename }} }}")).await;
+    let code = &response["errors"][0]["extensions"]["code"];
+    assert!(code.is_null() || code == "NOT_FOUND", "{field}: {response}");
+    field
 }

@@ -1,9 +1,9 @@
 //! What is refused leaves nothing: after a refused schema change, also beside writers and across a restart, the
 //! records, what the rules show and what expires are as before.
 
-use super::changing_schema::{Rule, Schema, deletion, upsert};
+use super::changing_schema::{Rule, Schema, create_relatives, deletion, relate, upsert};
 use crate::fixtures::rng::Rng;
-use crate::live::fixture::{ask, user, write};
+use crate::live::fixture::{ask, user, user_id, with_claims, write};
 use crate::schema_change::cluster::{DATABASE, answer, node, until};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -46,14 +46,20 @@ async fn a_refused_change_leaves_nothing() {
         let mut database = open(&folder, 0).await;
         database.apply_schema(&model.schema.sdl(), ApplyOptions::default()).await.unwrap();
         write(&database, "createSeats(data: [{ no: 1 }, { no: 1 }])").await;
-        let ann = user(&database, "ann", "red").await;
-        model.write(&database, 2 * ITEMS).await;
+        user(&database, "ann", "red").await;
+        let ann = with_claims(Some(user_id(&database, "ann").await.document), json!({ "team": "red" }));
+        create_relatives(&database).await;
+        model.write(&database, ITEMS + ITEMS / 2).await;
+        for _ in 0..ITEMS {
+            relate(&database, ITEMS, &mut model.rng).await;
+        }
         for case in 1..=CASES {
             use Circumstance::*;
             let circumstance =
                 *model.rng.pick(&[Alone, BesideWriter, BesideWriter, Interrupted, Interrupted, Restarted]);
             let (sdl, options) = model.draw_change();
             let context = format!("seed {seed}, case {case}, {circumstance:?}:\n{}\n{sdl}", model.schema.sdl());
+            let related = relations(&database).await;
             match circumstance {
                 Alone => assert_refused(database.apply_schema(&sdl, options).await.map(drop), &context),
                 BesideWriter => {
@@ -74,6 +80,9 @@ async fn a_refused_change_leaves_nothing() {
                 }
             }
             model.compare(&database, &ann, &context).await;
+            if circumstance == Alone {
+                assert_eq!(relations(&database).await, related, "{context}");
+            }
             assert_eq!(verify(database.node(), DATABASE).await.unwrap().problems, [""; 0], "{context}");
         }
         database.node().close().await.unwrap();
@@ -88,6 +97,15 @@ fn the_planted_bug_of_a_backfill_in_place_is_found() {
 
 async fn open(folder: &Path, start: u64) -> Database {
     Database::open(node(folder, start, None).await, DATABASE, Limits::default()).await.unwrap()
+}
+
+/// The references and links of all items.
+async fn relations(database: &Database) -> Value {
+    let lists = "racks(first: 2) { nodes { id } } readers(first: 1) { nodes { id } } labels(first: 2) { nodes { id } }";
+    let query = format!("{{ items {{ nodes {{ id rack {{ id }} spot {{ rack {{ id }} }} {lists} }} }} }}");
+    let response = ask(database, &Session::admin(), &query).await;
+    assert_eq!(response.get("errors"), None);
+    response["data"].clone()
 }
 
 #[track_caller]
@@ -149,9 +167,17 @@ impl Model {
             }
         }
         assert_eq!(ask(database, &Session::admin(), &query).await["data"]["items"]["nodes"], json!(all), "{context}");
+        let mut related = Value::Null;
+        if let Rule::Related(condition) = self.schema.rule {
+            let id = user_id(database, "ann").await.to_string();
+            let condition = condition.replace("$user.id", &id).replace("$jwt.team", "red");
+            let query = format!("{{ items(where: {condition}) {{ nodes {{ name }} }} }}");
+            related = ask(database, &Session::admin(), &query).await["data"]["items"]["nodes"].take();
+        }
         all.retain(|item| match self.schema.rule {
             Rule::All => true,
-            Rule::OwnTeam => item["team"] == "red",
+            Rule::OwnTeam | Rule::ClaimedTeam => item["team"] == "red",
+            Rule::Related(_) => related.as_array().unwrap().contains(&json!({ "name": item["name"] })),
             Rule::Readers => false,
             Rule::IsNull(field, is_null) => item[field].is_null() == is_null,
         });

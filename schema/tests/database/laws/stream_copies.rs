@@ -1,18 +1,22 @@
 //! A copy fed by a change stream equals the database, or the stream ends and says why; a live query ends on the true
-//! state. Both hold across schema changes, rules, changes of the caller's rights, expiry and reconnections.
+//! state. Both hold across schema changes, rules, relations, changes of the caller's rights, expiry, reconnections and
+//! new JWTs.
 
-use super::changing_schema::{NEVER, Rule, Schema, deletion, upsert};
+use super::changing_schema::{NEVER, RELATED, Rule, Schema, create_relatives, deletion, relate, upsert};
 use crate::fixtures::rng::Rng;
 use crate::live::fixture::*;
 use crate::schema_change::cluster::answer;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use vivarium_schema::ResumeToken;
+use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 use vivarium_storage::runtime::timeout;
 
 const LAW: &str = "laws::stream_copies::a_copy_equals_the_database_or_its_stream_ends";
 const ROUNDS: u64 = 10;
+const ITEMS: usize = 5;
 /// Half of them are admins. Each comparison of one of them is a case.
 const FOLLOWERS: u64 = 4;
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -24,12 +28,14 @@ type Items = BTreeMap<String, Json>;
 struct Follower {
     session: Session,
     is_admin: bool,
+    /// The claim of its JWT.
+    team: Json,
     /// The fields that it selects or filters by.
     used: Vec<&'static str>,
     query: String,
     changes: String,
     copy: Items,
-    token: Version,
+    token: ResumeToken,
     stream: Option<Subscription>,
     /// Something that it reads has changed without a write, since it last caught up.
     may_end: bool,
@@ -41,21 +47,24 @@ async fn a_copy_equals_the_database_or_its_stream_ends() {
     for seed in law_seeds(2, ROUNDS * FOLLOWERS) {
         let rng = &mut Rng::new(seed);
         let mut schema = Schema::draw(rng);
-        if seed % 2 == 1 {
-            schema.rule = Rule::OwnTeam;
-        }
+        schema.rule =
+            [Rule::Related(RELATED[0]), Rule::OwnTeam, Rule::Related(RELATED[1]), schema.rule][seed as usize % 4];
         let host = Host::open(&schema.sdl()).await;
         let db = &host.main;
-        let ann = user(db, "ann", "red").await;
+        user(db, "ann", "red").await;
+        let id = user_id(db, "ann").await.document;
+        let ann = with_claims(Some(id), json!({ "team": "red" }));
+        create_relatives(db).await;
         for _ in 0..8 {
             write_item(db, &schema, rng).await;
+            relate(db, ITEMS, rng).await;
         }
         let mut followers =
             Vec::from_iter((0..FOLLOWERS).map(|at| Follower::draw(&schema, (at % 2 == 1).then(|| ann.clone()), rng)));
         let mut steps = Vec::new();
         for round in 0..=ROUNDS {
-            for _ in 0..if round == 0 { 0 } else { rng.between(1, 3) } {
-                steps.push(step(db, &mut schema, &mut followers, rng).await);
+            for _ in 0..if round == 0 { 0 } else { rng.between(2, 4) } {
+                steps.push(step(db, &mut schema, &mut followers, id, rng).await);
             }
             db.expire().await.unwrap();
             let marker = write_marker(db, &schema, round, rng).await;
@@ -80,9 +89,28 @@ fn the_planted_bug_of_ignored_rights_is_found() {
     assert_killed("stream-outlives-its-rights", LAW);
 }
 
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bug_of_ignored_claims_is_found() {
+    assert_killed("stream-resumes-under-other-claims", LAW);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn the_planted_bugs_of_ignored_relations_are_found() {
+    assert_killed("stream-ignores-relations-of-rules", LAW);
+    assert_killed("stream-ignores-links", LAW);
+}
+
 /// Does one drawn thing, and describes it.
-async fn step(db: &Database, schema: &mut Schema, followers: &mut [Follower], rng: &mut Rng) -> String {
-    match rng.below(16) {
+async fn step(
+    db: &Database,
+    schema: &mut Schema,
+    followers: &mut [Follower],
+    ann: DocumentId,
+    rng: &mut Rng,
+) -> String {
+    match rng.below(32) {
         0..=2 => {
             let field = schema.flip(rng);
             apply(db, &schema.sdl()).await;
@@ -113,15 +141,30 @@ async fn step(db: &Database, schema: &mut Schema, followers: &mut [Follower], rn
         }
         9 | 10 => {
             followers.iter_mut().for_each(|follower| follower.stream = None);
+            if rng.percent(50) {
+                forget_recent_writes(db).await;
+            }
             "disconnect".to_owned()
         }
+        11..=13 => {
+            let claims = json!({ "team": rng.pick(&["red", "blue"]), "iat": rng.below(1_000) });
+            let matters = schema.sdl().contains("$jwt");
+            for follower in followers.iter_mut().filter(|follower| !follower.is_admin) {
+                follower.may_end |= matters && follower.team != claims["team"];
+                follower.team = claims["team"].clone();
+                (follower.session, follower.stream, follower.live) =
+                    (with_claims(Some(ann), claims.clone()), None, None);
+            }
+            format!("JWT {claims}")
+        }
+        14..=26 => relate(db, ITEMS, rng).await,
         _ => write_item(db, schema, rng).await,
     }
 }
 
 /// Writes or deletes an item, or makes it expire.
 async fn write_item(db: &Database, schema: &Schema, rng: &mut Rng) -> String {
-    let name = format!("item{}", rng.below(8));
+    let name = format!("item{}", rng.below(ITEMS));
     let mut item = schema.draw_item(&name, rng);
     if rng.percent(15) {
         item.insert("since".to_owned(), json!("2001-01-01T00:00:00Z"));
@@ -144,11 +187,11 @@ fn by_id(response: &Json) -> Items {
     nodes.iter().map(|item| (item["id"].to_string(), item.clone())).collect()
 }
 
-/// The next message's body and version, or the response with which the subscription ends.
-async fn receive(subscription: &mut Subscription, context: &str) -> Result<(Json, Version), Box<Json>> {
+/// The next message's body, or the response with which the subscription ends.
+async fn receive(subscription: &mut Subscription, context: &str) -> Result<Json, Box<Json>> {
     let Ok(next) = timeout(PATIENCE, subscription.next()).await else { panic!("no message in {context}") };
     match next {
-        Ok(message) => Ok((serde_json::from_slice(&message.body).unwrap(), message.version)),
+        Ok(message) => Ok(serde_json::from_slice(&message.body).unwrap()),
         Err(end) => Err(Box::new(json(&end.response))),
     }
 }
@@ -160,21 +203,24 @@ impl Follower {
         let fields = Vec::from_iter(selected.iter().map(|variant| format!("{} {}", variant.name, variant.members)));
         let fields = format!("id name team base {}", fields.join(" "));
         let mut filter = String::new();
-        if rng.percent(50) {
+        if rng.percent(70) {
             let (field, is_null) = (schema.draw_scalar(rng), rng.percent(50));
-            used.push(field);
-            filter = format!(
-                r#"(where: {{ or: [{{ name: {{ eq: "marker" }} }}, {{ {field}: {{ isNull: {is_null} }} }}] }})"#
-            );
+            let mut condition = rng.pick(&RELATED[2..]).to_string();
+            if rng.percent(40) {
+                used.push(field);
+                condition = format!("{{ {field}: {{ isNull: {is_null} }} }}");
+            }
+            filter = format!(r#"(where: {{ or: [{{ name: {{ eq: "marker" }} }}, {condition}] }})"#);
         }
         Follower {
             is_admin: user.is_none(),
             session: user.unwrap_or_else(Session::admin),
+            team: json!("red"),
             used,
             query: format!("items{filter} {{ nodes {{ {fields} }} }}"),
             changes: format!("itemChanges{filter} {{ kind id item {{ {fields} }} }}"),
             copy: Items::new(),
-            token: Version(0),
+            token: Version(0).into(),
             stream: None,
             may_end: false,
             live: None,
@@ -184,13 +230,13 @@ impl Follower {
     /// `marker` is the newest commit. The first call makes the copy.
     async fn compare(&mut self, db: &Database, marker: Version, context: &str) {
         let truth = by_id(&ask(db, &self.session, &format!("{{ {} }}", self.query)).await);
-        if self.token == Version(0) {
-            (self.copy, self.token) = (truth.clone(), marker);
+        if self.token.version == Version(0) {
+            (self.copy, self.token) = (truth.clone(), marker.into());
         }
         if let Err(end) = self.catch_up(db, marker, context).await {
             assert!(self.may_end, "the stream ended without a cause: {end} in {context}");
             assert_error(&end, "INVALID_CURSOR", "Query the data again");
-            (self.copy, self.token, self.stream) = (truth.clone(), marker, None);
+            (self.copy, self.token, self.stream) = (truth.clone(), marker.into(), None);
             self.catch_up(db, marker, context).await.unwrap();
         }
         assert_eq!(self.copy, truth, "{context}");
@@ -201,19 +247,21 @@ impl Follower {
         }
         let (live, result) = self.live.as_mut().unwrap();
         while *result != truth {
-            *result = by_id(&receive(live, context).await.unwrap_or_else(|end| panic!("{end} in {context}")).0);
+            *result = by_id(&receive(live, context).await.unwrap_or_else(|end| panic!("{end} in {context}")));
         }
     }
 
     /// Applies the changes through a version, and resumes the stream first if it is disconnected.
     async fn catch_up(&mut self, db: &Database, through: Version, context: &str) -> Result<(), Box<Json>> {
-        if self.stream.is_none() {
-            let request = Request { resume_after: Some(self.token.into()), ..subscription(&self.changes) };
+        // A new stream's first message has a token, which a query's version is not.
+        let mut is_new = self.stream.is_none();
+        if is_new {
+            let request = Request { resume_after: Some(self.token), ..subscription(&self.changes) };
             self.stream = Some(db.subscribe(request, &self.session).await.map_err(|refused| Box::new(json(&refused)))?);
         }
-        while self.token < through {
-            let (message, version) = receive(self.stream.as_mut().unwrap(), context).await?;
-            self.token = version;
+        while std::mem::take(&mut is_new) || self.token.version < through {
+            let message = receive(self.stream.as_mut().unwrap(), context).await?;
+            self.token = ResumeToken::parse(message["extensions"]["token"].as_str().unwrap()).unwrap();
             for change in message["data"]["itemChanges"].as_array().unwrap() {
                 let id = change["id"].to_string();
                 match change["kind"].as_str().unwrap() {

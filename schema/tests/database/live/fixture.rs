@@ -167,6 +167,15 @@ pub async fn age_history(database: &Database) -> Version {
     newest
 }
 
+/// Writes more keys than the node remembers, so that a stream from before finds changed links in the store.
+pub async fn forget_recent_writes(database: &Database) {
+    let mut transaction = database.node().begin(Consistency::Strong, runtime::now() + PATIENCE).await.unwrap();
+    for number in 0..300_u16 {
+        transaction.delete(Space::KeyValue, [&[0; 3_600][..], &number.to_be_bytes()[..]].concat().into());
+    }
+    transaction.commit(CommitOptions::default(), runtime::now() + PATIENCE).await.unwrap();
+}
+
 /// The leaf values of a response without errors, separated by spaces.
 #[track_caller]
 pub fn values(response: &Json) -> String {

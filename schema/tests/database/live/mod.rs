@@ -6,4 +6,5 @@ pub mod fixture;
 mod limits;
 mod planted_bugs;
 mod queries;
+mod relations;
 mod streams;

@@ -29,7 +29,9 @@ pub(super) fn between(
 }
 
 fn change([before, after]: [&NoteState; 2], serial: u64, viewer: Viewer, filter: Filter) -> Option<Value> {
-    if before.record(serial) == after.record(serial) {
+    let matches = |state: &NoteState| state.record(serial).map(|note| state.matches(filter, note));
+    // The write of a folder can move its notes into or out of a filter.
+    if before.record(serial) == after.record(serial) && matches(before) == matches(after) {
         return None;
     }
     let [old, new] = [before, after].map(|state| state.record(serial).filter(|note| state.shows(viewer, note)));

@@ -129,6 +129,27 @@ impl ShardReader<'_> {
         Ok(page)
     }
 
+    /// The commits after `after` that wrote links or link tombstones in the first part of a range of one index, and the
+    /// rest of the range. See [`ChangePage::of_links`].
+    ///
+    /// # Errors
+    /// As [`Snapshot::scan`] at `after`.
+    pub fn link_changes(
+        &self,
+        range: &KeyRange,
+        after: Version,
+        limit: usize,
+    ) -> Result<(ChangePage, Option<KeyRange>)> {
+        let (writes, rest) = self.snapshot.link_writes(range, after, self.at)?;
+        let mut own = Vec::new();
+        for (version, key) in writes {
+            if Shard::of_key(Space::Index, &key).is_none_or(|shard| self.shards.contains(shard)) {
+                own.push((version, key::document_id(&key)?));
+            }
+        }
+        Ok((ChangePage::of_links(own, self.at, limit), rest))
+    }
+
     /// As [`Snapshot::versions`], up to the reader's version.
     ///
     /// # Errors

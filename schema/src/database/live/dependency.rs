@@ -1,0 +1,179 @@
+//! A relation that a stream's filter or rules follow, and the way back along it from a related record that has changed.
+//!
+//! Invariant: the way back may find too many records, but never too few.
+
+use crate::TransactionError;
+use crate::catalog::{Catalog, ForeignKey, foreign_keys};
+use crate::field_path::referenced_ids;
+use crate::filter::{Condition, Filter, Predicate, Quantifier, Relation, RelationKind};
+use crate::view::{IndexRef, Policy, View, relation_prefix};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Version, key};
+
+/// The records that one commit may concern through one relation: as many as one deletion may cascade to.
+pub(super) const HOLDERS_MAX: usize = crate::write::CASCADE_MAX;
+/// A condition that names more related records than this watches all links.
+const NAMED_MAX: usize = 16;
+
+pub(super) type Ids = BTreeSet<DocumentId>;
+
+/// Who follows a relation.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Follower {
+    /// The stream's filter, which sees what the rules show, and expired records until they are deleted.
+    Caller,
+    /// A rule, which sees all records that have not expired.
+    Rule,
+}
+
+pub(super) struct Dependency<'a> {
+    pub(super) relation: &'a Relation,
+    pub(super) follower: Follower,
+    /// The collection whose records the relation leads from.
+    holder: CollectionId,
+    /// The earlier dependency that leads to that collection; `None` if it is the stream's own.
+    pub(super) parent: Option<usize>,
+}
+
+/// What a commit did at the far end of a relation.
+#[derive(Default)]
+pub(super) struct Suspects {
+    /// Related records that it may have changed.
+    pub(super) changed: Ids,
+    /// Related records that lost all their links.
+    pub(super) unlinked: Ids,
+}
+
+/// Adds the relations that a filter follows, and those of the rules that it meets there.
+pub(super) fn collect<'a>(
+    (catalog, policy): (&Catalog, Option<&'a Policy>),
+    filter: &'a Filter,
+    (follower, parent): (Follower, Option<usize>),
+    found: &mut Vec<Dependency<'a>>,
+) {
+    for relation in &filter.relations {
+        let dependency = Dependency { relation, follower, holder: filter.collection, parent };
+        let policy_there = policy.filter(|_| follower == Follower::Caller);
+        let may_be_hidden = match follower {
+            Follower::Caller => policy_there.is_some_and(|policy| policy.hides(relation.target)),
+            Follower::Rule => catalog.may_expire(relation.target),
+        };
+        let (inner, at) = (dependency.filter(), Some(found.len()));
+        let reads_only_id = inner.is_none_or(|inner| matches!(inner.root, Predicate::Id { .. }));
+        // The holder has the id, and is written when its target is deleted.
+        if matches!(relation.kind, RelationKind::Reference { .. }) && reads_only_id && !may_be_hidden {
+            continue;
+        }
+        found.push(dependency);
+        if let Some(inner) = inner {
+            collect((catalog, policy), inner, (follower, at), found);
+        }
+        for rule in policy_there.into_iter().flat_map(|policy| policy.read_conditions(relation.target)) {
+            collect((catalog, policy), rule, (Follower::Rule, at), found);
+        }
+    }
+}
+
+impl<'a> Dependency<'a> {
+    /// The entries of `inverse` whose writes matter. Their keys end in the holder's id.
+    pub(super) fn link_ranges(&self, database: DatabaseId, inverse: IndexId) -> Vec<KeyRange> {
+        let named = match &self.relation.condition {
+            Condition::Quantified(Quantifier::Some | Quantifier::None, filter) => named_ids(&filter.root),
+            _ => None,
+        };
+        match named.filter(|ids| ids.len() <= NAMED_MAX) {
+            Some(ids) => ids.iter().map(|id| KeyRange::prefix(&relation_prefix(database, inverse, *id))).collect(),
+            None => vec![KeyRange::prefix(&key::index(database, inverse))],
+        }
+    }
+
+    /// The holders for which the commit may have changed the relation's condition, apart from those that it wrote or
+    /// linked. `None` if they are too many, or their index did not exist yet.
+    pub(super) async fn holders(
+        &self,
+        view: &View<'_>,
+        commit: Version,
+        Suspects { changed, unlinked }: Suspects,
+    ) -> Result<Option<Ids>, TransactionError> {
+        let ids: Vec<DocumentId> = changed.union(&unlinked).copied().collect();
+        if ids.is_empty() {
+            return Ok(Some(Ids::new()));
+        }
+        let (mut before, mut after) = (view.fork(Version(commit.0 - 1))?, view.fork(commit)?);
+        let (mut before, mut after) = (view.through(&mut before), view.through(&mut after));
+        let (old, new) = (self.counting(&mut before, &ids).await?, self.counting(&mut after, &ids).await?);
+        let differs = |id: &DocumentId| old.get(id) != new.get(id) || unlinked.contains(id) && old.contains_key(id);
+        let ids: Vec<DocumentId> = ids.into_iter().filter(differs).collect();
+        if ids.is_empty() {
+            return Ok(Some(Ids::new()));
+        }
+        let Some(indexes) = self.indexes_back(view.catalog()) else { return Ok(None) };
+        let mut holders: Ids =
+            ids.iter().flat_map(|id| [old.get(id), new.get(id)]).flatten().flatten().copied().collect();
+        for index in indexes {
+            holders.extend(before.including_hidden().relatives(index, &ids, HOLDERS_MAX + 1).await?.concat());
+        }
+        Ok((holders.len() <= HOLDERS_MAX).then_some(holders))
+    }
+
+    fn filter(&self) -> Option<&'a Filter> {
+        match &self.relation.condition {
+            Condition::Matches(filter) | Condition::Quantified(_, filter) => Some(&**filter),
+            Condition::Exists(_) | Condition::Count(_) => None,
+        }
+    }
+
+    /// Those of the related records that the condition counts: the ones that match, or for `every` the ones that do
+    /// not. Each has its holder, if it refers to that.
+    async fn counting(
+        &self,
+        view: &mut View<'_>,
+        ids: &[DocumentId],
+    ) -> Result<BTreeMap<DocumentId, Option<DocumentId>>, TransactionError> {
+        let mut view = match self.follower {
+            Follower::Caller => view.reborrow().including_expired(),
+            Follower::Rule => view.without_rules(),
+        };
+        let target = self.relation.target;
+        let records = view.visible(target, ids).await?;
+        let matches = match self.filter() {
+            Some(filter) => Box::pin(view.matches(filter, &records)).await?,
+            None => vec![true; records.len()],
+        };
+        let wanted = !matches!(self.relation.condition, Condition::Quantified(Quantifier::Every, _));
+        let counting: Vec<DocumentId> =
+            records.iter().zip(matches).filter(|(_, matches)| *matches == wanted).map(|(each, _)| each.id).collect();
+        let (RelationKind::Unique { field, .. } | RelationKind::Many { field, .. }) = self.relation.kind else {
+            return Ok(counting.into_iter().map(|id| (id, None)).collect());
+        };
+        // A rule may mask the reference.
+        let stored = view.including_hidden().visible(target, &counting).await?;
+        Ok(stored.iter().map(|record| (record.id, referenced_ids(record.document(), &[field]).pop())).collect())
+    }
+
+    /// The indexes from related records to their holders; `None` if one is incomplete.
+    fn indexes_back(&self, catalog: &Catalog) -> Option<Vec<IndexRef>> {
+        match self.relation.kind {
+            RelationKind::Reference { field, .. } => {
+                // The field may be one of an embedded type, which a collection can hold in several places.
+                let is_it = |key: &ForeignKey<'_>| {
+                    (key.collection.id, key.target, key.path.last())
+                        == (self.holder, self.relation.target, Some(&field))
+                };
+                let keys = foreign_keys(catalog).into_iter().filter(is_it);
+                keys.map(|key| key.index.ready.then(|| IndexRef::new(key.index.id, self.holder))).collect()
+            }
+            RelationKind::Links { inverse, .. } => Some(vec![IndexRef::new(inverse, self.holder)]),
+            RelationKind::Unique { .. } | RelationKind::Many { .. } => Some(Vec::new()),
+        }
+    }
+}
+
+/// The only records that can satisfy a predicate, if it names them.
+fn named_ids(predicate: &Predicate) -> Option<&[DocumentId]> {
+    match predicate {
+        Predicate::Id { ids, among: true } => Some(ids),
+        Predicate::All(parts) => parts.iter().find_map(named_ids),
+        _ => None,
+    }
+}

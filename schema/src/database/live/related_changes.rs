@@ -1,0 +1,202 @@
+//! Finds the records that may enter or leave a stream without being written: because a related record or a link that its
+//! filter or its rules read has changed, or because an expiry horizon has hidden such a record from the rules.
+//!
+//! Invariant: every record whose visibility or match differs across a commit is written by it, or is found here.
+
+use super::dependency::{self, Dependency, Follower, HOLDERS_MAX, Ids, Suspects};
+use crate::TransactionError;
+use crate::catalog::{AccessOperation, Catalog, OnDelete, foreign_keys};
+use crate::database::expiry::Queue;
+use crate::database::past::{describe, too_old};
+use crate::database::prepared_operation::PreparedOperation;
+use crate::filter::RelationKind;
+use crate::view::{Expiring, Horizons, IndexRef, View};
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_consensus::{ChangePage, CommitChanges, Error, Transaction, tombstones};
+use vivarium_storage::runtime::mutant;
+use vivarium_storage::{CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Space, Version};
+
+/// The writes around one page of a stream.
+pub(super) struct RelatedChanges<'a> {
+    /// Each comes after its parent.
+    dependencies: Vec<Dependency<'a>>,
+    /// The collections whose expiry hides records that the rules read.
+    expiring: BTreeSet<CollectionId>,
+    writes: BTreeMap<(Version, Source), Vec<DocumentId>>,
+}
+
+/// What the ids of a write are. The numbers are those of dependencies.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Records(CollectionId),
+    /// Holders that gained or lost links.
+    Linked(usize),
+    /// Related records that got a link tombstone.
+    Unlinked(usize),
+    /// None: the commit replaced the horizons.
+    Horizons,
+}
+
+impl<'a> RelatedChanges<'a> {
+    /// Has no writes yet.
+    pub(super) fn of(ready: &'a PreparedOperation, collection: CollectionId) -> RelatedChanges<'a> {
+        let catalog: &Catalog = &ready.caller.schema.catalog;
+        let (policy, mut dependencies) = (ready.caller.policy(), Vec::new());
+        if let Some(filter) = &ready.bound.changes(0).filter {
+            dependency::collect((catalog, policy), filter, (Follower::Caller, None), &mut dependencies);
+        }
+        if let Some(rules) = policy.filter(|_| !mutant("stream-ignores-relations-of-rules")) {
+            for rule in rules.read_conditions(collection).chain(rules.filter(collection, AccessOperation::Subscribe)) {
+                dependency::collect((catalog, policy), rule, (Follower::Rule, None), &mut dependencies);
+            }
+        }
+        let mut expiring = BTreeSet::new();
+        for dependency in dependencies.iter().filter(|each| each.follower == Follower::Rule) {
+            let cascades = |id: &CollectionId| catalog.cascades_from(dependency.relation.target, |each| each.id == *id);
+            let all = catalog.collections.iter().map(|each| each.id);
+            expiring.extend(all.filter(|id| catalog.may_expire(*id) && cascades(id)));
+        }
+        RelatedChanges { dependencies, expiring, writes: BTreeMap::new() }
+    }
+
+    /// Reads the related writes after `after`, and adds them to the read set. Adds their commits to the stream's page,
+    /// without changes, and ends it where one of them is no longer known.
+    pub(super) async fn read(
+        &mut self,
+        (transaction, database): (&mut Transaction, DatabaseId),
+        page: &mut ChangePage,
+        (after, limit): (Version, usize),
+    ) -> Result<(), Error> {
+        let mut pages = Vec::new();
+        let targets = self.dependencies.iter().map(|each| each.relation.target);
+        let collections: BTreeSet<CollectionId> = targets.chain(self.expiring.iter().copied()).collect();
+        for collection in collections {
+            let found = transaction.changes(database, collection, after, limit).await.map_err(|error| match error {
+                Error::VersionGone { version, oldest } => {
+                    Error::NotRetained { version, oldest, space: Space::Document, id: collection.0 }
+                }
+                other => other,
+            })?;
+            pages.push((Source::Records(collection), found));
+        }
+        for (source, range) in self.link_ranges(database) {
+            pages.push((source, transaction.link_changes(&range, after, limit).await?));
+        }
+        if !self.expiring.is_empty() && !mutant("stream-ignores-horizons") {
+            pages.push((Source::Horizons, Horizons::changes(transaction, database, after, limit).await?));
+        }
+        for (source, found) in pages {
+            page.through = page.through.min(found.through);
+            for CommitChanges { version, changes } in found.commits {
+                self.writes.entry((version, source)).or_default().extend(changes.iter().map(|change| change.id));
+                page.commits.push(CommitChanges { version, changes: Vec::new() });
+            }
+        }
+        // The sort is stable, so the stream's own changes are kept.
+        page.commits.sort_by_key(|commit| commit.version);
+        page.commits.dedup_by_key(|commit| commit.version);
+        page.commits.retain(|commit| commit.version <= page.through);
+        Ok(())
+    }
+
+    /// The records of the stream's collection that a commit of the page did not write, but may have moved into or out
+    /// of the stream.
+    ///
+    /// # Errors
+    /// `INVALID_CURSOR` if they are too many; transaction errors.
+    pub(super) async fn concerned(
+        &self,
+        view: &View<'_>,
+        commit: &CommitChanges,
+    ) -> Result<Vec<DocumentId>, TransactionError> {
+        let version = commit.version;
+        let lapsed = self.lapsed(view, version).await?;
+        // By the dependency that leads to them.
+        let mut holders: BTreeMap<Option<usize>, Ids> = BTreeMap::new();
+        for (at, dependency) in self.dependencies.iter().enumerate().rev() {
+            let target = dependency.relation.target;
+            let mut changed = holders.remove(&Some(at)).unwrap_or_default();
+            changed.extend(self.written(version, Source::Records(target)));
+            changed.extend(lapsed.get(&target).into_iter().flatten());
+            let unlinked = self.written(version, Source::Unlinked(at)).iter().copied().collect();
+            let Some(mut found) = dependency.holders(view, version, Suspects { changed, unlinked }).await? else {
+                let message = format!(
+                    "The commit {} changed a relation that the stream's filter or rules follow, for more than \
+                     {HOLDERS_MAX} records or before it had its index. Query the data again, and stream from that \
+                     query's version.",
+                    describe(version)
+                );
+                return Err(too_old(message, version).into());
+            };
+            found.extend(self.written(version, Source::Linked(at)));
+            holders.entry(dependency.parent).or_default().append(&mut found);
+        }
+        let mut concerned = holders.remove(&None).unwrap_or_default();
+        for change in &commit.changes {
+            concerned.remove(&change.id);
+        }
+        Ok(Vec::from_iter(concerned))
+    }
+
+    fn written(&self, version: Version, source: Source) -> &[DocumentId] {
+        self.writes.get(&(version, source)).map_or(&[], Vec::as_slice)
+    }
+
+    fn link_ranges(&self, database: DatabaseId) -> Vec<(Source, KeyRange)> {
+        let all = tombstones(database).start;
+        let tombstones_of = |index: IndexId| KeyRange::prefix(&[&all[..], &index.0.to_be_bytes()[..]].concat());
+        let mut ranges = Vec::new();
+        for (at, dependency) in self.dependencies.iter().enumerate() {
+            if let RelationKind::Links { index, inverse } = dependency.relation.kind
+                && !mutant("stream-ignores-links")
+            {
+                let links = dependency.link_ranges(database, inverse).into_iter().chain([tombstones_of(index)]);
+                ranges.extend(links.map(|range| (Source::Linked(at), range)));
+                ranges.push((Source::Unlinked(at), tombstones_of(inverse)));
+            }
+        }
+        ranges
+    }
+
+    /// The records that a horizon hides on only one side of a commit.
+    async fn lapsed(&self, view: &View<'_>, commit: Version) -> Result<BTreeMap<CollectionId, Ids>, TransactionError> {
+        let mut lapsed: BTreeMap<CollectionId, Ids> = BTreeMap::new();
+        if self.expiring.is_empty() {
+            return Ok(lapsed);
+        }
+        let (mut before, mut after) = (view.fork(Version(commit.0 - 1))?, view.fork(commit)?);
+        let (mut before, mut after) = (view.through(&mut before), view.through(&mut after));
+        let (old, new) = (before.horizons().await?, after.horizons().await?);
+        if old == new && new.backlogs().next().is_none() {
+            return Ok(lapsed);
+        }
+        let mut ahead = Vec::new();
+        for &collection in &self.expiring {
+            let mut ids = self.written(commit, Source::Records(collection)).to_vec();
+            let [one, other] = [&old, &new].map(|each| each.get(Expiring::Collection(collection)).unwrap_or(i64::MIN));
+            if let Some(ttl) = view.collection(collection).ttl {
+                let queue = Queue::Records(collection, ttl);
+                let start = queue.after(view.database(), one.min(other));
+                let items = queue.items(&mut after, start, one.max(other), usize::MAX).await?;
+                ids.extend(items.iter().filter_map(|item| item.record));
+            }
+            ahead.push((collection, ids));
+        }
+        let mut cascades = foreign_keys(view.catalog());
+        cascades.retain(|key| key.on_delete == OnDelete::Cascade && self.expiring.contains(&key.collection.id));
+        while let Some((collection, ids)) = ahead.pop() {
+            let was = before.expired_under(&old, collection, &ids).await?;
+            let is = after.expired_under(&new, collection, &ids).await?;
+            let known = lapsed.entry(collection).or_default();
+            let ids: Vec<DocumentId> = was.symmetric_difference(&is).copied().filter(|id| known.insert(*id)).collect();
+            for key in &cascades {
+                if key.target == collection && !ids.is_empty() {
+                    let index = IndexRef::new(key.index.id, key.collection.id);
+                    let dependents = after.including_hidden().relatives(index, &ids, usize::MAX).await?;
+                    ahead.push((key.collection.id, dependents.concat()));
+                }
+            }
+        }
+        Ok(lapsed)
+    }
+}

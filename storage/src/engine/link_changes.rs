@@ -1,0 +1,72 @@
+//! The commits that added or removed the links in a range of an index. Links have no change rows, so this walks the
+//! range and its history.
+
+use super::cell::{Cell, history_range, split_history_key};
+use super::changes::{Change, ChangeKind, ChangePage, CommitChanges};
+use super::snapshot::Snapshot;
+use super::{Scan, Space};
+use crate::runtime::buggify;
+use crate::{DocumentId, Key, KeyRange, Result, Version, key};
+
+/// Current rows, and history rows, that one call walks: a few milliseconds of work.
+const ROWS_MAX: usize = 5_000;
+
+impl ChangePage {
+    /// The page of these writes of links, which are complete up to `through`. Each has the id at the end of its key.
+    /// The page ends with the commit that brings it to `limit` changes.
+    pub fn of_links(mut writes: Vec<(Version, DocumentId)>, through: Version, limit: usize) -> ChangePage {
+        writes.sort_unstable();
+        writes.dedup();
+        let (mut page, mut count) = (ChangePage { commits: Vec::new(), through }, 0);
+        for commit in writes.chunk_by(|one, next| one.0 == next.0) {
+            if let Some(last) = page.commits.last().filter(|_| count >= limit) {
+                page.through = last.version;
+                break;
+            }
+            count += commit.len();
+            let changes = commit.iter().map(|&(_, id)| Change { id, kind: ChangeKind::Updated }).collect();
+            page.commits.push(CommitChanges { version: commit[0].0, changes });
+        }
+        page
+    }
+}
+
+impl Snapshot {
+    /// The keys that were written after `after` and up to `through` in the first part of a range, and the rest of it.
+    pub(super) fn link_writes(
+        &self,
+        range: &KeyRange,
+        after: Version,
+        through: Version,
+    ) -> Result<(Vec<(Version, Key)>, Option<KeyRange>)> {
+        self.check(Space::Index, &range.start, after)?;
+        let rows_max = if buggify("buggify: a replica answers with a few rows") { 1 } else { ROWS_MAX };
+        let is_wanted = |version: &Version| after < *version && *version <= through;
+        let (mut walked, mut writes) = (range.clone(), Vec::new());
+        let scan = Scan { range: range.clone(), reverse: false, limit: rows_max + 1 };
+        for (nth, row) in self.scan(Space::Index, &scan, self.version())?.enumerate() {
+            let (key, cell) = row?;
+            if nth == rows_max {
+                walked.end = Key::from(&*key);
+            } else if is_wanted(&cell.version) {
+                writes.push((cell.version, Key::from(&*key)));
+            }
+        }
+        let mut previous = Vec::new();
+        for (nth, row) in self.history_rows(Space::Index, history_range(&walked), after).enumerate() {
+            let (row_key, row) = row?;
+            // Rows of `past` begin with their space.
+            let (key, end) = split_history_key(&row_key[usize::from(after < self.watermark())..])?;
+            if nth >= rows_max && key != previous {
+                walked.end = key::successor(&previous);
+                break;
+            }
+            let versions = [Cell::decode(&row)?.version, end].into_iter().filter(is_wanted);
+            writes.extend(versions.map(|version| (version, Key::from(&key[..]))));
+            previous = key;
+        }
+        writes.retain(|(_, key)| *key < walked.end);
+        let rest = KeyRange { start: walked.end, end: range.end.clone() };
+        Ok((writes, (!rest.is_empty()).then_some(rest)))
+    }
+}
