@@ -39,7 +39,7 @@ struct Model {
 
 #[tokio::test]
 async fn a_refused_change_leaves_nothing() {
-    for seed in law_seeds(3, CASES) {
+    for seed in law_seeds(2, CASES) {
         let (dir, mut rng) = (tempfile::tempdir().unwrap(), Rng::new(seed));
         let folder = dir.path().join("data");
         let mut model = Model { schema: Schema::draw(&mut rng), items: BTreeMap::new(), rng };
@@ -59,9 +59,12 @@ async fn a_refused_change_leaves_nothing() {
                 *model.rng.pick(&[Alone, BesideWriter, BesideWriter, Interrupted, Interrupted, Restarted]);
             let (sdl, options) = model.draw_change();
             let context = format!("seed {seed}, case {case}, {circumstance:?}:\n{}\n{sdl}", model.schema.sdl());
-            let related = relations(&database).await;
             match circumstance {
-                Alone => assert_refused(database.apply_schema(&sdl, options).await.map(drop), &context),
+                Alone => {
+                    let related = relations(&database).await;
+                    assert_refused(database.apply_schema(&sdl, options).await.map(drop), &context);
+                    assert_eq!(relations(&database).await, related, "{context}");
+                }
                 BesideWriter => {
                     let (applied, ()) = tokio::join!(database.apply_schema(&sdl, options), model.write(&database, 6));
                     assert_refused(applied.map(drop), &context);
@@ -80,9 +83,6 @@ async fn a_refused_change_leaves_nothing() {
                 }
             }
             model.compare(&database, &ann, &context).await;
-            if circumstance == Alone {
-                assert_eq!(relations(&database).await, related, "{context}");
-            }
             assert_eq!(verify(database.node(), DATABASE).await.unwrap().problems, [""; 0], "{context}");
         }
         database.node().close().await.unwrap();

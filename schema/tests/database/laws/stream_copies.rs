@@ -2,7 +2,7 @@
 //! state. Both hold across schema changes, rules, relations, changes of the caller's rights, expiry, reconnections and
 //! new JWTs.
 
-use super::changing_schema::{NEVER, RELATED, Rule, Schema, create_relatives, deletion, relate, upsert};
+use super::changing_schema::{NEVER, RELATED, RELATIVES, Rule, Schema, create_relatives, deletion, relate, upsert};
 use crate::fixtures::rng::Rng;
 use crate::live::fixture::*;
 use crate::schema_change::cluster::answer;
@@ -15,7 +15,7 @@ use vivarium_storage::runtime::mutation_testing::{assert_killed, law_seeds};
 use vivarium_storage::runtime::timeout;
 
 const LAW: &str = "laws::stream_copies::a_copy_equals_the_database_or_its_stream_ends";
-const ROUNDS: u64 = 10;
+const ROUNDS: u64 = 14;
 const ITEMS: usize = 5;
 /// Half of them are admins. Each comparison of one of them is a case.
 const FOLLOWERS: u64 = 4;
@@ -24,12 +24,33 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Items by id.
 type Items = BTreeMap<String, Json>;
 
+#[derive(Clone, Copy)]
+enum Step {
+    /// A field gets its other form.
+    Flip,
+    Rule(Rule),
+    /// An index is added or dropped.
+    Index,
+    /// The user's record gets this team and role.
+    User(&'static str, &'static str),
+    Disconnect,
+    /// The user reconnects with a JWT that claims this team.
+    Jwt(&'static str),
+    /// The user ceases to keep a rack.
+    LeaveRack,
+    Relate,
+    Write,
+}
+
+/// A condition, and the field of `Item` with two forms that it reads.
+type Condition = (String, Option<&'static str>);
+
 /// One caller's copy, its stream, and a live query of the same items.
 struct Follower {
     session: Session,
     is_admin: bool,
     /// The claim of its JWT.
-    team: Json,
+    team: &'static str,
     /// The fields that it selects or filters by.
     used: Vec<&'static str>,
     query: String,
@@ -44,27 +65,32 @@ struct Follower {
 
 #[tokio::test]
 async fn a_copy_equals_the_database_or_its_stream_ends() {
-    for seed in law_seeds(2, ROUNDS * FOLLOWERS) {
+    for seed in law_seeds(1, ROUNDS * FOLLOWERS) {
         let rng = &mut Rng::new(seed);
         let mut schema = Schema::draw(rng);
-        schema.rule =
-            [Rule::Related(RELATED[0]), Rule::OwnTeam, Rule::Related(RELATED[1]), schema.rule][seed as usize % 4];
+        let rules = [Rule::Related(RELATED[0]), Rule::Related(RELATED[1]), Rule::OwnTeam, schema.rule];
+        schema.rule = Rule::All;
         let host = Host::open(&schema.sdl()).await;
         let db = &host.main;
         user(db, "ann", "red").await;
         let id = user_id(db, "ann").await.document;
         let ann = with_claims(Some(id), json!({ "team": "red" }));
         create_relatives(db).await;
-        for _ in 0..8 {
-            write_item(db, &schema, rng).await;
-            relate(db, ITEMS, rng).await;
-        }
-        let mut followers =
-            Vec::from_iter((0..FOLLOWERS).map(|at| Follower::draw(&schema, (at % 2 == 1).then(|| ann.clone()), rng)));
+        create_items(db, &schema, rng).await;
+        let mut followers = Vec::from_iter((0..FOLLOWERS).map(|at| {
+            let filter = (at != 1).then(|| Follower::draw_filter(&schema, rng));
+            Follower::draw(&schema, (at % 2 == 1).then(|| ann.clone()), filter, rng)
+        }));
+        // The first rounds meet each cause by itself, so that a short run misses none.
+        let rule = Step::Rule(rules[seed as usize % rules.len()]);
+        let opening =
+            [Step::Rule(Rule::OwnTeam), Step::User("blue", "reader"), rule, Step::Jwt("blue"), Step::LeaveRack];
         let mut steps = Vec::new();
         for round in 0..=ROUNDS {
-            for _ in 0..if round == 0 { 0 } else { rng.between(2, 4) } {
-                steps.push(step(db, &mut schema, &mut followers, id, rng).await);
+            let given = round.checked_sub(1).and_then(|at| opening.get(at as usize)).copied();
+            let drawn = if round == 0 || given.is_some() { 0 } else { rng.between(2, 4) };
+            for step in given.into_iter().chain(Vec::from_iter((0..drawn).map(|_| Step::draw(&schema, rng)))) {
+                steps.push(take(step, db, &mut schema, &mut followers, id, rng).await);
             }
             db.expire().await.unwrap();
             let marker = write_marker(db, &schema, round, rng).await;
@@ -97,21 +123,37 @@ fn the_planted_bug_of_ignored_claims_is_found() {
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
-fn the_planted_bugs_of_ignored_relations_are_found() {
+fn the_planted_bug_of_ignored_relations_is_found() {
     assert_killed("stream-ignores-relations-of-rules", LAW);
-    assert_killed("stream-ignores-links", LAW);
 }
 
-/// Does one drawn thing, and describes it.
-async fn step(
+impl Step {
+    fn draw(schema: &Schema, rng: &mut Rng) -> Step {
+        let team = *rng.pick(&["red", "blue"]);
+        match rng.below(32) {
+            0..=3 => Step::Flip,
+            4 => Step::Rule(schema.draw_rule(rng)),
+            5 => Step::Index,
+            6..=8 => Step::User(team, if rng.percent(50) { "reader" } else { "other" }),
+            9..=11 => Step::Disconnect,
+            12..=14 => Step::Jwt(team),
+            15..=25 => Step::Relate,
+            _ => Step::Write,
+        }
+    }
+}
+
+/// Takes a step, and describes it.
+async fn take(
+    step: Step,
     db: &Database,
     schema: &mut Schema,
     followers: &mut [Follower],
     ann: DocumentId,
     rng: &mut Rng,
 ) -> String {
-    match rng.below(32) {
-        0..=2 => {
+    match step {
+        Step::Flip => {
             let field = schema.flip(rng);
             apply(db, &schema.sdl()).await;
             let is_in_rule = matches!(schema.rule, Rule::IsNull(named, _) if named == field);
@@ -120,46 +162,64 @@ async fn step(
             }
             format!("flip {field}")
         }
-        3 => {
-            let rule = schema.draw_rule(rng);
+        Step::Rule(rule) => {
             let is_new = std::mem::replace(&mut schema.rule, rule) != rule;
             apply(db, &schema.sdl()).await;
             followers.iter_mut().for_each(|follower| follower.may_end |= is_new && !follower.is_admin);
             format!("rule {rule:?}")
         }
-        4 => {
+        Step::Index => {
             schema.base = if schema.base.is_empty() { "@index" } else { "" };
             apply(db, &schema.sdl()).await;
             "index".to_owned()
         }
-        5..=8 => {
-            let fields = format!("team: {:?}, role: {:?}", rng.pick(&["red", "blue"]), rng.pick(&["reader", "other"]));
+        Step::User(team, role) => {
+            let fields = format!("team: {team:?}, role: {role:?}");
             update(db, "User", "ann", &fields).await;
             let matters = matches!(schema.rule, Rule::OwnTeam | Rule::Readers);
             followers.iter_mut().for_each(|follower| follower.may_end |= matters && !follower.is_admin);
             fields
         }
-        9 | 10 => {
+        Step::Disconnect => {
             followers.iter_mut().for_each(|follower| follower.stream = None);
             if rng.percent(50) {
                 forget_recent_writes(db).await;
             }
             "disconnect".to_owned()
         }
-        11..=13 => {
-            let claims = json!({ "team": rng.pick(&["red", "blue"]), "iat": rng.below(1_000) });
+        Step::Jwt(team) => {
+            let claims = json!({ "team": team, "iat": rng.below(1_000) });
             let matters = schema.sdl().contains("$jwt");
             for follower in followers.iter_mut().filter(|follower| !follower.is_admin) {
-                follower.may_end |= matters && follower.team != claims["team"];
-                follower.team = claims["team"].clone();
+                follower.may_end |= matters && follower.team != team;
+                follower.team = team;
                 (follower.session, follower.stream, follower.live) =
                     (with_claims(Some(ann), claims.clone()), None, None);
             }
             format!("JWT {claims}")
         }
-        14..=26 => relate(db, ITEMS, rng).await,
-        _ => write_item(db, schema, rng).await,
+        Step::LeaveRack => {
+            update(db, "Rack", "0", r#"keepers: { disconnect: { name: "ann" } }"#).await;
+            "leave rack 0".to_owned()
+        }
+        Step::Relate => relate(db, ITEMS, rng).await,
+        Step::Write => write_item(db, schema, rng).await,
     }
+}
+
+/// Creates all items in one commit, with relatives of each kind.
+async fn create_items(db: &Database, schema: &Schema, rng: &mut Rng) {
+    let link = |name: &str| json!({ "connect": { "name": name } });
+    let items = Vec::from_iter((0..ITEMS).map(|at| {
+        let (mut item, one) = (schema.draw_item(&format!("item{at}"), rng), link(&(at % RELATIVES).to_string()));
+        let others = [("racks", one.clone()), ("readers", link("ann"))];
+        item.extend((at < RELATIVES).then(|| ("labels".to_owned(), one.clone())));
+        let relatives = others.into_iter().filter(|_| rng.percent(50)).chain([("rack", one)]);
+        item.extend(relatives.map(|(name, value)| (name.to_owned(), value)));
+        item
+    }));
+    let mutation = "mutation ($items: [ItemCreate!]!) { createItems(data: $items) { affectedCount } }";
+    assert_eq!(answer(db, mutation, json!({ "items": items })).await.get("errors"), None);
 }
 
 /// Writes or deletes an item, or makes it expire.
@@ -197,25 +257,28 @@ async fn receive(subscription: &mut Subscription, context: &str) -> Result<Json,
 }
 
 impl Follower {
-    fn draw(schema: &Schema, user: Option<Session>, rng: &mut Rng) -> Follower {
+    fn draw_filter(schema: &Schema, rng: &mut Rng) -> Condition {
+        if rng.percent(60) {
+            return (RELATED[rng.between(2, RELATED.len() - 1)].to_owned(), None);
+        }
+        let (field, is_null) = (schema.draw_scalar(rng), rng.percent(50));
+        (format!("{{ {field}: {{ isNull: {is_null} }} }}"), Some(field))
+    }
+
+    fn draw(schema: &Schema, user: Option<Session>, condition: Option<Condition>, rng: &mut Rng) -> Follower {
         let selected = Vec::from_iter(schema.fields.iter().map(|(variant, _)| *variant).filter(|_| rng.percent(60)));
         let mut used = Vec::from_iter(selected.iter().map(|variant| variant.name));
         let fields = Vec::from_iter(selected.iter().map(|variant| format!("{} {}", variant.name, variant.members)));
         let fields = format!("id name team base {}", fields.join(" "));
         let mut filter = String::new();
-        if rng.percent(70) {
-            let (field, is_null) = (schema.draw_scalar(rng), rng.percent(50));
-            let mut condition = rng.pick(&RELATED[2..]).to_string();
-            if rng.percent(40) {
-                used.push(field);
-                condition = format!("{{ {field}: {{ isNull: {is_null} }} }}");
-            }
+        if let Some((condition, field)) = condition {
+            used.extend(field);
             filter = format!(r#"(where: {{ or: [{{ name: {{ eq: "marker" }} }}, {condition}] }})"#);
         }
         Follower {
             is_admin: user.is_none(),
             session: user.unwrap_or_else(Session::admin),
-            team: json!("red"),
+            team: "red",
             used,
             query: format!("items{filter} {{ nodes {{ {fields} }} }}"),
             changes: format!("itemChanges{filter} {{ kind id item {{ {fields} }} }}"),

@@ -112,6 +112,10 @@ async fn long_a_commit_that_moves_too_many_records_ends_the_stream() {
 
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
-fn the_planted_bug_of_an_ignored_horizon_is_found() {
+fn the_planted_bugs_of_ignored_links_and_horizons_are_found() {
+    assert_killed(
+        "stream-ignores-links",
+        "live::relations::a_rule_that_follows_relations_reports_what_it_shows_and_hides",
+    );
     assert_killed("stream-ignores-horizons", "live::relations::a_rule_stops_seeing_a_record_when_a_horizon_hides_it");
 }
