@@ -18,7 +18,8 @@ const TEAMS: &str = r#"
       secret: String @access(to: [READ], where: { team: { open: { eq: true } } })
     }"#;
 const DOCS: &str = "docChanges { kind previous { name } doc { name secret } }";
-const JOIN: &str = r#"members: { connect: { name: "ann" } }"#;
+/// Writes the user and the link, but not the team.
+const JOIN: (&str, &str, &str) = ("User", "ann", r#"teams: { connect: { name: "t" } }"#);
 
 #[tokio::test]
 async fn a_rule_that_follows_relations_reports_what_it_shows_and_hides() {
@@ -29,14 +30,14 @@ async fn a_rule_that_follows_relations_reports_what_it_shows_and_hides() {
     let start = stream.version;
     let steps = [
         (JOIN, "CREATED null d null"),
-        ("open: true", "UPDATED d d s"),
-        (r#"members: { disconnect: { name: "ann" } }"#, "DELETED null null"),
+        (("Team", "t", "open: true"), "UPDATED d d s"),
+        (("User", "ann", r#"teams: { disconnect: { name: "t" } }"#), "DELETED null null"),
         (JOIN, "CREATED null d s"),
     ];
-    for (fields, change) in steps {
+    for ((collection, name, fields), change) in steps {
         update(db, "Team", "t", r#"name: "t", members: { connect: { name: "bob" } }"#).await;
         stream.poll_idle().await;
-        let commit = update(db, "Team", "t", fields).await;
+        let commit = update(db, collection, name, fields).await;
         assert_eq!((stream.next().await.as_str(), stream.version), (change, commit));
     }
     forget_recent_writes(db).await;
