@@ -1,5 +1,6 @@
 //! Settings that open the server to other machines and origins, and the conditions for doing so.
 
+use super::patterns::{is_host, is_origin};
 use super::{HttpSettings, Settings, SettingsError};
 use serde::Deserialize;
 use std::path::PathBuf;
@@ -15,7 +16,7 @@ pub struct ExposureFlags {
         help_heading = "Network"
     )]
     behind_proxy: bool,
-    /// The host names that clients may use, in addition to localhost
+    /// The host names that clients may use, in addition to localhost; also NAME:PORT and *.example.com
     #[arg(
         long = "host",
         env = "VIVARIUM_HOSTS",
@@ -24,7 +25,7 @@ pub struct ExposureFlags {
         help_heading = "Network"
     )]
     hosts: Vec<String>,
-    /// The web origins that may call this server (CORS)
+    /// The web origins that may call this server (CORS), such as https://*.example.com
     #[arg(
         long = "origin",
         env = "VIVARIUM_ORIGINS",
@@ -54,39 +55,38 @@ pub struct TlsFiles {
 impl ExposureFlags {
     /// Overrides the file's settings and validates the result.
     pub(super) fn apply_to(self, file: HttpSettings) -> Result<HttpSettings, SettingsError> {
+        // A list in a variable may have spaces, or an entry that expanded to nothing.
+        let hosts = if self.hosts.is_empty() { file.hosts } else { self.hosts };
+        let hosts = hosts.iter().map(|host| host.trim().to_owned()).filter(|host| !host.is_empty()).collect();
         let http = HttpSettings {
             tls: TlsFiles {
                 certificate: self.tls_certificate.or(file.tls.certificate),
                 key: self.tls_key.or(file.tls.key),
             },
             behind_proxy: self.behind_proxy || file.behind_proxy,
-            hosts: if self.hosts.is_empty() { file.hosts } else { self.hosts },
+            hosts,
             origins: if self.origins.is_empty() { file.origins } else { self.origins },
             ..file
         };
         if http.tls.certificate.is_some() != http.tls.key.is_some() {
             return Err(SettingsError::invalid("TLS for clients needs two files: --tls-certificate and --tls-key."));
         }
-        if let Some(origin) = http.origins.iter().find(|origin| *origin != "*" && !is_origin(origin)) {
+        if let Some(host) = http.hosts.iter().find(|host| !is_host(host)) {
             let message = format!(
-                "\"{origin}\" in http.origins is not an origin as browsers send it. Write it without a path, a wildcard or \
-                 a default port, as in https://app.example or http://localhost:5173."
+                "\"{host}\" in http.hosts (--host) would match no request. Write a name or an address without a \
+                 scheme or a path, as in db.example, db.example:8443, *.example.org or fd00::1."
+            );
+            return Err(SettingsError::invalid(message));
+        }
+        if let Some(origin) = http.origins.iter().find(|origin| !is_origin(origin)) {
+            let message = format!(
+                "\"{origin}\" in http.origins is not an origin as browsers send it. Write it without a path or a \
+                 default port, as in https://app.example, https://*.app.example or http://localhost:5173."
             );
             return Err(SettingsError::invalid(message));
         }
         Ok(http)
     }
-}
-
-fn is_origin(text: &str) -> bool {
-    let is_name = |part: &str| {
-        !part.is_empty() && part.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.:[]".contains(letter))
-    };
-    text.split_once("://").is_some_and(|(scheme, host)| {
-        let has_default_port =
-            matches!((scheme, host.rsplit(':').next()), ("http", Some("80")) | ("https", Some("443")));
-        is_name(scheme) && is_name(host) && !has_default_port
-    })
 }
 
 impl Settings {

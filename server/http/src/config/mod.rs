@@ -9,6 +9,7 @@ mod error;
 mod exposure;
 mod file;
 mod flags;
+pub(crate) mod patterns;
 mod sql;
 #[cfg(test)]
 mod tests;
@@ -75,9 +76,9 @@ pub struct HttpSettings {
     pub slow_ms: u64,
     /// Bytes of buffered responses beyond which large ones are refused. Default: a quarter of the memory.
     pub answers_bytes_max: Option<u64>,
-    /// Names besides localhost and loopback addresses that a `Host` header may hold.
+    /// Names besides localhost and loopback addresses that a `Host` header may hold, with optional ports and wildcards.
     pub hosts: Vec<String>,
-    /// Origins whose pages may call the server, or `*`.
+    /// Origins whose pages may call the server, with optional wildcards, or `*`.
     pub origins: Vec<String>,
     /// All clients come through a proxy that terminates TLS.
     pub behind_proxy: bool,

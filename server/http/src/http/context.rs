@@ -51,7 +51,7 @@ impl<'a> RequestContext<'a> {
             Origin::Remote
         } else if !cors::is_cross_origin(request) {
             Origin::Local
-        } else if options.cors.allows_all() {
+        } else if options.cors.allows_by_wildcard(request.headers()) {
             // Otherwise every website could administer an open database through the developer's browser.
             Origin::Remote
         } else {

@@ -1,6 +1,7 @@
 //! Cross-origin resource sharing for the routes that apps call. Credentials travel in a header, never in cookies.
 
 use super::host;
+use crate::config::patterns::matches;
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 
@@ -20,9 +21,10 @@ pub struct Cors {
 }
 
 impl Cors {
-    /// Whether `*` is configured.
-    pub fn allows_all(&self) -> bool {
-        self.origins.iter().any(|origin| origin == "*")
+    /// Whether the request's page may be anybody's, because a wildcard allows it.
+    pub fn allows_by_wildcard(&self, headers: &HeaderMap) -> bool {
+        let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok()).unwrap_or_default();
+        self.origins.iter().any(|listed| listed == "*" || (listed.contains('*') && matches(listed, origin)))
     }
 
     /// The request's `Origin`, if it is allowed.
@@ -30,8 +32,8 @@ impl Cors {
         let value = headers.get(header::ORIGIN)?;
         let origin = value.to_str().ok()?;
         let is_localhost = || authority(origin).is_some_and(|name| host::is_local(host::without_port(name)));
-        let is_listed = self.origins.iter().any(|listed| listed.eq_ignore_ascii_case(origin));
-        (is_listed || self.allows_all() || (self.localhost && is_localhost())).then(|| value.clone())
+        let is_listed = self.origins.iter().any(|listed| listed == "*" || matches(listed, origin));
+        (is_listed || (self.localhost && is_localhost())).then(|| value.clone())
     }
 
     /// Whether a request comes from a non-browser client, the same origin, or an allowed origin.

@@ -1,6 +1,7 @@
 //! Checks the `Host` header against DNS rebinding.
 
 use super::response::HttpError;
+use crate::config::patterns::matches_host;
 use poem::Request;
 use poem::http::{StatusCode, Version, header::HOST};
 use std::net::IpAddr;
@@ -19,10 +20,9 @@ pub fn check(request: &Request, allowed: &[String]) -> Result<(), HttpError> {
         let message = "A request must have exactly one Host header, with the name of this server.";
         return Err(HttpError::new(StatusCode::BAD_REQUEST, Code::BadUserInput, message));
     }
-    let host = request.uri().host().or_else(|| first.and_then(|value| value.to_str().ok()).map(without_port));
-    // "localhost." is the fully qualified form of the same name.
-    let name = host.map(|host| host.strip_suffix('.').unwrap_or(host));
-    if name.is_some_and(|name| is_local(name) || allowed.iter().any(|one| one.eq_ignore_ascii_case(name))) {
+    let host = authority(request);
+    let is_allowed = |host: &str| is_local(without_port(host)) || allowed.iter().any(|one| matches_host(one, host));
+    if host.is_some_and(is_allowed) {
         return Ok(());
     }
     Err(HttpError::new(
@@ -49,10 +49,11 @@ pub fn without_port(value: &str) -> &str {
     }
 }
 
-/// Whether a host is a loopback name or address.
+/// Whether a host is a loopback name or address. All names below `localhost` are reserved for that (RFC 6761).
 pub fn is_local(host: &str) -> bool {
+    // "localhost." is the fully qualified form of the same name.
     let host = host.strip_suffix('.').unwrap_or(host);
-    if host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost") {
+    if host == "127.0.0.1" || host.rsplit('.').next().is_some_and(|last| last.eq_ignore_ascii_case("localhost")) {
         return true;
     }
     let bare = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);
@@ -87,13 +88,21 @@ mod tests {
             "[::1]",
             "db.internal:80",
             "localhost.",
+            "db.app.localhost:4000",
             "localhost.:4000",
         ] {
             assert!(passes(host), "{host}");
         }
-        for host in
-            ["evil.example", "localhost.evil.example", "192.168.0.1", "127.0.0.1.nip.io:4000", "", ":4000", "[::2]"]
-        {
+        for host in [
+            "evil.example",
+            "localhost.evil.example",
+            "192.168.0.1",
+            "127.0.0.1.nip.io:4000",
+            "",
+            ":4000",
+            "[::2]",
+            "mylocalhost",
+        ] {
             assert!(!passes(host), "{host}");
         }
     }

@@ -7,6 +7,7 @@ mod databases;
 mod jwt;
 mod limits;
 mod mail;
+mod proxies;
 mod routes;
 mod startup;
 mod tls;

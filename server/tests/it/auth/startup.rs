@@ -56,6 +56,7 @@ fn unsafe_or_incomplete_settings_are_refused() {
     let junk = dir.write("junk", "junk");
     for (config, advice) in [
         ("http.origins = [\"https://app.example/\"]".to_owned(), "without a path"),
+        ("http.hosts = [\"https://db.example\"]".to_owned(), "would match no request"),
         (format!("http.tls.key = {junk:?}"), "two files"),
         (format!("http.tls = {{ key = {junk:?}, certificate = {junk:?} }}"), "no PEM certificate"),
         (format!("auth.admin_key_file = {junk:?}"), "holds no API key"),
