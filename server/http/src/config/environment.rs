@@ -83,7 +83,7 @@ mod tests {
             ("VIVARIUM_PORT", "tcp://10.0.0.1:4000"),
         ];
         let (file, unknown) = with("[http]\nslow_ms = 1\nidle_ms_max = 2", &variables).unwrap();
-        assert_eq!((file.http.slow_ms, file.http.idle_ms_max, file.http.behind_proxy), (7, 2, true));
+        assert_eq!((file.http.slow_ms, file.http.idle_ms_max, file.http.behind_proxy), (7, Some(2), true));
         assert_eq!(file.http.hosts, ["a.test", "b.test"]);
         assert_eq!(file.auth.admin_key_file, Some("2024".into()));
         assert_eq!(file.auth.providers().unwrap()["main"].issuer.as_ref().unwrap().audience, ["app"]);

@@ -2,6 +2,7 @@
 
 use super::patterns::{is_host, is_origin};
 use super::{HttpSettings, Settings, SettingsError};
+use crate::http::path_prefix;
 use serde::Deserialize;
 use std::path::PathBuf;
 
@@ -34,6 +35,9 @@ pub struct ExposureFlags {
         help_heading = "Network"
     )]
     origins: Vec<String>,
+    /// The path under which a proxy publishes this server, such as /vivarium
+    #[arg(long, env = "VIVARIUM_PATH_PREFIX", value_name = "PATH", help_heading = "Network")]
+    path_prefix: Option<String>,
     /// The certificate chain for clients (PEM); reloaded when it changes
     #[arg(long, env = "VIVARIUM_TLS_CERTIFICATE", value_name = "FILE", help_heading = "TLS")]
     tls_certificate: Option<PathBuf>,
@@ -65,6 +69,7 @@ impl ExposureFlags {
             },
             behind_proxy: self.behind_proxy || file.behind_proxy,
             hosts,
+            path_prefix: self.path_prefix.unwrap_or(file.path_prefix).trim_end_matches('/').to_owned(),
             origins: if self.origins.is_empty() { file.origins } else { self.origins },
             ..file
         };
@@ -85,6 +90,7 @@ impl ExposureFlags {
             );
             return Err(SettingsError::invalid(message));
         }
+        path_prefix::check(&http.path_prefix).map_err(SettingsError::invalid)?;
         Ok(http)
     }
 }

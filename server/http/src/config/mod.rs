@@ -36,6 +36,11 @@ use vivarium_storage::{StoreOptions, WalOptions};
 /// The default client address.
 const LISTEN_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4000);
 
+/// Longer than browsers and client libraries keep an idle connection.
+const IDLE_MS_DEFAULT: u64 = 75_000;
+/// A proxy must close first, or it answers 502 to a request that meets our close. Google's load balancer waits 600 s.
+const PROXY_IDLE_MS_DEFAULT: u64 = 620_000;
+
 /// Vivarium's own events, and only actionable ones from libraries.
 const LOG_FILTER_DEFAULT: &str = "info,fjall=warn,lsm_tree=warn,poem=warn";
 
@@ -66,8 +71,8 @@ pub struct HttpSettings {
     pub requests_waiting_max: usize,
     /// Concurrent long queries; more wait. Default: as many as fit in half of the memory.
     pub long_queries_max: Option<usize>,
-    /// The idle timeout of a connection, in milliseconds.
-    pub idle_ms_max: u64,
+    /// The idle timeout of a connection, in milliseconds. Default 75 s, or 620 s behind a proxy.
+    pub idle_ms_max: Option<u64>,
     /// How long a request may take to arrive in full, in milliseconds.
     pub arrival_ms_max: u64,
     /// How long shutdown waits for in-flight requests, in milliseconds.
@@ -84,6 +89,8 @@ pub struct HttpSettings {
     pub behind_proxy: bool,
     /// The number of chained proxies that append to `X-Forwarded-For`.
     pub proxy_hops: usize,
+    /// The path under which a proxy publishes the server, without a final slash; empty for none.
+    pub path_prefix: String,
     /// TLS for clients.
     pub tls: TlsFiles,
 }
@@ -97,7 +104,7 @@ impl Default for HttpSettings {
             requests_max: 512,
             requests_waiting_max: 4096,
             long_queries_max: None,
-            idle_ms_max: 75_000,
+            idle_ms_max: None,
             arrival_ms_max: 30_000,
             drain_ms_max: 10_000,
             slow_ms: 1_000,
@@ -106,6 +113,7 @@ impl Default for HttpSettings {
             origins: Vec::new(),
             behind_proxy: false,
             proxy_hops: 1,
+            path_prefix: String::new(),
             tls: TlsFiles::default(),
         }
     }
@@ -324,15 +332,15 @@ impl Settings {
 impl HttpSettings {
     /// The idle timeout of a connection.
     pub fn idle_max(&self) -> Duration {
-        Duration::from_millis(self.idle_ms_max)
+        Duration::from_millis(self.idle_ms())
     }
     /// The WebSocket ping interval. The socket closes after three intervals without a pong.
     pub fn ping_interval(&self) -> Duration {
-        Duration::from_millis((self.idle_ms_max / 3).clamp(1, 25_000))
+        Duration::from_millis((self.idle_ms() / 3).clamp(1, 25_000))
     }
     /// The keep-alive interval of a streamed response.
     pub fn keep_alive_interval(&self) -> Duration {
-        Duration::from_millis((self.idle_ms_max / 5).clamp(1, 15_000))
+        Duration::from_millis((self.idle_ms() / 5).clamp(1, 15_000))
     }
     /// How long a request may take to arrive.
     pub fn arrival_max(&self) -> Duration {
@@ -341,6 +349,9 @@ impl HttpSettings {
     /// How long shutdown waits for in-flight requests.
     pub fn drain_max(&self) -> Duration {
         Duration::from_millis(self.drain_ms_max)
+    }
+    fn idle_ms(&self) -> u64 {
+        self.idle_ms_max.unwrap_or(if self.behind_proxy { PROXY_IDLE_MS_DEFAULT } else { IDLE_MS_DEFAULT })
     }
 }
 

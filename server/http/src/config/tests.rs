@@ -118,6 +118,13 @@ fn beyond_loopback_is_refused() {
 }
 
 #[test]
+fn behind_a_proxy_idle_connections_outlast_those_of_load_balancers() {
+    let idle = |text: &str| with_file(text, ServeFlags::default()).unwrap().http.idle_max().as_secs();
+    let proxy = "[http]\nbehind_proxy = true\nhosts = [\"db.test\"]";
+    assert_eq!([idle(""), idle(proxy), idle(&format!("{proxy}\nidle_ms_max = 75000"))], [75, 620, 75]);
+}
+
+#[test]
 fn numbers_that_make_no_sense_are_refused() {
     for text in
         ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]

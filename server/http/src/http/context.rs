@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use vivarium_schema::auth::{Origin, invalid_token};
 use vivarium_schema::{Code, Session};
 use vivarium_storage::DatabaseId;
+use vivarium_storage::runtime::mutant;
 
 /// Headers by which proxies and tunnels reveal themselves.
 const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
@@ -83,6 +84,12 @@ impl<'a> RequestContext<'a> {
         let (route, _) = Route::find("/graphql").expect("the table has this route");
         let (route, is_direct) = (Route { path: "the SQL port", ..route }, origin == Origin::Local);
         RequestContext { service, route, database_name, request_id, origin, address, is_direct }
+    }
+
+    /// A path of this server as clients reach it, for links.
+    pub fn public_path(&self, path: &str) -> String {
+        let prefix = if mutant("links-leave-the-path-prefix") { "" } else { &self.service.options().http.path_prefix };
+        format!("{prefix}{path}")
     }
 
     /// Whether `--dev` applies to this client.

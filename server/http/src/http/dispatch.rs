@@ -9,8 +9,8 @@ use super::response::{self, HttpError};
 use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
-    account, admin, backup, bulk, cors, graphql, guard, health, host, kv, playground, response_memory, rest, schema,
-    stream, websocket,
+    account, admin, backup, bulk, cors, graphql, guard, health, host, kv, path_prefix, playground, response_memory,
+    rest, schema, stream, websocket,
 };
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
@@ -22,6 +22,7 @@ impl Endpoint for HttpService {
     type Output = Response;
 
     async fn call(&self, mut request: Request) -> poem::Result<Response> {
+        path_prefix::remove(&self.options().http.path_prefix, &mut request);
         let body = BodyDrain::of(&mut request);
         let response = response_memory::attach(dispatch(self, &mut request).await).await;
         // Returns an unread body to the drain.
@@ -154,8 +155,8 @@ fn static_file(service: &HttpService, request: &Request) -> Response {
     let file = match path.strip_prefix("/playground/") {
         None if path != "/" => None,
         _ if !is_get(request) => Some(only_get(request)),
-        None => Some(playground::home(service.nonce())),
-        Some(path) => playground::below(path, request, || service.nonce()),
+        None => Some(playground::home(service)),
+        Some(path) => playground::below(service, path, request),
     };
     file.unwrap_or_else(|| text(StatusCode::NOT_FOUND, format!("Not found. Try {}.\n", Route::alternatives(path))))
 }

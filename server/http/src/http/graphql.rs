@@ -34,7 +34,7 @@ pub async fn handle(
         return Err(not_acceptable());
     }
     if media == Some(ResponseMediaType::Html) && is_get(request) && request.uri().query().is_none() {
-        return Ok(super::playground::home(context.service.nonce()));
+        return Ok(super::playground::home(context.service));
     }
     let operation = match (read_body(context.service, request).await?, media) {
         (Some(body), Some(media)) if batch::is_batch(&body) => {

@@ -26,6 +26,7 @@ mod kv;
 mod listener;
 mod occupancy;
 mod operation;
+pub mod path_prefix;
 mod persisted;
 mod playground;
 mod request_id;

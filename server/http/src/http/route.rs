@@ -106,6 +106,11 @@ impl Route {
         (!is_global || split_database(path).1 == path).then_some((Route { path: known, privilege, handler }, database))
     }
 
+    /// Whether the path of a route begins with this segment.
+    pub fn is_root(segment: &str) -> bool {
+        ROUTES.iter().any(|(path, ..)| path.split('/').nth(1) == Some(segment))
+    }
+
     /// The paths to suggest in place of one that has no route.
     pub fn alternatives(path: &str) -> String {
         if split_database(path).1.split('/').nth(1) == Some("auth") {

@@ -1,6 +1,6 @@
 //! Hosts, origins and paths as they arrive through a proxy.
 
-use crate::harness::{Server, TestDir};
+use crate::harness::{Server, TestDir, succeed};
 use serde_json::json;
 use vivarium_storage::runtime::mutation_testing::assert_killed;
 
@@ -24,6 +24,39 @@ fn hosts_and_origins_take_addresses_ports_and_wildcards() {
 }
 
 #[test]
+fn links_stay_under_the_path_prefix() {
+    let dir = TestDir::new();
+    let server = Server::start(&["--data", &dir.text("data"), "--path-prefix", "/apis/shop/"]);
+    let location = |path: &str, body| {
+        let reply = server.post(path, None, &body);
+        reply.header("location").unwrap_or_else(|| panic!("{path}: {}", reply.text())).to_owned()
+    };
+    assert_eq!(location("/db", json!({ "name": "b" })), "/apis/shop/db/b");
+    let sdl = dir.write("s.graphql", "type Note @collection { id: ID! text: String }");
+    succeed(&["schema", "apply", "--url", &format!("{}/apis/shop", server.url), &sdl]);
+    // A proxy may remove the prefix, or leave it.
+    for root in ["", "/apis/shop"] {
+        let note = location(&format!("{root}/rest/notes"), json!({ "text": "a" }));
+        assert!(note.starts_with("/apis/shop/rest/notes/") && server.get(&note, None).status == 200, "{note}");
+        let document = server.get(&format!("{root}/db/b/openapi.json"), None).json();
+        assert_eq!(document["servers"][0]["url"], "/apis/shop/db/b");
+        assert_eq!(server.get(&format!("{root}/health/ready"), None).status, 200);
+    }
+    let page = server.get("/rest/notes?first=1", None);
+    assert!(page.header("link").is_some_and(|link| link.starts_with("</apis/shop/rest/notes?")), "{page:?}");
+
+    let home = server.get("/apis/shop", None);
+    let files = Vec::from_iter(home.text().split('"').filter(|part| part.contains("/playground/")));
+    assert_eq!(files[0], "/apis/shop/playground/prefix.js");
+    for path in files {
+        let file = server.get(path, None);
+        assert!(path.starts_with("/apis/shop/playground/") && file.status == 200, "{path}");
+        assert!(!file.text().replace("/apis/shop/playground/", "").contains("/playground/"), "{path}");
+    }
+}
+
+#[test]
 fn proxies_kill_their_planted_bugs() {
     assert_killed("hosts-are-compared-as-text", "auth::proxies::hosts_and_origins_take_addresses_ports_and_wildcards");
+    assert_killed("links-leave-the-path-prefix", "auth::proxies::links_stay_under_the_path_prefix");
 }

@@ -69,7 +69,8 @@ pub async fn handle(
         Command::Create(body) => {
             let new = new_collection(parse_object(&body)?)?;
             editor.apply(|catalog| add(catalog, &new)).await?;
-            created(context.route.split(request.uri().path()).0, &editor.describe(&new.type_name()).await?)
+            let base = context.public_path(context.route.split(request.uri().path()).0);
+            created(&base, &editor.describe(&new.type_name()).await?)
         }
         Command::Delete(name) => {
             editor.apply(|catalog| remove(catalog, &name)).await?;

@@ -35,7 +35,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, command: Comm
         }
         Command::Create(body) => {
             let NewDatabase { name } = parse_object(&body)?;
-            created("/db", &describe(&databases.create(session, &name, Quotas::default()).await?))
+            created(&context.public_path("/db"), &describe(&databases.create(session, &name, Quotas::default()).await?))
         }
         Command::Delete(name) => {
             databases.drop_database(session, &name).await?;

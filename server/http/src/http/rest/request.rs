@@ -67,8 +67,8 @@ impl RestRequest {
         let headers = request.headers();
         let mut read = RestRequest {
             method: if is_get(request) { Method::GET } else { request.method().clone() },
-            path: request.uri().path().to_owned(),
-            collection_path: format!("{base}/{plural}"),
+            path: context.public_path(request.uri().path()),
+            collection_path: context.public_path(&format!("{base}/{plural}")),
             relation: relation.map(str::to_owned),
             plural: plural.to_owned(),
             id: id.map(|id| percent_decode(id).unwrap_or_else(|| id.to_owned())),

@@ -35,7 +35,7 @@ pub async fn handle(context: &RequestContext<'_>, caller: &Caller, request: &Req
     let allowance = Allowance::of(service, caller, database);
     let _slots = allowance.admit(service, caller).await?;
     let catalog = database.catalog_for(&caller.session, Consistency::Strong).await?;
-    let server = request.uri().path().trim_end_matches(context.route.path).to_owned();
+    let server = context.public_path(request.uri().path().trim_end_matches(context.route.path));
     let (name, encoding) = (context.database_name.clone(), Encoding::choose(request.headers()));
     let generate = tokio::task::spawn_blocking(move || {
         let body = document(&catalog, &name, &server).to_string();
