@@ -2,7 +2,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::path::Path;
-use vivarium_http::config::Settings;
+use std::process::Command;
+use vivarium_http::config::{MemoryBudgets, Settings};
 
 /// Files for the log, other nodes, imports, exports, and tables that are being written.
 const FILES_RESERVED: u64 = 64;
@@ -10,10 +11,6 @@ const FILES_RESERVED: u64 = 64;
 const STORE_FILES_MAX: u64 = 1024;
 /// Assumed when the memory size cannot be detected.
 const MEMORY_BYTES_DEFAULT: u64 = 4 << 30;
-/// The lower bound of the default for concurrent long queries: a single one must not block all others.
-const LONG_QUERIES_MIN: u64 = 2;
-/// The upper bound of the default for concurrent long queries: more would only compete for the cores.
-const LONG_QUERIES_MAX: u64 = 64;
 
 /// The resources available to the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,17 +21,13 @@ pub struct Resources {
     pub memory_bytes: u64,
 }
 
-/// Each component's share.
+/// Each component's share of the files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Budgets {
     /// Files of tables that stay open between reads.
     store_files: usize,
     /// Connections of clients.
     connections: usize,
-    /// Bytes of buffered responses.
-    answers_bytes: u64,
-    /// Long queries executed at once.
-    long_queries: usize,
 }
 
 impl Resources {
@@ -51,11 +44,13 @@ impl Resources {
         let wanted = settings.http.connections_max;
         settings.storage.files_max = shares.store_files;
         settings.http.connections_max = shares.connections;
-        settings.http.answers_bytes_max = Some(shares.answers_bytes);
-        settings.http.long_queries_max = Some(shares.long_queries);
         let Resources { files, memory_bytes } = self;
-        let Budgets { store_files, connections, answers_bytes, long_queries } = shares;
+        let Budgets { store_files, connections } = shares;
+        let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
+        let budgets = settings.fit_memory(memory_bytes, cores);
+        let (answers_bytes, long_queries) = (budgets.answers, settings.http.long_queries_max);
         tracing::info!(files, store_files, connections, memory_bytes, answers_bytes, long_queries, "resource limits");
+        log_budgets(budgets, memory_bytes);
         if connections < wanted {
             tracing::warn!(
                 connections,
@@ -73,14 +68,34 @@ impl Resources {
         let connections = usize::try_from(free - store).unwrap_or(usize::MAX);
         // The SQL port takes at most half, so that HTTP stays reachable.
         let connections = connections - settings.sql.sockets_max().min(connections / 2);
-        let fitting = self.memory_bytes / 2 / settings.limits.memory_bytes_max.max(1) as u64;
-        let long_queries = fitting.clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX) as usize;
         Budgets {
             store_files: usize::try_from(store).expect("it is bounded above"),
             connections: connections.clamp(1, settings.http.connections_max),
-            answers_bytes: settings.http.answers_bytes_max.unwrap_or(self.memory_bytes / 4),
-            long_queries: settings.http.long_queries_max.unwrap_or(long_queries),
         }
+    }
+}
+
+/// Logs the budgets in MiB, and warns if they do not fit.
+fn log_budgets(budgets: MemoryBudgets, memory_bytes: u64) {
+    let (total_mib, memory_mib) = (budgets.total().div_ceil(1 << 20), memory_bytes >> 20);
+    tracing::info!(
+        cache = budgets.cache >> 20,
+        memtables = budgets.memtables >> 20,
+        log_cache = budgets.log_cache >> 20,
+        answers = budgets.answers >> 20,
+        long_queries = budgets.long_queries >> 20,
+        subscriptions = budgets.subscriptions >> 20,
+        hashes = budgets.hashes >> 20,
+        total = total_mib,
+        "memory budgets in MiB"
+    );
+    if budgets.total() > memory_bytes {
+        tracing::warn!(
+            total_mib,
+            memory_mib,
+            "the memory budgets add up to more than there is, so the system may kill the server under load: lower the \
+             settings that raise them, or add memory"
+        );
     }
 }
 
@@ -88,23 +103,28 @@ impl Resources {
 fn raise_files(wanted: u64) -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let Some(current) = current else { return wanted };
-    let raised = maximum.map_or(wanted, |maximum| maximum.min(wanted));
-    if raised <= current {
-        return current;
+    let set = |files: u64| setrlimit(Resource::Nofile, Rlimit { current: Some(files), maximum }).is_ok();
+    raise(current, maximum.map_or(wanted, |maximum| maximum.min(wanted)), set)
+}
+
+/// The highest limit up to `wanted` that `set` accepts, which is also the last. macOS reports no maximum, and refuses
+/// what is above a limit of its kernel.
+fn raise(current: u64, wanted: u64, mut set: impl FnMut(u64) -> bool) -> u64 {
+    if wanted <= current || set(wanted) {
+        return wanted.max(current);
     }
-    match setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum }) {
-        Ok(()) => raised,
-        Err(error) => {
-            tracing::warn!(%error, files = current, "cannot raise the open file limit");
-            current
-        }
+    let (mut accepted, mut refused) = (current, wanted);
+    while refused - accepted > 1 {
+        let middle = accepted.midpoint(refused);
+        if set(middle) { accepted = middle } else { refused = middle }
     }
+    accepted
 }
 
 /// The minimum of the machine's memory, the cgroup limits and the process's own limits.
 fn memory_bytes() -> Option<u64> {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
-    let machine = read(Path::new("/proc/meminfo")).as_deref().and_then(total);
+    let machine = read(Path::new("/proc/meminfo")).as_deref().and_then(total).or_else(total_by_sysctl);
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let groups = cgroup_files(&groups).into_iter().filter_map(|path| read(Path::new(&path))?.trim().parse().ok());
     let own = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
@@ -115,6 +135,15 @@ fn memory_bytes() -> Option<u64> {
 fn total(meminfo: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     line.trim().strip_suffix(" kB")?.parse::<u64>().ok()?.checked_mul(1024)
+}
+
+/// The machine's memory on macOS and the BSDs, which have no `/proc`.
+fn total_by_sysctl() -> Option<u64> {
+    let ask = |(program, name): (&str, &str)| {
+        let output = Command::new(program).args(["-n", name]).output().ok()?;
+        str::from_utf8(&output.stdout).ok()?.trim().parse().ok()
+    };
+    [("/usr/sbin/sysctl", "hw.memsize"), ("/sbin/sysctl", "hw.physmem")].into_iter().find_map(ask)
 }
 
 /// The files that may hold a cgroup memory limit, from the process's own group up to the root; version 2 first.
@@ -156,10 +185,19 @@ mod tests {
         assert_eq!(shares(1024), (332, 500));
         assert_eq!(shares(1 << 20), (1024, 20_000));
         assert_eq!(shares(20), (0, 1));
-        let machine = Resources { files: 0, memory_bytes: 1 << 30 };
-        assert_eq!(machine.divide(&settings).answers_bytes, 256 << 20);
-        let long_queries = |memory_bytes| Resources { files: 0, memory_bytes }.divide(&settings).long_queries;
-        assert_eq!([1 << 28, 16 << 30, 1 << 40].map(long_queries), [2, 16, 64]);
+    }
+
+    #[test]
+    fn the_file_limit_rises_as_far_as_the_system_accepts() {
+        for (wanted, expected) in [(100, 256), (9_000, 9_000), (24_000, 10_240)] {
+            let mut limit = 256;
+            let set = |files: u64| {
+                limit = if files <= 10_240 { files } else { limit };
+                limit == files
+            };
+            assert_eq!(raise(256, wanted, set), expected);
+            assert_eq!(limit, expected);
+        }
     }
 
     #[test]

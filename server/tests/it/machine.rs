@@ -13,9 +13,12 @@ fn idle_connections_leave_the_store_its_files() {
     let config = test_dir.write("v.toml", "[storage]\nmemtable_bytes = 65536\n");
     let mut program = with_file_limit(&vivarium(), FILES);
     program.args(["serve", "--data", &test_dir.text("data"), "--schema", &schema, "--config", &config]);
+    program.env("VIVARIUM_LIMITS_SUBSCRIPTION_MEMORY_BYTES_MAX", (1_u64 << 50).to_string());
     let server = Server::launch(program, None).unwrap();
     let said = server.await_log("resource limits");
     assert!(said.contains(&format!("files={FILES}")), "{said}");
+    assert!(server.await_log("memory budgets in MiB").contains(&format!("subscriptions={}", 1 << 30)));
+    assert!(server.await_log("add up to more than there is").contains("WARN"));
     assert!(server.await_log("connections are limited to fewer than").contains("ulimit -n"));
 
     let idle: Vec<_> = (0..FILES / 2).map(|_| server.connect()).collect();

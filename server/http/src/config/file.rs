@@ -2,6 +2,7 @@
 
 use super::auth::AuthFile;
 use super::environment;
+use super::memory::ExplicitMemory;
 use super::{HttpSettings, LogFormat, PeerTlsFiles, RateLimitSettings, SettingsError, SqlSettings, StorageSettings};
 use serde::Deserialize;
 use std::io::{self, Write};
@@ -24,6 +25,8 @@ pub(super) struct ConfigFile {
     pub rate_limits: RateLimitSettings,
     pub limits: LimitsFile,
     pub storage: StorageSettings,
+    #[serde(skip)]
+    pub explicit_memory: ExplicitMemory,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -53,7 +56,10 @@ impl ConfigFile {
             // The log is not installed yet, and standard error may be closed.
             let _ = writeln!(io::stderr(), "Warning: ignoring unknown setting {name}.");
         }
-        table.try_into().map_err(|error| SettingsError::invalid(format!("The configuration is invalid: {error}")))
+        let explicit_memory = ExplicitMemory::of(&table);
+        let invalid = |error: toml::de::Error| SettingsError::invalid(format!("The configuration is invalid: {error}"));
+        let file: ConfigFile = table.try_into().map_err(invalid)?;
+        Ok(ConfigFile { explicit_memory, ..file })
     }
 
     fn read(path: &Path) -> Result<toml::Table, SettingsError> {

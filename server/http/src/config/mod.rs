@@ -9,6 +9,7 @@ mod error;
 mod exposure;
 mod file;
 mod flags;
+mod memory;
 pub(crate) mod patterns;
 mod sql;
 #[cfg(test)]
@@ -19,6 +20,7 @@ pub use cluster::{PeerTlsFiles, TokenFlags, check_fixed_port, check_zone, cluste
 pub use error::SettingsError;
 pub use exposure::{ExposureFlags, TlsFiles};
 pub use flags::ServeFlags;
+pub use memory::{ExplicitMemory, MEMORY_BYTES_MIN, MemoryBudgets};
 pub use sql::SqlSettings;
 
 use crate::redact;
@@ -69,7 +71,7 @@ pub struct HttpSettings {
     pub requests_max: usize,
     /// Requests that may wait in each admission queue; more get 503.
     pub requests_waiting_max: usize,
-    /// Concurrent long queries; more wait. Default: as many as fit in half of the memory.
+    /// Concurrent long queries; more wait. Default: see [`Settings::fit_memory`].
     pub long_queries_max: Option<usize>,
     /// The idle timeout of a connection, in milliseconds. Default 75 s, or 620 s behind a proxy.
     pub idle_ms_max: Option<u64>,
@@ -79,7 +81,7 @@ pub struct HttpSettings {
     pub drain_ms_max: u64,
     /// Requests slower than this are logged as warnings, in milliseconds.
     pub slow_ms: u64,
-    /// Bytes of buffered responses beyond which large ones are refused. Default: a quarter of the memory.
+    /// Bytes of buffered responses beyond which large ones are refused. Default: up to a quarter of the memory.
     pub answers_bytes_max: Option<u64>,
     /// Names besides localhost and loopback addresses that a `Host` header may hold, with optional ports and wildcards.
     pub hosts: Vec<String>,
@@ -220,6 +222,8 @@ pub struct Settings {
     pub limits: Limits,
     /// Storage resources.
     pub storage: StorageSettings,
+    /// The settings that [`Settings::fit_memory`] leaves alone.
+    pub explicit_memory: ExplicitMemory,
 }
 
 impl Settings {
@@ -269,6 +273,7 @@ impl Settings {
             rate_limits: file.rate_limits,
             limits: file.limits.apply_to(Limits::default()),
             storage: file.storage,
+            explicit_memory: file.explicit_memory,
         };
         settings.check()?;
         settings.check_exposure()?;

@@ -125,6 +125,39 @@ fn behind_a_proxy_idle_connections_outlast_those_of_load_balancers() {
 }
 
 #[test]
+fn the_default_budgets_add_up_to_less_than_the_memory() {
+    let plain = Settings::resolve(ServeFlags::default(), "./data").unwrap();
+    for memory in (1..1_000).map(|step| step * MEMORY_BYTES_MIN).chain([300 << 20, 1 << 44]) {
+        for cores in [1, 8, 256] {
+            let budgets = plain.clone().fit_memory(memory, cores);
+            assert!(budgets.total() <= memory, "{memory} bytes, {cores} cores: {budgets:?}");
+        }
+    }
+    let mut large = plain.clone();
+    assert_eq!(large.fit_memory(16 << 30, 8).answers, 4 << 30);
+    assert_eq!(format!("{:?}", (&large.storage, &large.limits)), format!("{:?}", (&plain.storage, &plain.limits)));
+    assert_eq!((large.http.long_queries_max, large.rate_limits.hashes_max), (Some(16), Some(4)));
+    assert_eq!(plain.clone().fit_memory(0, 1), plain.clone().fit_memory(MEMORY_BYTES_MIN, 1));
+}
+
+#[test]
+fn explicit_budgets_stay_on_a_small_machine() {
+    let text =
+        "[storage]\ncache_bytes = 268435456\n[limits]\nmemory_bytes_max = 536870912\n[http]\nlong_queries_max = 3";
+    let mut settings = with_file(text, ServeFlags::default()).unwrap();
+    let budgets = settings.fit_memory(1 << 30, 2);
+    assert_eq!((settings.storage.cache_bytes, settings.limits.memory_bytes_max), (256 << 20, 512 << 20));
+    assert_eq!((budgets.cache, budgets.long_queries), (256 << 20, 3 * (512 << 20)));
+    assert!(settings.storage.memtable_bytes < 16 << 20 && budgets.total() > 1 << 30, "{budgets:?}");
+}
+
+#[test]
+fn the_budgets_kill_their_planted_bug() {
+    let test = "config::tests::the_default_budgets_add_up_to_less_than_the_memory";
+    vivarium_storage::runtime::mutation_testing::assert_killed("memory-defaults-do-not-shrink", test);
+}
+
+#[test]
 fn numbers_that_make_no_sense_are_refused() {
     for text in
         ["[limits]\npage_default = 2000", "[http]\nrequests_max = 0", "[http]\nlong_queries_max = 0", "dev = true"]
