@@ -20,7 +20,8 @@ COPY LICENSE /usr/share/doc/vivarium/LICENSE
 # A new volume takes its owner from this folder.
 COPY --from=build --chown=65532:65532 /out/data /data
 ENV VIVARIUM_DATA=/data \
-    VIVARIUM_LISTEN=0.0.0.0:4000
+    VIVARIUM_LISTEN=0.0.0.0:4000 \
+    VIVARIUM_DEMO_WITH_KEY=1
 USER 65532:65532
 VOLUME ["/data"]
 EXPOSE 4000 4100

@@ -144,17 +144,18 @@ class Network:
 
     numbers = count(1)
 
-    def __init__(self) -> None:
-        self.hosts_file = folder() / "hosts"
+    def __init__(self, is_ipv6: bool = False) -> None:
+        self.is_ipv6, self.hosts_file = is_ipv6, folder() / "hosts"
         self.hosts_file.write_text("127.0.0.1 localhost\n")
 
     def add_host(self, *names: str) -> "Host":
         number, master = next(self.numbers), bridge()
-        host = Host(f"host{number}", f"10.0.0.{number}", self)
+        host = Host(f"host{number}", f"fd00::{number}" if self.is_ipv6 else f"10.0.0.{number}", self)
         run("ip", "netns", "add", host.namespace)
         run("ip", "link", "add", host.namespace, "type", "veth", "peer", "name", "eth0", "netns", host.namespace)
         run("ip", "link", "set", host.namespace, "master", master, "up")
-        run("ip", "-n", host.namespace, "address", "add", f"{host.address}/24", "dev", "eth0")
+        address = [f"{host.address}/64", "nodad"] if self.is_ipv6 else [f"{host.address}/24"]
+        run("ip", "-n", host.namespace, "address", "add", "dev", "eth0", *address)
         for device in ["lo", "eth0"]:
             run("ip", "-n", host.namespace, "link", "set", device, "up")
         for name in names:
@@ -171,6 +172,13 @@ class Host:
     namespace: str
     address: str
     network: Network
+
+    def name(self) -> str:
+        """Its address as the host of a URL."""
+        return f"[{self.address}]" if self.network.is_ipv6 else self.address
+
+    def url(self, port: int) -> str:
+        return f"http://{self.name()}:{port}"
 
     def command(self, *command: str | Path) -> list[str | Path]:
         return [shutil.which("ip") or "ip", "netns", "exec", self.namespace, *command]

@@ -31,6 +31,8 @@ from containers import (
 SCHEMA = "type Note @collection { id: ID! text: String! }"
 CREATE = 'mutation { createNote(data: { text: "kept" }) { note { id } } }'
 GET = "import sys, urllib.request as r; r.build_opener(r.ProxyHandler({})).open(sys.argv[1], timeout=4)"
+GET_WITH = """import json, sys, urllib.request as r
+print(r.build_opener(r.ProxyHandler({})).open(r.Request(sys.argv[1], headers=json.loads(sys.argv[2]))).read().decode())"""
 
 
 def image_name() -> str:
@@ -94,6 +96,29 @@ class ImageTest(ContainerTest):
         until("it is healthy", node.is_healthy)
         Client(network, secrets).write("db")
         self.assertEqual(node.stop(), 0)
+
+    def test_its_demo_serves_the_host_with_the_key_that_it_prints(self) -> None:
+        network, mounts = Network(), {"/data": new_volume()}
+        host, outside, keys = network.add_host(), network.add_host(), set[str]()
+
+        def get(key: str) -> subprocess.CompletedProcess[str]:
+            """As through a published port: from another address, and under the name localhost."""
+            headers = json.dumps({"host": "localhost:4000"} | ({"authorization": f"Bearer {key}"} if key else {}))
+            command = outside.command(sys.executable, "-c", GET_WITH, host.url(4000) + "/rest/orders", headers)
+            return subprocess.run(command, capture_output=True, text=True, check=False)
+
+        def serve() -> None:
+            demo = self.start(Container(vivarium_image(), host, {}, mounts), ["demo"])
+            until("it prints its key", lambda: demo.is_healthy() and "#key=" in demo.log.read_text())
+            (key,) = re.findall(r"http://localhost:4000/#key=(\S+)", demo.log.read_text())
+            keys.add(key)
+            self.assertIn('"id"', get(key).stdout)
+            self.assertIn("HTTP Error 401", get("").stderr)
+            self.assertEqual(demo.stop(), 0)
+
+        serve()
+        serve()
+        self.assertEqual(len(keys), 1)
 
     def test_it_has_the_notices_that_its_build_writes(self) -> None:
         check_notices(vivarium_image().root / "usr")

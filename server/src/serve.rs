@@ -58,7 +58,8 @@ pub fn run(
 ) -> Result<(), CliError> {
     // `demo` changes the settings after they are resolved.
     settings.check_exposure()?;
-    if after_start.is_some() && (settings.http.tls.certificate.is_some() || settings.is_exposed()) {
+    let is_open_to_others = settings.is_exposed() && !settings.is_keyed_demo;
+    if after_start.is_some() && (settings.http.tls.certificate.is_some() || is_open_to_others) {
         return Err(CliError::new(
             Exit::Usage,
             "The demo serves plain HTTP on this machine only. Use `vivarium serve`.",

@@ -14,6 +14,8 @@ use vivarium_schema::database::Databases;
 
 /// The name of the key from `--admin-key-file`.
 const KEY_NAME: &str = "admin";
+/// That of a demo, which must not replace the key `admin` of a folder that it is given.
+const DEMO_KEY_NAME: &str = "demo";
 
 /// Installs the key of `--admin-key-file`, and one that `key create --data` has left in the folder.
 ///
@@ -25,7 +27,7 @@ pub async fn secure(settings: &Settings, databases: &Databases) -> Result<(), St
             let (secret, _) = Token::generate(TokenKind::Key, databases.main().node().runtime());
             admin_key::write(path, secret.expose()).map_err(|error| file_error("write", path, &error))?;
         }
-        install(databases, KEY_NAME, path).await?;
+        install(databases, if settings.is_keyed_demo { DEMO_KEY_NAME } else { KEY_NAME }, path).await?;
     }
     let pending = settings.data.join(admin_key::PENDING_FILE_NAME);
     if pending.exists() {

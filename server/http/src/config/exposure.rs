@@ -109,10 +109,13 @@ impl Settings {
         self.check_sql()?;
         let conditions = [
             (
-                self.http.tls.certificate.is_some() || self.http.behind_proxy,
+                self.http.tls.certificate.is_some() || self.http.behind_proxy || self.is_keyed_demo,
                 "TLS, or a proxy that provides it:\n      --tls-certificate FILE --tls-key FILE\n      --behind-proxy",
             ),
-            (!self.http.hosts.is_empty(), "the names under which clients reach it:\n      --host db.example.com"),
+            (
+                !self.http.hosts.is_empty() || self.is_keyed_demo,
+                "the names under which clients reach it:\n      --host db.example.com",
+            ),
             (!self.auth.dev, "production mode, because --dev and the demo require no key:\n      vivarium serve"),
         ];
         let mut missing: Vec<String> =

@@ -32,6 +32,9 @@ pub struct ServeFlags {
     /// Grant the access of --dev without a schema file; used by the nodes of a demo
     #[arg(long, hide = true)]
     pub dev_access: bool,
+    /// Set by `demo --with-key`
+    #[arg(skip)]
+    pub is_keyed_demo: bool,
     /// The address for HTTP clients; port 0 selects a free port [default: 127.0.0.1:4000]
     #[arg(long, env = "VIVARIUM_LISTEN", value_name = "ADDRESS", help_heading = "Network")]
     pub listen: Option<String>,

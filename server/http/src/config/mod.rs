@@ -206,6 +206,8 @@ pub struct Settings {
     pub accept: Vec<String>,
     /// Apply the schema file again whenever it changes.
     pub dev: bool,
+    /// A demo that requires a key. It may serve plain HTTP beyond loopback, as it must to leave a container.
+    pub is_keyed_demo: bool,
     /// Stop when standard input ends.
     pub until_input_ends: bool,
     /// Logging.
@@ -262,6 +264,7 @@ impl Settings {
             schema: flags.schema.or(file.schema).map(expand_home).transpose()?,
             accept: flags.accept,
             dev,
+            is_keyed_demo: flags.is_keyed_demo,
             until_input_ends: flags.until_input_ends,
             log: LogSettings {
                 format: flags.log.or(file.log.format).unwrap_or_default(),

@@ -49,7 +49,10 @@ impl ServiceOptions {
             http: settings.http.clone(),
             operation_max: Duration::from_millis(settings.limits.timeout_ms),
             rate_limits: settings.rate_limits.clone(),
-            cors: Cors { origins: settings.http.origins.clone(), localhost: settings.auth.dev },
+            cors: Cors {
+                origins: settings.http.origins.clone(),
+                localhost: settings.auth.dev || settings.is_keyed_demo,
+            },
             exposed: settings.is_exposed(),
             dev: settings.auth.dev,
         }

@@ -1,7 +1,7 @@
 //! The demo cluster: one local process per node, which the user can kill and restart.
 
 use super::process::{Event, NodeSpec, Process};
-use super::{SCHEMA, apply_first_schema, create_todos, load_shop, next_steps};
+use super::{SCHEMA, apply_first_schema, fill, next_steps};
 use crate::client::Client;
 use crate::shutdown::ShutdownSignal;
 use crate::terminal::{CliError, Exit, output};
@@ -129,9 +129,9 @@ fn wait_for_cluster(specs: &[NodeSpec]) -> Result<String, CliError> {
 
 /// Sets up the shop and the to-do database, unless they exist.
 fn load_cluster(spec: &NodeSpec) -> Result<(), CliError> {
-    apply_first_schema(&Client::new(&spec.url())?, SCHEMA)?;
-    load_shop(spec.listen)?;
-    create_todos(spec.listen)
+    let client = Client::new(&spec.url())?;
+    apply_first_schema(&client, SCHEMA)?;
+    fill(&client)
 }
 
 /// Suggestions for the user, with commands to paste.

@@ -1,6 +1,7 @@
 //! `vivarium demo`: `serve` with a sample shop and a to-do database, set up on the first start; optionally on several nodes.
 
 mod cluster;
+mod keyed;
 mod process;
 
 use crate::client::Client;
@@ -51,6 +52,9 @@ pub struct Demo {
     /// Start this many nodes as separate processes, on consecutive ports starting at --listen
     #[arg(long, value_name = "NODES", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=7))]
     nodes: u16,
+    /// Require an admin key, and print it. This allows plain HTTP on 0.0.0.0, as a container needs
+    #[arg(long, env = "VIVARIUM_DEMO_WITH_KEY", value_parser = clap::builder::BoolishValueParser::new())]
+    with_key: bool,
 }
 
 impl Demo {
@@ -62,6 +66,10 @@ impl Demo {
         if self.flags.schema.is_some() {
             return Err(CliError::new(Exit::Usage, "The demo has its own schema. Use `vivarium serve --schema FILE`."));
         }
+        if self.with_key && self.nodes > 1 {
+            let message = "With --with-key, as in the image, the demo has one node. deploy/compose.yaml starts three.";
+            return Err(CliError::new(Exit::Usage, message));
+        }
         if self.nodes > 1 {
             let settings = Settings::resolve(self.flags, CLUSTER_DATA_DEFAULT)?;
             if settings.cluster.is_some() {
@@ -70,23 +78,31 @@ impl Demo {
             }
             return cluster::run(&settings, self.nodes);
         }
-        let mut settings = Settings::resolve(self.flags, DATA_DEFAULT)?;
-        settings.auth.dev = true;
+        let mut settings = Settings::resolve(ServeFlags { is_keyed_demo: self.with_key, ..self.flags }, DATA_DEFAULT)?;
         let schema = SchemaFile {
             name: "the shop's schema".to_owned(),
             sdl: SCHEMA.to_owned(),
             only_first: true,
             accept: Vec::new(),
         };
+        if self.with_key {
+            return keyed::run(settings, schema);
+        }
+        settings.auth.dev = true;
         let data = settings.data.clone();
-        let after_start = move |address| {
-            load_shop(address)?;
-            create_todos(address)?;
+        let after_start = move |address: SocketAddr| {
+            fill(&Client::new(&format!("http://{address}"))?)?;
             output::print_info(&next_steps(address, &data));
             Ok(())
         };
         serve::run(settings, Some(schema), Some(Box::new(after_start)))
     }
+}
+
+/// Loads the shop and creates the to-do database, unless they are there.
+fn fill(client: &Client) -> Result<(), CliError> {
+    load_shop(client.clone())?;
+    create_todos(client.clone())
 }
 
 /// How to open, stop and reset the demo.
@@ -101,8 +117,7 @@ fn next_steps(address: SocketAddr, data: &Path) -> String {
 }
 
 /// Creates the to-do database unless it exists.
-fn create_todos(address: SocketAddr) -> Result<(), CliError> {
-    let client = Client::new(&format!("http://{address}"))?;
+fn create_todos(client: Client) -> Result<(), CliError> {
     let databases: Vec<Value> = client.admin_field("{ databases { name droppedMicros } }", &json!({}))?;
     if !databases.iter().any(|database| database["name"] == TODOS && database["droppedMicros"].is_null()) {
         let create = "mutation ($name: String!) { createDatabase(name: $name) { name } }";
@@ -126,8 +141,7 @@ fn apply_first_schema(client: &Client, sdl: &str) -> Result<(), CliError> {
 
 /// Imports the shop's records if they are missing. Imports are idempotent, so the next start completes an interrupted
 /// one.
-fn load_shop(address: SocketAddr) -> Result<(), CliError> {
-    let client = Client::new(&format!("http://{address}"))?;
+fn load_shop(client: Client) -> Result<(), CliError> {
     let catalog = sdl::declare(SCHEMA, None).expect("the shop's schema is tested");
     let Some((last, _)) = RECORDS.last() else { return Ok(()) };
     let last = catalog.collection_named(last).expect("the shop's files are named after its collections");

@@ -37,6 +37,20 @@ fn serving_other_machines_lists_what_is_missing() {
 }
 
 #[test]
+fn the_demo_serves_other_machines_only_with_the_key_that_it_prints() {
+    let dir = TestDir::new();
+    let arguments = ["--data", &dir.text("data"), "--listen", "0.0.0.0:0", "--with-key"];
+    assert_eq!(Server::try_start("demo", &arguments[..4]).err().unwrap().0.code(), Some(2));
+    let server = Server::try_start("demo", &arguments).unwrap_or_else(|(status, words)| panic!("{status}: {words}"));
+    let link = server.await_log("#key=");
+    let key = link.trim().split_once("#key=").unwrap().1;
+    let orders = data(&server.post("/graphql", Some(key), &query("{ orders { totalCount } }")));
+    assert!(orders["orders"]["totalCount"].as_u64() > Some(0), "{orders}");
+    unauthenticated(&server.get("/admin/export?collection=Order", None));
+    assert_eq!(server.call("/metrics", Some(key), &[("host", "db.example")], None).status, 421);
+}
+
+#[test]
 fn the_admin_key_file_is_private_and_replaces_a_lost_key() {
     let App { server, admin: lost, dir } = App::start("");
     assert_eq!(dir.path("key").metadata().unwrap().permissions().mode() & 0o777, 0o600);
