@@ -1,5 +1,5 @@
 # From the root of the repository: docker build --file deploy/Dockerfile --tag vivarium:0.1.0 .
-# Both stages are of one Debian release, because the binary links to its C library.
+# All stages are of one Debian release, because the programs link to its C library.
 FROM rust:1.95.0-bookworm AS build
 WORKDIR /source
 COPY . .
@@ -10,10 +10,16 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && python3 deploy/notices.py /out/doc \
     && mkdir /out/data
 
+# pg_dump reads servers of its own version and older ones.
+FROM postgres:18-bookworm AS postgres
+COPY deploy/postgres-client.sh /
+RUN /postgres-client.sh "/usr/lib/postgresql/$PG_MAJOR/bin" /out
+
 FROM gcr.io/distroless/cc-debian12:nonroot
 LABEL org.opencontainers.image.title="Vivarium" \
       org.opencontainers.image.description="A GraphQL-first, distributed database" \
       org.opencontainers.image.licenses="Apache-2.0"
+COPY --from=postgres /out /
 COPY --from=build /out/vivarium /usr/local/bin/vivarium
 COPY --from=build /out/doc /usr/share/doc/vivarium
 COPY LICENSE /usr/share/doc/vivarium/LICENSE

@@ -11,13 +11,14 @@ export PATH="$tools/python/bin:$PATH:$tools/conda/bin"
 
 fail() { echo "deploy/check.sh: $1" >&2; exit 1; }
 [ -x "$binary" ] || fail "$binary is missing: run make test"
+export POSTGRES_BIN="${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}"
 unshare --mount --net true 2> /dev/null || fail "it needs root, to create namespaces"
 
 missing() { # missing COMMAND:PACKAGE...: prints the packages whose commands are not there
     for pair in "$@"; do command -v "${pair%:*}" > /dev/null || echo "${pair#*:}"; done
 }
 mapfile -t packages < <(missing ip:iproute2 systemd-analyze:systemd dpkg-shlibdeps:dpkg-dev strip:binutils xz:xz-utils \
-    busybox:busybox pgrep:procps python3:python3-venv)
+    busybox:busybox pgrep:procps python3:python3-venv "$POSTGRES_BIN/initdb:postgresql-15")
 if [ ${#packages[@]} != 0 ]; then
     apt-get update -qq
     apt-get install -y -qq --no-install-recommends "${packages[@]}" > /dev/null

@@ -56,7 +56,7 @@ Architecture: $architecture
 Maintainer: The Vivarium project
 Installed-Size: $(du --summarize --apparent-size --block-size=1K "$root/usr" | cut -f1)
 Depends: ${depends#shlibs:Depends=}
-Recommends: ca-certificates
+Recommends: ca-certificates, postgresql-client
 Section: database
 Priority: optional
 Description: GraphQL-first, distributed database

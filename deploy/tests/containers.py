@@ -18,10 +18,12 @@ from pathlib import Path
 
 DEPLOY = Path(__file__).resolve().parent.parent
 BINARY = Path(os.environ["VIVARIUM_BINARY"])
+# Stands in for the PostgreSQL of the Dockerfile.
+POSTGRES_BIN = Path(os.environ["POSTGRES_BIN"])
 # Nothing here takes this long unless it hangs.
 TIMEOUT_S = 90
-# The libraries of the base image that a Rust program can need.
-BASE_LIBRARIES = re.compile(r"(ld-linux.*|libc|libm|libdl|librt|libpthread|libgcc_s)\.so\.\d+")
+# The libraries of the base image that our programs can need.
+BASE_LIBRARIES = re.compile(r"(ld-linux.*|libc|libm|libdl|librt|libpthread|libresolv|libgcc_s)\.so\.\d+")
 
 
 def run(*command: str | Path, **environment: str) -> str:
@@ -78,6 +80,12 @@ class Image:
             self.add(Path(library), library)
         return libraries
 
+    def add_base_libraries(self, program: Path) -> None:
+        """Only those that come with the base image's C library."""
+        for library in map(Path, re.findall(r"(/\S+) \(0x", run("ldd", program))):
+            if BASE_LIBRARIES.fullmatch(library.name):
+                self.add(library, str(library))
+
 
 @cache
 def vivarium_image() -> Image:
@@ -89,6 +97,9 @@ def vivarium_image() -> Image:
     for line in stage.splitlines()[1:]:
         instruction, _, rest = line.partition(" ")
         match [instruction, *shlex.split(rest)] if instruction != "#" else []:
+            case ["COPY", "--from=postgres", "/out", "/"]:
+                run(DEPLOY / "postgres-client.sh", POSTGRES_BIN, image.root)
+                image.add_base_libraries(image.root / "usr/bin/psql")
             case ["COPY", "--from=build", "/out/vivarium", destination]:
                 image.add(BINARY, destination)
             case ["COPY", "--from=build", "/out/doc", destination]:

@@ -16,6 +16,7 @@ import yaml
 from containers import (
     BINARY,
     DEPLOY,
+    POSTGRES_BIN,
     Container,
     Host,
     Network,
@@ -120,11 +121,34 @@ class ImageTest(ContainerTest):
         serve()
         self.assertEqual(len(keys), 1)
 
+    def test_it_imports_from_postgresql(self) -> None:
+        network, nobody = Network(), 65534
+        source, host, data = network.add_host("source"), network.add_host(), folder(nobody) / "data"
+        user = ["setpriv", f"--reuid={nobody}", f"--regid={nobody}", "--clear-groups", "env", "--chdir=/"]
+        run(*user, POSTGRES_BIN / "initdb", "--no-sync", "--auth=trust", "--username=app", "--no-locale", "-EUTF8", data)
+        (data / "pg_hba.conf").write_text("host all all samenet trust\n")
+        command = source.command(*user, POSTGRES_BIN / "postgres", "-D", data, "-h", source.address, "-k", "")
+        postgres = subprocess.Popen(command, stderr=subprocess.DEVNULL)
+        self.addCleanup(postgres.wait)
+        self.addCleanup(postgres.send_signal, signal.SIGQUIT)
+        table = "CREATE TABLE notes (number int PRIMARY KEY); INSERT INTO notes VALUES (7)"
+        create = source.command(POSTGRES_BIN / "psql", f"postgres://app@{source.address}/postgres", "-c", table)
+        until("it has the table", lambda: subprocess.run(create, capture_output=True, check=False).returncode == 0)
+
+        mounts = {"/data": new_volume(), "/tmp": folder(vivarium_image().user)}
+        node = self.start(Container(vivarium_image(), host, {"VIVARIUM_LISTEN": "127.0.0.1:4000"}, mounts))
+        until("it is healthy", node.is_healthy)
+        node.run("import", "--from", "postgres://app@source/postgres", "--schema-out", "/tmp/schema.graphql")
+        self.assertIn('"number": 7', json.dumps(json.loads(node.run("query", "{ notes { nodes { number } } }"))))
+        self.assertIn("PostgreSQL", run(*node.line(["/usr/bin/pg_restore", "--version"])))
+        self.assertTrue((vivarium_image().root / "usr/share/doc/libpq5/copyright").exists())
+
     def test_it_has_the_notices_that_its_build_writes(self) -> None:
         check_notices(vivarium_image().root / "usr")
         self.assertIn("&& python3 deploy/notices.py /out/doc ", (DEPLOY / "Dockerfile").read_text())
         context = (DEPLOY / "Dockerfile.dockerignore").read_text().splitlines()
         self.assertLessEqual({"!deploy/notices.py", "!deploy/licenses", "!LICENSE"}, set(context))
+        self.assertIn("!deploy/postgres-client.sh", context)
 
     def test_its_build_has_the_workspace_and_its_toolchain(self) -> None:
         toolchain = re.findall(r'channel = "(.*)"', (DEPLOY.parent / "rust-toolchain.toml").read_text())[0]

@@ -55,6 +55,7 @@ class PackageTest(unittest.TestCase):
         dpkg = ["dpkg", f"--root={root}", f"--log={root}/log", "--force-depends", "--force-script-chrootless"]
         run(*dpkg, "--install", self.package)
         self.assertIn("libc6 (>=", run("dpkg-deb", "--field", self.package, "Depends"))
+        self.assertIn("postgresql-client", run("dpkg-deb", "--field", self.package, "Recommends"))
         self.assertEqual(run(*dpkg, "--verify", "vivarium"), "")
         self.assert_installed(root / "usr")
         data = self.serve(root)
