@@ -4,6 +4,7 @@ kind: Service
 metadata:
   name: vivarium
 spec:
+  ipFamilyPolicy: PreferDualStack
   selector:
     app.kubernetes.io/name: vivarium
   ports:

@@ -55,8 +55,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # Both IPv6 and IPv4.
+            - name: VIVARIUM_LISTEN
+              value: "[::]:4000"
             - name: VIVARIUM_CLUSTER_LISTEN
-              value: 0.0.0.0:4100
+              value: "[::]:4100"
             - name: VIVARIUM_ADVERTISE
               value: $(POD_NAME).vivarium-peers:4100
             - name: VIVARIUM_JOIN

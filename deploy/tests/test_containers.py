@@ -33,7 +33,8 @@ SCHEMA = "type Note @collection { id: ID! text: String! }"
 CREATE = 'mutation { createNote(data: { text: "kept" }) { note { id } } }'
 GET = "import sys, urllib.request as r; r.build_opener(r.ProxyHandler({})).open(sys.argv[1], timeout=4)"
 GET_WITH = """import json, sys, urllib.request as r
-print(r.build_opener(r.ProxyHandler({})).open(r.Request(sys.argv[1], headers=json.loads(sys.argv[2]))).read().decode())"""
+request = r.Request(sys.argv[1], headers=json.loads(sys.argv[2]))
+print(r.build_opener(r.ProxyHandler({})).open(request, timeout=30).read().decode())"""
 
 
 def image_name() -> str:
@@ -125,7 +126,9 @@ class ImageTest(ContainerTest):
         network, nobody = Network(), 65534
         source, host, data = network.add_host("source"), network.add_host(), folder(nobody) / "data"
         user = ["setpriv", f"--reuid={nobody}", f"--regid={nobody}", "--clear-groups", "env", "--chdir=/"]
-        run(*user, POSTGRES_BIN / "initdb", "--no-sync", "--auth=trust", "--username=app", "--no-locale", "-EUTF8", data)
+        run(
+            *user, POSTGRES_BIN / "initdb", "--no-sync", "--auth=trust", "--username=app", "--no-locale", "-EUTF8", data
+        )
         (data / "pg_hba.conf").write_text("host all all samenet trust\n")
         command = source.command(*user, POSTGRES_BIN / "postgres", "-D", data, "-h", source.address, "-k", "")
         postgres = subprocess.Popen(command, stderr=subprocess.DEVNULL)
@@ -138,7 +141,7 @@ class ImageTest(ContainerTest):
         mounts = {"/data": new_volume(), "/tmp": folder(vivarium_image().user)}
         node = self.start(Container(vivarium_image(), host, {"VIVARIUM_LISTEN": "127.0.0.1:4000"}, mounts))
         until("it is healthy", node.is_healthy)
-        node.run("import", "--from", "postgres://app@source/postgres", "--schema-out", "/tmp/schema.graphql")
+        node.run("import", "--from", "postgres://app@source/postgres")
         self.assertIn('"number": 7', json.dumps(json.loads(node.run("query", "{ notes { nodes { number } } }"))))
         self.assertIn("PostgreSQL", run(*node.line(["/usr/bin/pg_restore", "--version"])))
         self.assertTrue((vivarium_image().root / "usr/share/doc/libpq5/copyright").exists())
@@ -198,10 +201,12 @@ class ComposeTest(ContainerTest):
 
 
 class KubernetesTest(ContainerTest):
+    is_ipv6 = False
+
     def setUp(self) -> None:
         manifests = yaml.safe_load_all(run("kubectl", "kustomize", DEPLOY / "kubernetes"))
         self.objects = {(each["kind"], each["metadata"]["name"]): each["spec"] for each in manifests}
-        self.network, self.secrets, self.claims = Network(), {"vivarium": folder()}, dict[str, Path]()
+        self.network, self.secrets, self.claims = Network(self.is_ipv6), {"vivarium": folder()}, dict[str, Path]()
         make_secrets(self.secrets["vivarium"])
 
     def container(self, name: str, host: Host, pod: Any, spec: Any) -> tuple[Container, list[str]]:
@@ -246,7 +251,7 @@ class KubernetesTest(ContainerTest):
     def probe(self, host: Host, spec: Any, kind: str) -> bool:
         get = spec[kind]["httpGet"]
         port = next(port["containerPort"] for port in spec["ports"] if port["name"] == get["port"])
-        command = host.command(sys.executable, "-c", GET, f"http://{host.address}:{port}{get['path']}")
+        command = host.command(sys.executable, "-c", GET, host.url(port) + get["path"])
         return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
     def test_its_selectors_find_the_nodes_and_admit_the_backup(self) -> None:
@@ -294,7 +299,7 @@ class KubernetesTest(ContainerTest):
             self.assertEqual(nodes[name].stop(), 0)
             start(name)
             await_ready(name)
-            self.assertEqual(client.notes(hosts[name].address), 1)
+            self.assertEqual(client.notes(hosts[name].name()), 1)
         self.back_up()
 
     def back_up(self) -> None:
@@ -310,3 +315,9 @@ class KubernetesTest(ContainerTest):
         left = sorted(path.name for path in backups.glob("*.backup"))
         self.assertEqual(left, ["vivarium-backup-2-kept.backup", "vivarium-backup-3-new.backup"])
         self.assertIn("Note", run(BINARY, "backup", "verify", "--json", backups / left[1]))
+
+
+class KubernetesIpv6Test(KubernetesTest):
+    """The same in a cluster whose pods have only IPv6 addresses."""
+
+    is_ipv6 = True

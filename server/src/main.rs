@@ -7,6 +7,7 @@ mod cli;
 mod client;
 mod disk_space;
 mod import;
+mod ip_family;
 mod local_servers;
 mod logging;
 mod resources;

@@ -67,6 +67,7 @@ pub fn run(
     }
     crate::logging::install(&settings.log)?;
     crate::build_kind::warn();
+    crate::ip_family::fit(&mut settings);
     Resources::detect(&settings).apply_limits(&mut settings);
     let build = |builder: &mut tokio::runtime::Builder| {
         builder
