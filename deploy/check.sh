@@ -36,6 +36,8 @@ fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# PostgreSQL runs as another user, in a folder below it.
+chmod 711 "$work"
 hadolint deploy/Dockerfile
 kubectl kustomize deploy/kubernetes > "$work/manifests.yaml"
 # The oldest version that the manual names.
