@@ -106,7 +106,8 @@ class ImageTest(ContainerTest):
         def get(key: str) -> subprocess.CompletedProcess[str]:
             """As through a published port: from another address, and under the name localhost."""
             headers = json.dumps({"host": "localhost:4000"} | ({"authorization": f"Bearer {key}"} if key else {}))
-            command = outside.command(sys.executable, "-c", GET_WITH, host.url(4000) + "/rest/orders", headers)
+            url = host.url(4000) + "/admin/export?collection=Order"
+            command = outside.command(sys.executable, "-c", GET_WITH, url, headers)
             return subprocess.run(command, capture_output=True, text=True, check=False)
 
         def serve() -> None:
@@ -114,7 +115,7 @@ class ImageTest(ContainerTest):
             until("it prints its key", lambda: demo.is_healthy() and "#key=" in demo.log.read_text())
             (key,) = re.findall(r"http://localhost:4000/#key=(\S+)", demo.log.read_text())
             keys.add(key)
-            self.assertIn('"id"', get(key).stdout)
+            self.assertIn('"number"', get(key).stdout)
             self.assertIn("HTTP Error 401", get("").stderr)
             self.assertEqual(demo.stop(), 0)
 
