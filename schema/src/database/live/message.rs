@@ -47,6 +47,8 @@ pub enum EndReason {
 pub(super) struct Interruption {
     reason: EndReason,
     pub(super) failures: Vec<ApiError>,
+    /// No replica of a shard that the subscription reads has answered.
+    pub(super) lacks_shards: bool,
 }
 
 impl Interruption {
@@ -68,7 +70,7 @@ impl From<Vec<ApiError>> for Interruption {
             Some(Code::InternalServerError) | None => EndReason::Internal,
             Some(_) => EndReason::Failed,
         };
-        Interruption { reason, failures }
+        Interruption { reason, failures, lacks_shards: false }
     }
 }
 
@@ -82,7 +84,12 @@ impl From<TransactionError> for Interruption {
     fn from(abort: TransactionError) -> Interruption {
         match abort {
             TransactionError::Consensus(Error::Stopped(_)) => {
-                Interruption { reason: EndReason::Stopped, failures: vec![abort.into_failure()] }
+                Interruption { reason: EndReason::Stopped, ..Interruption::from(abort.into_failure()) }
+            }
+            TransactionError::Consensus(Error::ShardsUnavailable(shards)) => {
+                let message =
+                    format!("The subscription reads {shards}, of which no replica answers: subscribe again later.");
+                Interruption { lacks_shards: true, ..Interruption::from(ApiError { message, ..abort.into_failure() }) }
             }
             abort => abort.into_failure().into(),
         }

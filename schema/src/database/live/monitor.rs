@@ -13,8 +13,9 @@ use vivarium_storage::runtime::{self, Task};
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(2_500);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// The time without a read index after which subscriptions end. It outlasts several elections.
-const CUT_OFF_AFTER: Duration = Duration::from_secs(15);
+/// The time without a read index, or without a shard that it reads, after which a subscription ends. It outlasts
+/// several elections, or a restart.
+pub(super) const CUT_OFF_AFTER: Duration = Duration::from_secs(15);
 
 /// Runs while a subscription holds it. A failure is final: later subscriptions get a new monitor.
 pub(super) struct Monitor {

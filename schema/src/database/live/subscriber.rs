@@ -1,6 +1,7 @@
 //! The caller of a subscription, who is authorized again for every message and whenever its rights may have changed.
 
 use super::message::Interruption;
+use super::monitor::CUT_OFF_AFTER;
 use crate::database::authorize::{Authorization, Rights};
 use crate::database::begin::REVOCATION_LAG_MAX;
 use crate::database::compiled_schema::CompiledSchema;
@@ -9,7 +10,8 @@ use crate::{Database, Request, Session};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error};
-use vivarium_storage::{Version, runtime};
+use vivarium_storage::Version;
+use vivarium_storage::runtime::{self, mutant};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Bounds of the wait for a credential's expiry. Timers do not follow a step of the wall clock.
@@ -86,12 +88,20 @@ pub(super) async fn begin_recent(
     }
 }
 
-/// Retries while the node reopens or lacks a leader. The monitor ends subscriptions if that lasts.
+/// Retries while the node reopens or lacks a leader: the monitor ends all subscriptions if that lasts. A missing shard
+/// concerns only those that read it, so that wait is bounded here.
 pub(super) async fn retrying<T, F: Future<Output = Result<T, Interruption>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T, Interruption> {
+    let mut lacks_shards_since = None;
     loop {
+        let began = runtime::now();
         match attempt().await {
+            Err(interruption) if interruption.lacks_shards && !mutant("subscription-waits-for-missing-shard") => {
+                if runtime::now() - *lacks_shards_since.get_or_insert(began) >= CUT_OFF_AFTER {
+                    return Err(interruption);
+                }
+            }
             Err(interruption) if interruption.is_transient() => {}
             outcome => return outcome,
         }

@@ -2,10 +2,13 @@
 
 use super::message::Interruption;
 use super::monitor::Monitor;
+use super::race::race;
 use super::shared_live_query::SharedLiveQueries;
 use crate::database::operation::catch_panic;
 use crate::plan::Limits;
 use crate::{ApiError, Code};
+use std::future::pending;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -18,6 +21,9 @@ const SHORT_EVALUATIONS_MAX: usize = 32;
 const LONG_EVALUATIONS_MAX: usize = 8;
 /// An evaluation that took this long last time uses a separate queue, where it delays no short one.
 const LONG_EVALUATION: Duration = Duration::from_millis(20);
+/// A short evaluation that has taken this long is waiting, usually for a replica, and gives its slot to the next one.
+const WAITING_AFTER: Duration = Duration::from_millis(250);
+const WAITING_EVALUATIONS_MAX: usize = 512;
 /// The retry hint of a node that is at a limit.
 const RETRY_AFTER_MS: u64 = 1_000;
 
@@ -55,6 +61,7 @@ pub(in crate::database) struct SubscriptionRegistry {
     monitor: Mutex<Weak<Monitor>>,
     short_turns: Arc<Semaphore>,
     long_turns: Arc<Semaphore>,
+    waiting_turns: Arc<Semaphore>,
 }
 
 #[derive(Clone, Default)]
@@ -81,6 +88,7 @@ impl Default for SubscriptionRegistry {
             monitor: Mutex::default(),
             short_turns: Arc::new(Semaphore::new(SHORT_EVALUATIONS_MAX)),
             long_turns: Arc::new(Semaphore::new(LONG_EVALUATIONS_MAX)),
+            waiting_turns: Arc::new(Semaphore::new(WAITING_EVALUATIONS_MAX)),
         }
     }
 }
@@ -135,12 +143,23 @@ impl SubscriptionRegistry {
         work: impl Future<Output = Result<T, Interruption>> + Send + 'static,
     ) -> impl Future<Output = Result<T, Interruption>> {
         let turns = if expected < LONG_EVALUATION { &self.short_turns } else { &self.long_turns }.clone();
+        let waiting_turns = self.waiting_turns.clone();
         let (send, outcome) = oneshot::channel();
         // Boxed here, or every idle subscription would reserve room for it.
         let mut work = Box::pin(work);
         let task = runtime::spawn("subscription", async move {
-            let _turn = turns.acquire().await;
-            let caught = runtime::offload(expected, Box::pin(async move { catch_panic(work.as_mut()).await })).await;
+            let turn = turns.acquire().await;
+            let step_aside = async {
+                if expected < LONG_EVALUATION {
+                    runtime::sleep(WAITING_AFTER).await;
+                    let _waiting = waiting_turns.acquire().await;
+                    drop(turn);
+                    pending::<()>().await;
+                }
+                pending().await
+            };
+            let working = runtime::offload(expected, Box::pin(async move { catch_panic(work.as_mut()).await }));
+            let caught = race(pin!(working), pin!(step_aside)).await;
             // The subscriber may have left.
             let _ = send.send(caught.unwrap_or_else(|panic| Err(panic.into())));
         });
