@@ -30,6 +30,8 @@ pub(super) struct RoutedReader<'a> {
     pub at: Version,
     /// The budget of the transaction that reads, if one does.
     pub budget: Option<&'a ReadBudget>,
+    /// Shards that are not read.
+    pub skipped: ShardSet,
 }
 
 impl ClusterSnapshot {
@@ -86,7 +88,7 @@ impl ClusterSnapshot {
 
     fn routed(&self) -> Option<RoutedReader<'_>> {
         let (shards, snapshot) = (&*self.shards, &*self.snapshot);
-        let reader = RoutedReader { shards, snapshot, at: snapshot.version(), budget: None };
+        let reader = RoutedReader { shards, snapshot, at: snapshot.version(), budget: None, skipped: ShardSet::EMPTY };
         (!snapshot.holdings().is_complete()).then_some(reader)
     }
 }
@@ -242,7 +244,8 @@ impl<'a> RoutedReader<'a> {
 
     async fn read(self, read: ShardRead) -> Result<Vec<ReadResult>> {
         let deadline = self.budget.and_then(ReadBudget::deadline);
-        let (found, waited) = self.shards.read((self.snapshot, self.at), (read.shards(), read), deadline).await?;
+        let shards = read.shards() - self.skipped;
+        let (found, waited) = self.shards.read((self.snapshot, self.at), (shards, read), deadline).await?;
         self.budget.inspect(|budget| budget.add_remote_wait(waited));
         Ok(found.into_iter().map(|(_, found)| found).collect())
     }

@@ -30,7 +30,7 @@ use cluster_snapshot::RoutedReader;
 use read_budget::{KEYS_AT_ONCE, ReadBudget, StartedRead};
 use std::sync::Arc;
 use tombstone::Tombstones;
-use vivarium_storage::engine::catalog_key;
+use vivarium_storage::engine::{ShardSet, catalog_key};
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, Key, Snapshot, Space, Version, key};
 
@@ -51,6 +51,8 @@ pub struct Transaction {
     tombstones: Option<Tombstones>,
     /// Links that were written while a tombstone may hide them, in a store that lacks shards.
     relinked: Vec<Key>,
+    /// Shards that its reads treat as empty.
+    skipped: ShardSet,
 }
 
 /// An undo record: a written key, and this transaction's previous write to it.
@@ -74,6 +76,7 @@ impl Transaction {
             undo: None,
             tombstones: None,
             relinked: Vec::new(),
+            skipped: ShardSet::EMPTY,
         }
     }
 
@@ -148,6 +151,16 @@ impl Transaction {
     pub fn read_only(&mut self) {
         assert!(self.writes.is_empty(), "a read-only transaction has no writes");
         self.recording = false;
+    }
+
+    /// From now on its reads treat these shards as empty, unless the store holds all shards. For background work that
+    /// can use a part of the data; never for an answer to a client.
+    ///
+    /// # Panics
+    /// Unless [`Transaction::read_only`] was called.
+    pub fn skip_shards(&mut self, shards: ShardSet) {
+        assert!(!self.recording, "nothing is committed on the strength of a partial read");
+        self.skipped = shards;
     }
 
     /// Ends the transaction and returns its recorded reads, for [`crate::Node::changed`].
@@ -268,7 +281,7 @@ impl Transaction {
 
     fn reader(&self) -> RoutedReader<'_> {
         let (shards, snapshot) = (&*self.node.shards, &*self.snapshot);
-        RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget) }
+        RoutedReader { shards, snapshot, at: self.version, budget: Some(&self.budget), skipped: self.skipped }
     }
 
     fn routed_error(&self, error: Error) -> Error {

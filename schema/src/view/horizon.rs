@@ -43,7 +43,7 @@ impl Horizons {
         cell.map_or_else(|| Ok(Horizons::default()), |cell| meta::decode(&cell.value))
     }
 
-    /// The first commits after `after` that replaced the horizons, without their changes. The horizons join the read set.
+    /// The first commits after `after` that replaced the horizons, without their changes. They join the read set.
     pub(crate) async fn changes(
         transaction: &mut Transaction,
         database: DatabaseId,

@@ -16,6 +16,7 @@ use crate::{Session, TransactionError};
 use arc_swap::ArcSwap;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use vivarium_consensus::{Consistency, Node};
 use vivarium_storage::runtime::{BoxFuture, Task};
 use vivarium_storage::{DatabaseId, Version};
@@ -91,6 +92,21 @@ impl Databases {
             }
             Ok(None)
         })
+    }
+
+    /// The databases that are open on this node with their names, the oldest first.
+    pub fn opened(&self) -> Vec<(String, Database)> {
+        let mut opened = vec![(MAIN_NAME.to_owned(), self.main().clone())];
+        for (name, slot) in &self.hosted.others.load().slots {
+            opened.extend(slot.database.get().map(|database| (name.clone(), database.clone())));
+        }
+        opened.sort_by_key(|(_, database)| database.id());
+        opened
+    }
+
+    /// The greatest [`Database::expiry_lag`] of the open databases.
+    pub fn expiry_lag(&self) -> Duration {
+        self.opened().iter().map(|(_, database)| database.expiry_lag()).max().unwrap_or_default()
     }
 
     /// Whether the local store has seen the first API key.

@@ -1,10 +1,13 @@
 //! Expiry of records and key-value entries. Only the leader's sweeper reads a clock; readers see its commits.
 //!
-//! The sweeper deletes the items that are due. If one commit cannot do that, it first commits a horizon that hides all
-//! of them. Every commit checks its own preconditions, so a round may repeat, crash, or run on a former leader.
+//! The sweeper deletes the items that are due. If one commit cannot do that, or a shard is missing, it first commits a
+//! horizon that hides all of them. Every commit checks its own preconditions, so a round may repeat, crash, or run on a
+//! former leader.
 
 mod clock;
 mod commit;
+mod lag;
+mod outage;
 mod queue;
 mod sweeper;
 
@@ -14,6 +17,7 @@ use crate::database::transact;
 use crate::view::{Horizons, View};
 use crate::{Session, TransactionError};
 use clock::Clock;
+use lag::Lag;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -47,13 +51,14 @@ pub struct ExpiryStatus {
 pub(super) struct Expiry {
     sweeper: Mutex<Sweeper>,
     deleted: AtomicU64,
+    lag: Lag,
 }
 
 impl Database {
     /// The state of expiry in this node's newest snapshot.
     ///
     /// # Errors
-    /// Node errors, also when a shard is unavailable: the sweeper then fails in the same way, and nothing expires.
+    /// Node errors, also when a shard is unavailable: expired data is then hidden, but not deleted.
     pub fn expiry_status(&self) -> BoxFuture<'_, Result<ExpiryStatus, TransactionError>> {
         Box::pin(async move {
             let mut transaction = transact::begin(self.node(), Consistency::Stale, self.default_deadline()).await?;
@@ -66,6 +71,11 @@ impl Database {
                 .await?;
             Ok(ExpiryStatus { clock_jump, has_backlog, deleted: self.inner.expiry.deleted.load(Ordering::Relaxed) })
         })
+    }
+
+    /// For how long expired data has been waiting for its deletion, or may have been. Zero unless this node leads.
+    pub fn expiry_lag(&self) -> Duration {
+        self.inner.expiry.lag.get()
     }
 
     /// Accepts the time after a clock jump, so that deletion resumes. Returns false if there was no jump.
@@ -111,6 +121,7 @@ impl Database {
     fn expire_as_leader(&self) -> BoxFuture<'_, Option<Duration>> {
         Box::pin(async move {
             if self.node().status().role != Role::Leader {
+                self.inner.expiry.lag.set(None);
                 return Some(POLL_INTERVAL);
             }
             match self.inner.expiry.sweeper.lock().await.round(self).await {

@@ -2,6 +2,7 @@
 
 use super::clock::Clock;
 use super::commit::{Action, Candidates, Committer};
+use super::outage::Outage;
 use super::queue::{Item, Queue};
 use crate::TransactionError;
 use crate::database::Database;
@@ -19,6 +20,9 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const BATCH: usize = 500;
 /// A horizon moves in steps of at least this, because each step makes concurrent writers retry.
 const HORIZON_STEP_MICROS: i64 = 250_000;
+/// While shards are missing, the horizon of a collection also moves this often when no reachable record is due: other
+/// records may depend on one that is not reachable.
+const BLIND_STEP_MICROS: i64 = 10_000_000;
 /// Synchronized clocks differ by less. A horizon that is further ahead came from a wrong clock, and is moved back.
 const HORIZON_LEAD_MICROS_MAX: i64 = 120_000_000;
 /// A scan from a queue's start must skip deleted rows, so the next such scan waits this many times its duration.
@@ -32,6 +36,7 @@ const SPLITS_MAX: usize = 64;
 #[derive(Default)]
 pub(super) struct Sweeper {
     cursors: Vec<Cursor>,
+    outage: Outage,
 }
 
 struct Cursor {
@@ -54,14 +59,37 @@ struct Pass<'a> {
     horizon: Option<i64>,
     /// The clock has jumped, so expired data is only hidden.
     is_paused: bool,
+    /// The view lacks shards, so expired data is only hidden, and the queue may hold more than it shows.
+    is_partial: bool,
 }
 
 impl Sweeper {
     /// Runs a round, and returns the time until the next: zero if more work may be waiting.
     pub(super) async fn round(&mut self, database: &Database) -> Result<Duration, TransactionError> {
+        if self.outage.refresh(database) {
+            // They may have passed items of the shards that were missing.
+            self.cursors.clear();
+        }
+        let missing = self.outage.shards;
+        match Box::pin(self.sweep(database)).await {
+            Err(TransactionError::Consensus(Error::ShardsUnavailable(shards)))
+                if !(shards - missing).is_empty() && !mutant("expiry-waits-for-missing-shard") =>
+            {
+                self.outage.shards = missing | shards;
+                Ok(Duration::ZERO)
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn sweep(&mut self, database: &Database) -> Result<Duration, TransactionError> {
+        let (lag, is_partial) = (&database.inner.expiry.lag, !self.outage.shards.is_empty());
+        lag.start();
         let mut snapshot = transact::begin(database.node(), Consistency::Stale, database.default_deadline()).await?;
         snapshot.read_only();
+        snapshot.skip_shards(self.outage.shards);
         if snapshot.required_level()? < FeatureLevel::LIVE_DATA {
+            lag.set(None);
             return Ok(POLL_INTERVAL);
         }
         let schema = database.compiled_schema(&mut snapshot).await?;
@@ -69,17 +97,23 @@ impl Sweeper {
             (Horizons::read(&mut snapshot, database.id()).await?, Clock::read(&mut snapshot, database.id())?);
         let mut view = View::new(database.node(), database.id(), &schema.catalog, &mut snapshot);
         self.read_heads(&mut view).await?;
-        let is_idle = self.cursors.iter().all(|cursor| cursor.head.is_none()) && horizons.backlogs().next().is_none();
+        let is_empty = |cursor: &Cursor| cursor.head.is_none() && (!is_partial || cursor.queue == Queue::Buckets);
+        let is_idle = self.cursors.iter().all(is_empty) && horizons.backlogs().next().is_none();
         if is_idle && old.is_none() {
+            lag.set(None);
             return Ok(POLL_INTERVAL);
         }
         let Some(now) = database.node().agreed_time().await?.and_then(|now| i64::try_from(now).ok()) else {
             return Ok(POLL_INTERVAL);
         };
+        if !is_partial {
+            let oldest = self.cursors.iter().filter_map(|cursor| cursor.head).min().filter(|head| *head <= now);
+            lag.set(oldest.map(|head| Duration::from_micros(head.abs_diff(now))));
+        }
         let committer = Committer { database, catalog_version: schema.version, now };
         let mut new = Some(old.map_or(Clock::trusted(now), |clock| clock.at(now)));
         if new != old {
-            new.take_if(|_| is_idle);
+            new.take_if(|_| is_idle && !is_partial);
             committer.commit(Action::SetClock { old, new }).await?;
             if let Some(jump) = new.and_then(Clock::jump) {
                 sometimes("a clock jump pauses the deletion of expired data");
@@ -98,8 +132,13 @@ impl Sweeper {
         }
         let (is_paused, mut pause) = (new.and_then(Clock::jump).is_some(), Ok(POLL_INTERVAL));
         for cursor in &mut self.cursors {
-            let mut pass =
-                Pass { committer: &committer, horizon: horizons.get(cursor.queue.data()), cursor, is_paused };
+            let mut pass = Pass {
+                committer: &committer,
+                horizon: horizons.get(cursor.queue.data()),
+                cursor,
+                is_paused,
+                is_partial,
+            };
             // An error in one queue does not hold up the others.
             let next = pass.run(&mut view).await;
             pause = pause.and_then(|pause| Ok(pause.min(next?)));
@@ -137,8 +176,14 @@ impl Pass<'_> {
     /// Returns the time until the queue needs its next pass.
     async fn run(&mut self, view: &mut View<'_>) -> Result<Duration, TransactionError> {
         let (queue, head, now, database) = (self.cursor.queue, self.cursor.head, self.committer.now, view.database());
+        let is_behind = self.horizon.is_none_or(|horizon| now.saturating_sub(horizon) >= BLIND_STEP_MICROS);
+        // The row of a key-value entry is in the shard of that entry, and nothing else depends on it.
+        if self.is_partial && is_behind && queue != Queue::Buckets {
+            self.set_horizon(Some(now)).await?;
+        }
         if let Some(horizon) = self.horizon {
-            let is_drained = head.is_none_or(|head| head > horizon) && self.cursor.skipped.is_none();
+            let is_drained =
+                head.is_none_or(|head| head > horizon) && self.cursor.skipped.is_none() && !self.is_partial;
             if is_drained || horizon.saturating_sub(now) > HORIZON_LEAD_MICROS_MAX {
                 self.set_horizon((!is_drained).then_some(now)).await?;
                 (self.cursor.rescan_at, self.cursor.skipped) = (runtime::now(), None);
@@ -150,7 +195,7 @@ impl Pass<'_> {
             return Ok(head.map_or(POLL_INTERVAL, |head| Duration::from_micros(head.abs_diff(now))));
         };
         self.cursor.start = queue.after(database, head - 1).max(self.cursor.start.clone());
-        if self.is_paused {
+        if self.is_paused || self.is_partial {
             self.hide(view).await?;
             return Ok(POLL_INTERVAL);
         }

@@ -28,7 +28,8 @@ pub(super) struct Batch {
     pub(super) message: Message,
     pub(super) token: ResumeToken,
     pub(super) is_empty: bool,
-    /// The collection, what its filter and rules follow, the catalog and the credential; `None` if the snapshot has more changes.
+    /// The collection, what its filter and rules follow, the catalog and the credential; `None` if the snapshot
+    /// has more changes.
     pub(super) reads: Option<ReadSet>,
     pub(super) recheck_after: Option<Duration>,
     pub(super) took: Duration,

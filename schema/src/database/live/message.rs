@@ -13,8 +13,8 @@ pub struct Message {
     pub body: Arc<[u8]>,
     /// The snapshot of a live query's result, or the version up to which a change stream is complete.
     pub version: Version,
-    /// For clients that resume by themselves, with `Last-Event-ID`. It is the plain version, which programs may rely on,
-    /// unless the caller of a change stream has a JWT, whose claims can differ at a reconnect.
+    /// For clients that resume by themselves, with `Last-Event-ID`. It is the plain version, which programs may rely
+    /// on, unless the caller of a change stream has a JWT, whose claims can differ at a reconnect.
     pub event_id: ResumeToken,
 }
 

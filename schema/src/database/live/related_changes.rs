@@ -1,5 +1,5 @@
-//! Finds the records that may enter or leave a stream without being written: because a related record or a link that its
-//! filter or its rules read has changed, or because an expiry horizon has hidden such a record from the rules.
+//! Finds the records that may enter or leave a stream without being written: because a related record or a link that
+//! its filter or its rules read has changed, or because an expiry horizon has hidden such a record from the rules.
 //!
 //! Invariant: every record whose visibility or match differs across a commit is written by it, or is found here.
 

@@ -89,12 +89,14 @@ async fn a_record_that_is_prolonged_during_a_round_survives() {
 
 #[tokio::test]
 async fn a_wrong_clock_loses_nothing() {
-    let Host { main: db, .. } = &Host::open(SCHEMA).await;
+    let host = Host::open(SCHEMA).await;
+    let db = &host.main;
     create(db, "Cart", "a", &ends(db, 1)).await;
     set_clock(db, JUMP).await;
     let jump = db.expiry_status().await.unwrap().clock_jump.unwrap();
     assert_eq!((jump.to - jump.from) / HOUR, JUMP);
     assert_eq!(read(db, "carts { totalCount }").await, "0");
+    assert_eq!(host.databases.expiry_lag().as_secs() / 3_600, JUMP as u64 - 1);
     assert_eq!(db.confirm_clock(&role("user")).await.unwrap_err().into_failure().code, Code::Forbidden);
     set_clock(db, 0).await;
     assert_eq!(read(db, "carts { totalCount }").await, "1");

@@ -188,7 +188,8 @@ impl Schema {
   {fields}
 }}
 type Spot {{ rack: Rack }}
-type Rack @collection @access(to: [READ], role: "user", where: {{ keepers: {{ some: {{ id: {{ eq: "$user.id" }} }} }} }}) {{
+type Rack @collection
+  @access(to: [READ], role: "user", where: {{ keepers: {{ some: {{ id: {{ eq: "$user.id" }} }} }} }}) {{
   id: ID! name: String! @unique lit: Boolean items: [Item!]! @relation(inverse: "rack") keepers: [User!]! }}
 type Label @collection @access(to: [READ], role: "user") {{
   id: ID! name: String! @unique lit: Boolean item: Item @relation(inverse: "labels") }}

@@ -4,6 +4,7 @@ mod access;
 mod cluster;
 pub mod fixture;
 mod limits;
+mod missing_shard;
 mod planted_bugs;
 mod queries;
 mod relations;

@@ -8,7 +8,7 @@ use vivarium_consensus::{ClusterOptions, MemberState, Node, NodeOptions, Role, T
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Request, Session};
 use vivarium_storage::runtime::{self, Instant, Runtime};
-use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
+use vivarium_storage::{DataFolder, DatabaseId, StoreOptions, WalOptions};
 
 pub const DATABASE: DatabaseId = DatabaseId(1);
 
@@ -26,6 +26,7 @@ pub async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut()
 
 pub struct Cluster {
     dir: tempfile::TempDir,
+    addresses: BTreeMap<u64, String>,
     pub nodes: BTreeMap<u64, Database>,
 }
 
@@ -34,7 +35,7 @@ impl Cluster {
         let dir = tempfile::tempdir().unwrap();
         let token = initialise(&dir.path().join("1"), &Runtime::seeded(1)).unwrap();
         let first = free_address();
-        let mut cluster = Cluster { dir, nodes: BTreeMap::new() };
+        let mut cluster = Cluster { dir, addresses: BTreeMap::new(), nodes: BTreeMap::new() };
         cluster.open(1, first.clone()).await;
         for number in 2..=count {
             let listen = free_address();
@@ -51,6 +52,7 @@ impl Cluster {
     }
 
     async fn open(&mut self, number: u64, listen: String) {
+        self.addresses.insert(number, listen.clone());
         let cluster = Some(ClusterOptions::new(listen));
         let node = node(&self.dir.path().join(number.to_string()), number, cluster).await;
         let votes = |node: &Node| {
@@ -65,6 +67,13 @@ impl Cluster {
             }
         };
         self.nodes.insert(number, database);
+    }
+
+    /// Starts a node again that was closed and removed from `nodes`.
+    pub async fn restart(&mut self, number: u64) {
+        let folder = self.dir.path().join(number.to_string());
+        until("the folder is released", || async { DataFolder::open(&folder).is_ok() }).await;
+        self.open(number, self.addresses[&number].clone()).await;
     }
 
     pub async fn leader(&self) -> u64 {

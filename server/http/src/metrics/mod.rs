@@ -35,6 +35,8 @@ pub struct Metrics {
     pub disk_free_bytes: Gauge,
     /// Per-operation statistics; too high in cardinality for Prometheus labels.
     pub operations: Arc<QueryStats>,
+    /// How far the deletion of expired data is behind.
+    pub expiry_lag_seconds: Gauge,
     /// Subscriptions.
     pub live: LiveGauges,
     /// The SQL port.
@@ -153,6 +155,9 @@ impl Default for Metrics {
         registry.register("connections", "Open connections", connections.clone());
         let disk_free_bytes = Gauge::default();
         registry.register("disk_free_bytes", "Free bytes on the data folder's disk", disk_free_bytes.clone());
+        let expiry_lag_seconds = Gauge::default();
+        let help = "For how long expired data has been waiting for its deletion";
+        registry.register("expiry_lag_seconds", help, expiry_lag_seconds.clone());
         let live = LiveGauges::default();
         live.register(&mut registry);
         let node = NodeGauges::default();
@@ -168,6 +173,7 @@ impl Default for Metrics {
             connections,
             disk_free_bytes,
             operations: Arc::default(),
+            expiry_lag_seconds,
             live,
             node,
             raft,
