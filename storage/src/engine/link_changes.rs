@@ -31,6 +31,9 @@ impl ChangePage {
     }
 }
 
+/// Written keys, each with the version of its write.
+type Writes = Vec<(Version, Key)>;
+
 impl Snapshot {
     /// The keys that were written after `after` and up to `through` in the first part of a range, and the rest of it.
     pub(super) fn link_writes(
@@ -38,7 +41,7 @@ impl Snapshot {
         range: &KeyRange,
         after: Version,
         through: Version,
-    ) -> Result<(Vec<(Version, Key)>, Option<KeyRange>)> {
+    ) -> Result<(Writes, Option<KeyRange>)> {
         self.check(Space::Index, &range.start, after)?;
         let rows_max = if buggify("buggify: a replica answers with a few rows") { 1 } else { ROWS_MAX };
         let is_wanted = |version: &Version| after < *version && *version <= through;
