@@ -147,7 +147,7 @@ impl Schema {
 
     pub fn draw_rule(&self, rng: &mut Rng) -> Rule {
         let is_null = Rule::IsNull(self.draw_scalar(rng), rng.percent(50));
-        let related = Rule::Related(*rng.pick(&RELATED));
+        let related = *rng.pick(&RELATED.map(Rule::Related));
         *rng.pick(&[Rule::All, Rule::OwnTeam, Rule::ClaimedTeam, Rule::Readers, is_null, is_null, related, related])
     }
 
