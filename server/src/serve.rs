@@ -13,7 +13,6 @@ use crate::startup_keys;
 use crate::terminal::{CliError, Exit, output};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
@@ -134,7 +133,7 @@ async fn serve(
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
     let metrics = listener.metrics();
     let handlers = Handlers {
-        admin: vivarium_admin::handler(state.clone(), Arc::clone(&metrics.operations), MailWarning::new(&providers)),
+        admin: vivarium_admin::handler(state.clone(), &metrics, MailWarning::new(&providers)),
         upload: |file| Box::pin(upload(file)),
     };
     let service = HttpService::new(state, handlers, metrics, providers, ServiceOptions::of(&settings));

@@ -5,6 +5,7 @@ import { parse } from './json.js';
 export type ErrorCode =
   | 'AFFECTED_LIMIT_EXCEEDED'
   | 'BAD_USER_INPUT'
+  | 'CANCELLED'
   | 'CHECK_VIOLATION'
   | 'DEADLINE_EXCEEDED'
   | 'FORBIDDEN'

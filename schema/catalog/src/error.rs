@@ -27,6 +27,7 @@ pub enum Code {
     AffectedLimitExceeded,
     TransactionConflict,
     DeadlineExceeded,
+    Cancelled,
     RateLimited,
     Unavailable,
     InternalServerError,

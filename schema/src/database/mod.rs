@@ -5,9 +5,11 @@ mod authenticate;
 mod authorize;
 mod begin;
 pub mod bulk;
+mod cancellation;
 mod compiled_api;
 mod compiled_schema;
 mod control;
+mod counters;
 mod databases;
 mod expiry;
 mod fingerprint;
@@ -52,6 +54,8 @@ use vivarium_storage::engine::catalog_key;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
+pub use cancellation::Cancellation;
+pub use counters::Counters;
 pub use databases::Databases;
 pub use expiry::{ClockJump, ExpiryStatus};
 pub use index_usage::IndexUse;
@@ -82,6 +86,7 @@ struct Inner {
     compiled_schema: ArcSwap<CompiledSchema>,
     active_changes: ActiveChanges,
     uses: IndexUsage,
+    counters: Counters,
     authenticator: Authenticator,
     registration: Registration,
     /// Shared by all databases of the node.
@@ -200,6 +205,7 @@ impl Database {
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
             active_changes: ActiveChanges::default(),
             uses: IndexUsage::default(),
+            counters: Counters::default(),
             authenticator: Authenticator::new(node.runtime().clone()),
             registration: Registration::new(id),
             expiry: expiry::Expiry::default(),

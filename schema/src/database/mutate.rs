@@ -86,12 +86,13 @@ pub(super) async fn run(
         Ok(Some(response)) => response,
         Ok(None) => return MutationResult::Replan,
         Err(abort) => {
-            let failure = response::failure(abort);
+            let failure = response::write_failure(abort);
             match failure.code {
                 // These map to HTTP statuses.
                 Code::DeadlineExceeded | Code::Unavailable | Code::Unauthenticated | Code::Forbidden => {
                     response::refused(request, true, failure.all())
                 }
+                Code::Cancelled => response::refused(request, true, failure.all()),
                 _ => response::rolled_back(request, failure.all()),
             }
         }
@@ -160,6 +161,7 @@ impl<'a> Mutation<'a> {
 
     /// Runs the operation once; `None` if the catalog or the rights that it was planned with no longer hold.
     async fn attempt(&self, attempt: &mut Attempt<'_>) -> Result<Option<(ResponseData, Extensions)>, TransactionError> {
+        self.request.cancellation.begin_attempt()?;
         if let Some(cause) = attempt.retry_cause {
             match cause {
                 RetryCause::Reopened => runtime::sometimes("a mutation is run again on a node that was opened again"),
@@ -182,6 +184,7 @@ impl<'a> Mutation<'a> {
         if self.key.is_some() {
             attempt.store_answer(self.remembered(&answer, &extensions)?);
         }
+        self.request.cancellation.begin_commit(self.key.is_some())?;
         Ok(Some((answer, extensions)))
     }
 

@@ -109,7 +109,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
             MutationResult::Replan => {}
         }
     }
-    response::rolled_back(request, vec![response::failure(Error::Conflict.into())])
+    response::rolled_back(request, vec![response::write_failure(Error::Conflict.into())])
 }
 
 pub(super) fn deadline(limits: &Limits, request: &Request) -> Instant {

@@ -1,5 +1,6 @@
 //! Requests and responses.
 
+use super::Cancellation;
 use crate::{Code, ResumeToken};
 use std::time::Duration;
 use vivarium_storage::Version;
@@ -34,6 +35,8 @@ pub struct Request {
     pub explain: Option<Explain>,
     /// `Last-Event-ID`: replaces the `after` argument of a change stream.
     pub resume_after: Option<ResumeToken>,
+    /// Lets another task stop it.
+    pub cancellation: Cancellation,
 }
 
 impl Request {

@@ -200,40 +200,54 @@ fn retry_after(failures: &[ApiError]) -> Option<Duration> {
     failures.iter().find_map(millis)
 }
 
-/// The client's error for an aborted operation.
+/// As [`failure`], for a mutation: it also says that nothing was written, if the error might leave a doubt.
+pub(super) fn write_failure(abort: TransactionError) -> ApiError {
+    let is_unwritten = matches!(
+        abort,
+        TransactionError::Consensus(
+            Error::Conflict
+                | Error::Unavailable { .. }
+                | Error::ShardsUnavailable(_)
+                | Error::Reopened
+                | Error::DeadlineExceeded
+                | Error::ReadsTooMuch { .. }
+        )
+    );
+    let mut failure = failure(abort);
+    if is_unwritten {
+        failure.message.push_str(" Nothing was written.");
+    }
+    failure
+}
+
+/// The client's error for an aborted operation, which may be a read.
 pub(super) fn failure(abort: TransactionError) -> ApiError {
     let error = match abort {
         TransactionError::Failed(failure) => return *failure,
         TransactionError::Consensus(error) => error,
     };
     match error {
-        Error::Conflict => ApiError::new(
-            Code::TransactionConflict,
-            "Other operations kept changing the same records. Nothing was written: send it again.",
-        ),
+        Error::Conflict => {
+            ApiError::new(Code::TransactionConflict, "Other operations kept changing the same records. Try again.")
+        }
         Error::Unavailable { retry_after } => {
             let millis = u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX);
-            ApiError::new(Code::Unavailable, "No leader can be reached now. Nothing was written: send it again later.")
+            ApiError::new(Code::Unavailable, "No leader can be reached now. Try again later.")
                 .with("retryAfterMs", millis)
         }
         Error::ShardsUnavailable(shards) => ApiError::new(
             Code::Unavailable,
-            format!("Too few replicas of {shards} can be reached now. Nothing was written: send it again later."),
+            format!("Too few replicas of {shards} can be reached now. Try again later."),
         )
         .with("retryAfterMs", REOPENING_MS),
-        Error::Reopened => ApiError::new(
-            Code::Unavailable,
-            "This node is catching up. Nothing was written: send it again later.",
-        )
-        .with("retryAfterMs", REOPENING_MS),
+        Error::Reopened => ApiError::new(Code::Unavailable, "This node is catching up. Try again later.")
+            .with("retryAfterMs", REOPENING_MS),
         Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,
             "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",
         )
         .with("outcome", "UNKNOWN"),
-        Error::DeadlineExceeded => {
-            ApiError::new(Code::DeadlineExceeded, "The operation exceeded its deadline. Nothing was written.")
-        }
+        Error::DeadlineExceeded => ApiError::new(Code::DeadlineExceeded, "The operation exceeded its deadline."),
         Error::TooLarge { bytes, limit } => ApiError::new(
             Code::QueryTooComplex,
             format!("The operation writes {bytes} bytes, more than {limit}: split it into several."),
@@ -242,7 +256,7 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         Error::ReadsTooMuch { limit } => ApiError::new(
             Code::QueryTooComplex,
             format!(
-                "The operation reads more than {limit} records and index entries (limits.rows_read_max). Nothing was written: \
+                "The operation reads more than {limit} records and index entries (limits.rows_read_max): \
                  filter and sort by what an index serves, or ask for less at once."
             ),
         )
@@ -256,7 +270,9 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         }
         Error::VersionLost { version, kept } => ApiError::new(
             Code::InvalidCursor,
-            format!("A recovery or a restore discarded the commits after {kept}, including {version}: read the data again."),
+            format!(
+                "A recovery or a restore discarded the commits after {kept}, including {version}: read the data again."
+            ),
         ),
         Error::Storage(StorageError::KeyTooLong { bytes, limit }) => ApiError::new(
             Code::BadUserInput,
@@ -277,5 +293,22 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         error @ (Error::Storage(_) | Error::Listen { .. } | Error::Peer { .. }) => {
             ApiError::new(Code::InternalServerError, error.to_string())
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_write_that_cannot_have_committed_is_told_that_nothing_was_written() {
+        let unavailable = || Error::Unavailable { retry_after: Duration::ZERO };
+        let errors: [fn() -> Error; 4] =
+            [unavailable, || Error::Conflict, || Error::Reopened, || Error::DeadlineExceeded];
+        for error in errors {
+            assert!(!failure(error().into()).message.contains("written"));
+            assert!(write_failure(error().into()).message.ends_with(". Nothing was written."));
+        }
+        assert!(!write_failure(Error::UnknownOutcome.into()).message.contains("written"));
     }
 }

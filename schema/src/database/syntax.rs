@@ -25,7 +25,8 @@ impl Request {
         self.kind() == Some(OperationKind::Subscription) && self.operation(TOKENS_MAX).is_some()
     }
 
-    pub(super) fn is_mutation(&self) -> bool {
+    /// Whether its operation is a mutation.
+    pub fn is_mutation(&self) -> bool {
         self.kind() == Some(OperationKind::Mutation)
     }
 

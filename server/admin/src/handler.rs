@@ -3,13 +3,12 @@
 use crate::MailWarning;
 use crate::root::{self, AdminSchema};
 use async_graphql::{BatchRequest, ParseRequestError, Request, Response, ServerError, Value};
-use std::sync::Arc;
-use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, QueryStats};
+use vivarium_http::{AdminError, AdminHandler, AdminOperation, AdminResponse, AppState, Metrics};
 use vivarium_schema::OperationKind;
 
 /// Builds the admin API over a server's state and query statistics.
-pub fn handler(state: AppState, operations: Arc<QueryStats>, mail_warning: MailWarning) -> AdminHandler {
-    let schema = root::schema(state, operations, mail_warning);
+pub fn handler(state: AppState, metrics: &Metrics, mail_warning: MailWarning) -> AdminHandler {
+    let schema = root::schema(state, metrics, mail_warning);
     Box::new(move |content_type, body| match decode(content_type, body) {
         Ok(request) => Ok(operation(schema.clone(), request)),
         Err(error) => Err(error.to_string()),

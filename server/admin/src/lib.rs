@@ -20,6 +20,7 @@ mod mutation;
 mod privileges;
 mod query;
 mod root;
+mod running;
 mod shards;
 mod status;
 mod users;

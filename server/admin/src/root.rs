@@ -1,9 +1,10 @@
 //! The root types of the schema, and its limits.
 
+use crate::running::{RunningMutation, RunningQuery};
 use crate::{MailWarning, audit, databases, expiry, grants, keys, mutation, privileges, query, shards, users};
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
-use vivarium_http::{AppState, QueryStats};
+use vivarium_http::{AppState, Metrics};
 
 /// The introspection query of graphql-js is 15 deep; nothing else that this schema can be asked comes near it.
 const DEPTH_MAX: usize = 20;
@@ -21,6 +22,7 @@ pub struct Query(
     grants::GrantQuery,
     audit::AuditQuery,
     databases::DatabaseQuery,
+    RunningQuery,
     expiry::ExpiryQuery,
     shards::ShardQuery,
 );
@@ -32,6 +34,7 @@ pub struct Mutation(
     keys::KeyMutation,
     users::UserMutation,
     databases::DatabaseMutation,
+    RunningMutation,
     expiry::ExpiryMutation,
     shards::ShardMutation,
 );
@@ -40,11 +43,12 @@ pub struct Mutation(
 pub type AdminSchema = Schema<Query, Mutation, EmptySubscription>;
 
 /// Builds the control plane over a server's state and query statistics.
-pub fn schema(state: AppState, operations: Arc<QueryStats>, mail_warning: MailWarning) -> AdminSchema {
+pub fn schema(state: AppState, metrics: &Metrics, mail_warning: MailWarning) -> AdminSchema {
     Schema::build(Query::default(), Mutation::default(), EmptySubscription)
         .extension(privileges::PrivilegeCheck)
         .data(state)
-        .data(operations)
+        .data(Arc::clone(&metrics.operations))
+        .data(Arc::clone(&metrics.running))
         .data(mail_warning)
         .limit_depth(DEPTH_MAX)
         .limit_complexity(COMPLEXITY_MAX)

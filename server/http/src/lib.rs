@@ -12,6 +12,7 @@ pub mod import_preview;
 mod metrics;
 mod query_stats;
 pub mod redact;
+mod running;
 mod sentence;
 mod state;
 pub mod text_file;
@@ -24,5 +25,6 @@ pub use http::handlers::{
 pub use http::{BindError, HttpService, Listener, ServiceOptions, SqlGuard, Tls, bind, serve};
 pub use metrics::Metrics;
 pub use query_stats::{OperationStats, QueryStats};
+pub use running::{Description, Protocol, RunningOperations};
 pub use sentence::sentence;
 pub use state::AppState;

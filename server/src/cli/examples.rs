@@ -94,6 +94,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Explain the operation in a file", r#"explain products.graphql --variables '{"first": 3}'"#),
         ("Explain an operation from standard input", "explain - <<< '{ products { totalCount } }'"),
     ]),
+    ("operation", [
+        ("List the operations that are running on the local server", "operation list"),
+        ("List those of all databases, with their whole texts", "operation list --cluster --json"),
+    ]),
     ("status", [
         ("Show the status of the local server", "status"),
         ("Check that a node is ready", "status --ready --url http://127.0.0.1:4000"),

@@ -18,6 +18,7 @@ mod import;
 mod infer;
 mod key;
 mod manual;
+mod operation;
 mod progress;
 mod quantity;
 mod query;
@@ -101,6 +102,9 @@ enum Command {
     Check(check::Check),
     /// Show how an operation would be executed
     Explain(explain::Explain),
+    /// List and cancel the running operations of a node
+    #[command(subcommand)]
+    Operation(operation::Operation),
     /// Show the status of a node
     Status(status::Status),
     /// Print a shell completion script
@@ -146,6 +150,7 @@ pub fn run() -> ExitCode {
         Command::Restore(restore) => restore.run(),
         Command::Check(check) => check.run(),
         Command::Explain(explain) => explain.run(),
+        Command::Operation(operation) => operation.run(),
         Command::Status(status) => status.run(),
         Command::Completion(completion) => completion.run(command()),
         Command::Man(manual) => manual.run(command()),

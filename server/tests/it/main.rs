@@ -20,6 +20,7 @@ mod instance;
 mod laws;
 mod live;
 mod machine;
+mod observe;
 mod peer_port;
 mod postgres;
 mod released;

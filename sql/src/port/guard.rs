@@ -1,7 +1,8 @@
 //! The server's policy for a connection: TLS, keyless access, rate limits and admission. It is the same as for HTTP.
 
-use super::Socket;
+use super::{RunningStatement, Socket};
 use std::io::{self, Read, Write};
+use std::sync::Arc;
 use std::time::Duration;
 use vivarium_schema::auth::Identity;
 use vivarium_schema::database::Databases;
@@ -65,7 +66,13 @@ pub trait Guard: Send + Sync {
     /// `UNAVAILABLE` if the queue is full, or after waiting for `wait_max`.
     fn admit_long(&self, wait_max: Duration) -> Result<Permit, ApiError>;
 
-    /// Counts a statement that has ended.
+    /// Lists a statement as running, until [`Guard::ended`].
+    fn started(&self, statement: Arc<RunningStatement>);
+
+    /// Notes that the statement has ended or is suspended, and logs it if it was slow.
+    fn ended(&self, error: Option<SqlState>);
+
+    /// Counts a statement that has completed.
     fn executed(&self, elapsed: Duration);
 
     /// Counts an error by its SQLSTATE, and logs a denied access.

@@ -4,11 +4,14 @@
 
 mod guard;
 pub(crate) mod message;
+mod running;
 mod scram;
 pub(crate) mod startup;
 pub(crate) mod wire;
 
 pub use guard::{Client, Guard, Permit, Stream};
+pub use running::RunningStatement;
+pub(crate) use running::StatementText;
 pub use vivarium_sql_engine::SqlState;
 pub use wire::Socket;
 
@@ -66,7 +69,7 @@ pub(crate) struct Backend {
     /// It is waiting for its client outside a transaction, so shutdown may close it immediately.
     pub is_idle: AtomicBool,
     is_signed_in: AtomicBool,
-    socket: Socket,
+    pub socket: Socket,
 }
 
 impl Port {

@@ -61,6 +61,17 @@ impl Socket {
         let _ = self.0.0.shutdown(Shutdown::Read);
     }
 
+    /// Whether the client has closed the connection, and sent nothing that is still unread. Does not wait. Only for the
+    /// connection's own thread, because the socket is non-blocking meanwhile.
+    pub(crate) fn has_hung_up(&self) -> bool {
+        let stream = &self.0.0;
+        let peeked = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut [0]));
+        match stream.set_nonblocking(false).and(peeked) {
+            Ok(bytes) => bytes == 0,
+            Err(error) => !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted),
+        }
+    }
+
     fn set_deadline(&self, deadline: Instant) {
         *lock(&self.0.1) = deadline;
     }
@@ -148,6 +159,11 @@ impl Wire {
     /// The type of the next message, if it has arrived.
     pub(crate) fn peek(&self) -> Option<u8> {
         self.input[self.unread.clone()].first().copied()
+    }
+
+    /// Whether nothing but a `Sync` has arrived and is unread.
+    pub(crate) fn has_only_sync(&self) -> bool {
+        matches!(self.input[self.unread.clone()], [] | [b'S', 0, 0, 0, 4])
     }
 
     /// Sends the output.

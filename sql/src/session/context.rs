@@ -1,9 +1,9 @@
 //! The session state that a running statement needs: settings, deadline, and a way to wait for the database.
 
 use super::settings::Settings;
-use super::sqlstate::{of_abort, of_failure, timed_out};
+use super::sqlstate::{cancelled_by_admin, of_abort, of_failure, timed_out};
 use crate::catalog::{SessionUser, SystemCatalog};
-use crate::port::{Backend, Guard, Permit, Port, lock};
+use crate::port::{Backend, Guard, Permit, Port, RunningStatement, StatementText, lock};
 use crate::scan::Schema;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -17,6 +17,10 @@ use vivarium_storage::runtime::{self, Instant};
 
 /// After this long a statement needs a long-query slot. These slots bound the total memory of all statements.
 const SHORT_MAX: Duration = Duration::from_millis(100);
+/// After this long a query first checks that its client is still there, as over HTTP.
+const ABANDONED_AFTER: Duration = Duration::from_secs(1);
+/// The time between two such checks.
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Shared by a session and the scans of its statements.
 pub(crate) struct Context {
@@ -42,13 +46,30 @@ pub(super) struct Turn {
     permit: Option<Permit>,
     cost: u64,
     cost_max: Option<u64>,
+    running: Option<Arc<RunningStatement>>,
+    /// When to check the connection next; `None` if the statement outlives its client.
+    probe_at: Option<Instant>,
 }
 
 impl Turn {
     /// A turn that begins now, without a slot.
     pub fn new(port: &Port, deadline: Instant) -> Turn {
         let (began, began_micros) = (runtime::now(), port.runtime.now_micros().cast_signed());
-        Turn { began, began_micros, deadline, long_at: Some(began + SHORT_MAX), permit: None, cost: 0, cost_max: None }
+        Turn {
+            began,
+            began_micros,
+            deadline,
+            long_at: Some(began + SHORT_MAX),
+            permit: None,
+            cost: 0,
+            cost_max: None,
+            running: None,
+            probe_at: None,
+        }
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| running.is_cancelled())
     }
 }
 
@@ -103,13 +124,20 @@ impl Context {
         if self.backend.cancelled.swap(false, Relaxed) {
             return Err(Error::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"));
         }
+        self.check_cancelled()?;
+        self.probe()?;
         let left = self.deadline().checked_duration_since(runtime::now()).ok_or_else(timed_out)?;
-        if lock(&self.turn).long_at.take().is_some() {
+        if lock(&self.turn).long_at.take_if(|long_at| runtime::now() > *long_at).is_some() {
             let long = self.guard.admit_long(left).map_err(of_failure)?;
             let mut turn = lock(&self.turn);
             turn.permit = Some(Box::new((turn.permit.take(), long)));
         }
         Ok(())
+    }
+
+    /// Fails once an admin has cancelled the statement.
+    pub(super) fn check_cancelled(&self) -> Result<()> {
+        if lock(&self.turn).is_cancelled() { Err(cancelled_by_admin()) } else { Ok(()) }
     }
 
     /// Waits for a call that may be abandoned, and checks the statement whenever the call yields.
@@ -139,14 +167,46 @@ impl Context {
         Ok(())
     }
 
-    /// Frees the statement's slots.
-    pub(super) fn leave(&self) {
-        lock(&self.turn).permit = None;
+    /// Lists the statement of this turn, unless it has one: the `EXECUTE` that runs it.
+    pub(super) fn start(&self, text: &StatementText) {
+        let mut turn = lock(&self.turn);
+        if turn.running.is_none() {
+            self.guard.started(Arc::clone(turn.running.insert(Arc::new(RunningStatement::new(text.clone())))));
+        }
+    }
+
+    /// Makes the statement fail if its client hangs up.
+    pub(super) fn end_with_client(&self) {
+        let mut turn = lock(&self.turn);
+        turn.probe_at = Some(turn.began + ABANDONED_AFTER);
+    }
+
+    /// Frees the statement's slots. Returns whether an admin has cancelled it.
+    pub(super) fn leave(&self, error: Option<SqlState>) -> bool {
+        let mut turn = lock(&self.turn);
+        (turn.permit, turn.probe_at) = (None, None);
+        let Some(running) = turn.running.take() else { return false };
+        drop(turn);
+        self.guard.ended(error);
+        running.is_cancelled()
+    }
+
+    fn probe(&self) -> Result<()> {
+        let (mut turn, now) = (lock(&self.turn), runtime::now());
+        if let Some(probe_at) = turn.probe_at.as_mut().filter(|probe_at| now > **probe_at) {
+            *probe_at = now + PROBE_INTERVAL;
+            if self.backend.socket.has_hung_up() {
+                return Err(Error::new(SqlState::QUERY_CANCELED, "canceling statement because the client has left"));
+            }
+        }
+        Ok(())
     }
 
     fn is_due(&self) -> bool {
         let (turn, now) = (lock(&self.turn), runtime::now());
-        self.backend.cancelled.load(Relaxed) || now > turn.deadline || turn.long_at.is_some_and(|long_at| now > long_at)
+        self.backend.cancelled.load(Relaxed)
+            || turn.is_cancelled()
+            || [Some(turn.deadline), turn.long_at, turn.probe_at].into_iter().flatten().any(|at| now > at)
     }
 }
 

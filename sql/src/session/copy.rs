@@ -148,6 +148,7 @@ impl Session<'_> {
         let (mut data, bytes_max) = (Vec::new(), self.context.held_bytes_max());
         loop {
             let Message { tag, body } = self.receive()?;
+            self.context.check_cancelled()?;
             match tag {
                 b'd' if data.len() + body.len() > bytes_max => {
                     let error = Error::new(
@@ -180,6 +181,7 @@ impl Session<'_> {
     }
 
     pub(super) fn copy_rows(&mut self, statement: &Statement, data: &[u8]) -> Result<(), SessionError> {
+        self.context.start(&statement.text);
         self.enter();
         let source = self.snapshot_to_write()?;
         let plan = statement.plan(&source)?;

@@ -27,6 +27,10 @@ impl Session<'_> {
         self.refuse_if_failed(statement)?;
         self.enter();
         let Some(syntax) = statement.syntax() else { return Ok(Some(StatementResult::default())) };
+        self.context.start(&statement.text);
+        if self.is_useless_without_client(syntax) {
+            self.context.end_with_client();
+        }
         Ok(Some(match syntax {
             ast::Statement::Execute { .. } => {
                 let (prepared, arguments) = self.arguments(syntax)?;
@@ -169,6 +173,15 @@ impl Session<'_> {
             (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
             (Plan::Declare(_), _) => unreachable!("the plan matches its statement"),
         })
+    }
+
+    /// Whether a statement only reads, and no commit that the client has already asked for depends on it.
+    fn is_useless_without_client(&self, syntax: &ast::Statement) -> bool {
+        use ast::Statement::{Copy, Explain, Fetch, Query};
+        let is_last = self.steps.iter().all(|step| matches!(step, SessionStep::End)) && self.wire.has_only_sync();
+        matches!(syntax, Query(_) | Explain { .. } | Fetch { .. } | Copy { to: true, .. })
+            && is_last
+            && (self.transaction.block != Block::None || !self.transaction.has_changes())
     }
 
     fn is_last_statement(&self) -> bool {

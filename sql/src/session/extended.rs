@@ -3,6 +3,7 @@
 use super::Session;
 use super::portal::{Lifetime, PortalState, StatementResult};
 use super::statement::Statement;
+use crate::port::StatementText;
 use crate::port::message::{Fields, Format, Formats, utf8};
 use crate::port::wire::SessionError;
 use std::rc::Rc;
@@ -23,7 +24,7 @@ impl Session<'_> {
         if statements.len() > 1 {
             return Err(Error::syntax("cannot insert multiple commands into a prepared statement"));
         }
-        self.prepare(name, Statement::new(statements.pop(), text.len(), declared))?;
+        self.prepare(name, Statement::new(statements.pop(), StatementText::new(text), text.len(), declared))?;
         self.wire.output.message(b'1', &[]);
         Ok(())
     }
@@ -111,11 +112,13 @@ impl Session<'_> {
         }
         let mut portal = self.portals.take(name)?;
         let mut outcome: StatementResult = match portal.state {
-            PortalState::Bound(statement, parameters) => match self.execute(&statement, parameters)? {
-                Some(outcome) => outcome,
-                None => return Ok(()),
-            },
+            PortalState::Bound(statement, parameters) => {
+                portal.text = statement.text.clone();
+                let Some(outcome) = self.execute(&statement, parameters)? else { return Ok(()) };
+                outcome
+            }
             PortalState::Executed(outcome) => {
+                self.context.start(&portal.text);
                 self.continue_portal(outcome.is_running())?;
                 *outcome
             }

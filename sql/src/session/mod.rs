@@ -22,7 +22,7 @@ pub(crate) use context::Context;
 use crate::port::message::{Fields, Formats, Message, Severity};
 use crate::port::startup::SignedIn;
 use crate::port::wire::{SessionError, Wire, violation};
-use crate::port::{Backend, Guard, Port, lock, shutting_down};
+use crate::port::{Backend, Guard, Port, StatementText, lock, shutting_down};
 use context::Turn;
 use portal::{Portals, StatementResult};
 use replay::Replay;
@@ -123,8 +123,17 @@ impl<'w> Session<'w> {
             }
             self.record(&step);
             let result = self.perform(&step);
-            self.context.leave();
+            let code = match &result {
+                Ok(()) => None,
+                Err(SessionError::Failed(error) | SessionError::Fatal(error)) => Some(error.code),
+                Err(SessionError::Closed) => Some(SqlState::QUERY_CANCELED),
+            };
+            let is_cancelled = self.context.leave(code);
             match result {
+                // Neither the server nor the client should retry it.
+                Err(SessionError::Failed(_)) if is_cancelled && code == Some(SqlState::SERIALIZATION_FAILURE) => {
+                    self.fail(sqlstate::cancelled_by_admin())?;
+                }
                 Err(SessionError::Failed(error)) if self.replay_after(&error) => continue,
                 Err(SessionError::Failed(error)) => self.fail(error)?,
                 result => result?,
@@ -143,7 +152,12 @@ impl<'w> Session<'w> {
             SessionStep::Message(message) => message,
             SessionStep::Statement(statement) => return self.simple(statement),
             SessionStep::CopyRows(statement, data) => return self.copy_rows(statement, data),
-            SessionStep::End => return Ok(self.end_implicit()?),
+            SessionStep::End => {
+                if self.transaction.block == Block::None && self.transaction.has_changes() {
+                    self.context.start(&StatementText::new("COMMIT"));
+                }
+                return Ok(self.end_implicit()?);
+            }
         };
         let fields = Fields(&message.body);
         match message.tag {
@@ -174,8 +188,9 @@ impl<'w> Session<'w> {
         if statements.is_empty() {
             self.wire.output.message(b'I', &[]);
         }
-        for syntax in statements.into_iter().rev() {
-            self.steps.push_front(SessionStep::Statement(Rc::new(Statement::simple(syntax))));
+        let script = StatementText::new(text);
+        for (position, syntax) in statements.into_iter().enumerate().rev() {
+            self.steps.push_front(SessionStep::Statement(Rc::new(Statement::simple(syntax, script.at(position)))));
         }
         Ok(())
     }

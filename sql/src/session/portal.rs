@@ -4,6 +4,7 @@
 
 use super::statement::Statement;
 use super::transaction::check_name;
+use crate::port::StatementText;
 use crate::port::message::Formats;
 use crate::scan::TableSource;
 use std::collections::{BTreeMap, VecDeque};
@@ -43,6 +44,8 @@ pub(super) enum Tag {
 pub(super) struct Portal {
     pub state: PortalState,
     pub formats: Formats,
+    /// Of the statement that it has begun to execute.
+    pub text: StatementText,
     lifetime: Lifetime,
     number: u64,
 }
@@ -197,7 +200,8 @@ impl Portals {
                 format!("a session has at most {PORTALS_MAX} open cursors"),
             ));
         }
-        self.open.insert(name.to_owned(), Portal { state, formats, lifetime, number: self.next_number });
+        let portal = Portal { state, formats, text: StatementText::default(), lifetime, number: self.next_number };
+        self.open.insert(name.to_owned(), portal);
         self.next_number += 1;
         Ok(())
     }

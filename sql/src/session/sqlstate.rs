@@ -9,7 +9,7 @@ pub(crate) fn of_abort(abort: TransactionError) -> Error {
     match abort {
         TransactionError::Consensus(NodeError::Conflict | NodeError::Reopened) => {
             Error::new(SqlState::SERIALIZATION_FAILURE, "could not serialize access due to a concurrent change")
-                .with_hint("Nothing was written: run the transaction again.")
+                .with_hint("The transaction has no effect: run it again.")
         }
         TransactionError::Consensus(NodeError::UnknownOutcome) => Error::new(
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
@@ -48,7 +48,7 @@ pub(crate) fn of_failure(failure: ApiError) -> Error {
         Code::QueryTooComplex | Code::PageTooLarge | Code::AffectedLimitExceeded => SqlState::PROGRAM_LIMIT_EXCEEDED,
         Code::PreconditionFailed => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
         Code::TransactionConflict => SqlState::SERIALIZATION_FAILURE,
-        Code::DeadlineExceeded => SqlState::QUERY_CANCELED,
+        Code::DeadlineExceeded | Code::Cancelled => SqlState::QUERY_CANCELED,
         Code::RateLimited => SqlState::CONFIGURATION_LIMIT_EXCEEDED,
         Code::Unavailable => SqlState::CANNOT_CONNECT_NOW,
         Code::InvalidCursor => SqlState::SNAPSHOT_TOO_OLD,
@@ -76,6 +76,10 @@ pub(crate) fn of_schema_change(error: SchemaError) -> Error {
         SchemaError::Refused(reason) => Error::new(SqlState::INTEGRITY_CONSTRAINT_VIOLATION, reason),
         SchemaError::Consensus(error) => of_abort(error.into()),
     }
+}
+
+pub(crate) fn cancelled_by_admin() -> Error {
+    Error::new(SqlState::QUERY_CANCELED, "canceling statement due to an admin's request")
 }
 
 pub(crate) fn timed_out() -> Error {

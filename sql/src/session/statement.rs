@@ -3,6 +3,7 @@
 //! Invariant: a plan runs only with the schema that it was made for, and a prepared statement keeps its types.
 
 use super::copy::Copy;
+use crate::port::StatementText;
 use crate::scan::{Schema, TableSource};
 use crate::write::Write;
 use sqlparser::ast;
@@ -25,6 +26,7 @@ const PARAMETERS_MAX: usize = u16::MAX as usize;
 pub(super) struct Statement {
     /// `None` for an empty text.
     syntax: Option<Rc<ast::Statement>>,
+    pub text: StatementText,
     /// It is the statement inside the `PREPARE` of `syntax`.
     is_inner: bool,
     /// The size of its text, if it is prepared.
@@ -54,14 +56,15 @@ pub(super) struct Statements {
 
 impl Statement {
     /// A statement of a simple query.
-    pub fn simple(syntax: ast::Statement) -> Statement {
-        Statement::new(Some(syntax), 0, Vec::new())
+    pub fn simple(syntax: ast::Statement, text: StatementText) -> Statement {
+        Statement::new(Some(syntax), text, 0, Vec::new())
     }
 
     /// A statement of a `Parse`. [`Statement::prepare`] finds the types that are `Unknown`.
-    pub fn new(syntax: Option<ast::Statement>, bytes: usize, parameters: Vec<Type>) -> Statement {
+    pub fn new(syntax: Option<ast::Statement>, text: StatementText, bytes: usize, parameters: Vec<Type>) -> Statement {
         Statement {
             syntax: syntax.map(Rc::new),
+            text,
             is_inner: false,
             bytes,
             parameters,
@@ -72,7 +75,11 @@ impl Statement {
 
     /// The statement that this `PREPARE` names.
     pub fn inner(&self, bytes: usize, parameters: Vec<Type>) -> Statement {
-        Statement { syntax: self.syntax.clone(), is_inner: true, ..Statement::new(None, bytes, parameters) }
+        Statement {
+            syntax: self.syntax.clone(),
+            is_inner: true,
+            ..Statement::new(None, self.text.clone(), bytes, parameters)
+        }
     }
 
     pub fn syntax(&self) -> Option<&ast::Statement> {

@@ -60,6 +60,11 @@ impl Transaction {
         self.block == Block::None && !self.is_snapshot_used && self.schema_change.is_none()
     }
 
+    /// Whether its commit may change rows or tables.
+    pub fn has_changes(&self) -> bool {
+        self.has_written || self.schema_change.is_some()
+    }
+
     pub fn has_writes(&self) -> bool {
         self.snapshot.as_ref().is_some_and(|source| source.with(|open| Ok(open.has_writes())) == Ok(true))
     }

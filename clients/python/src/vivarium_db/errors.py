@@ -118,6 +118,10 @@ class DeadlineExceededError(ResponseError):
     """The operation took longer than the server allows."""
 
 
+class OperationCancelledError(ResponseError):
+    """An admin cancelled the operation."""
+
+
 class UnavailableError(ResponseError):
     """The node has no leader, is overloaded or is stopping."""
 
@@ -133,6 +137,7 @@ class InternalServerError(ResponseError):
 BY_CODE: Mapping[str, type[ResponseError]] = {
     "AFFECTED_LIMIT_EXCEEDED": AffectedLimitExceededError,
     "BAD_USER_INPUT": BadUserInputError,
+    "CANCELLED": OperationCancelledError,
     "CHECK_VIOLATION": CheckViolationError,
     "DEADLINE_EXCEEDED": DeadlineExceededError,
     "FORBIDDEN": ForbiddenError,

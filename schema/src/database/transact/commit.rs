@@ -71,7 +71,8 @@ impl Database {
     ) -> Result<Version, TransactionError> {
         before_commit(self, &mut transaction, checks).await?;
         let ticket = attempts.map(|attempts| &mut attempts.ticket);
-        Ok(submit(transaction, CommitOptions::default(), ticket, deadline).await?.version)
+        let outcome = submit(transaction, CommitOptions::default(), ticket, deadline).await;
+        Ok(outcome.inspect_err(|error| self.counters().count_conflict(error))?.version)
     }
 }
 

@@ -90,7 +90,10 @@ impl Database {
                 }
             };
             match abort {
-                TransactionError::Consensus(error) => retry.after_error(error).await?,
+                TransactionError::Consensus(error) => {
+                    self.counters().count_conflict(&error);
+                    retry.after_error(error).await?
+                }
                 // A body that fails at an older snapshot may succeed at the newest.
                 TransactionError::Failed(_) if !is_newest && !mutant("mutation-fails-on-stale-snapshot") => {
                     retry.after_stale_refusal().await?
@@ -101,6 +104,7 @@ impl Database {
                     return self.node().outcome(&key, retry.deadline).await?.map(Committed::Earlier).ok_or(abort);
                 }
             }
+            self.counters().count_retry();
         }
     }
 }

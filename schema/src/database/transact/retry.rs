@@ -48,6 +48,7 @@ pub(super) struct Retry<'a> {
 impl Attempts {
     /// Waits before the next attempt.
     pub fn back_off<'f>(&'f mut self, database: &'f Database) -> BoxFuture<'f, ()> {
+        database.counters().count_retry();
         Box::pin(self.pause(database.node()))
     }
 

@@ -71,6 +71,8 @@ fn a_conflict_runs_the_body_again_at_a_new_snapshot() {
         });
         assert_eq!(result.await.unwrap(), (2, Some(RetryCause::Conflict)));
         assert_eq!(stored(database).await, 2);
+        let counters = database.counters();
+        assert_eq!([&counters.conflicts, &counters.retries].map(|count| count.load(Ordering::Relaxed)), [1, 1]);
     });
 }
 

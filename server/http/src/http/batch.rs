@@ -50,7 +50,7 @@ pub async fn handle(
             }
             let timeout = Some(deadline.saturating_duration_since(Instant::now()));
             let operation = vivarium_schema::Request { timeout, ..prepare(context, caller, request, operation?)? };
-            let answer = execution::execute_boxed(context, caller, operation).await?;
+            let answer = execution::execute_boxed(context, caller, operation, None).await?;
             Ok::<_, HttpError>((service.response_memory().reserve(answer.body.len(), answer.mutation)?, answer))
         };
         match run.await {

@@ -134,6 +134,8 @@ impl Acceptor for Connections {
         let Some(AcceptedConnection { stream, client, slot, tls }) = self.incoming.recv().await else {
             return pending().await;
         };
+        // The address may be that of a connection that was reset, and whose mutation still runs.
+        slot.metrics.running.forget_departure(client);
         let connection = Connection {
             stream: ClientStream::new(TcpStream::from_std(stream)?, tls.as_deref()),
             client,
@@ -211,6 +213,12 @@ impl Connection {
     }
 }
 
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.slot.metrics.running.forget_departure(self.client);
+    }
+}
+
 impl AsyncRead for Connection {
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -223,6 +231,9 @@ impl AsyncRead for Connection {
             self.request_since = Some(Instant::now());
         } else if poll.is_ready() && self.request_since.is_none() && buffer.remaining() > 0 {
             self.is_abandoned = self.exemptions.has(self.client);
+        } else if poll.is_ready() && buffer.filled().len() == before && buffer.remaining() > 0 {
+            // poem lets the request run on, so its operation has to look.
+            self.slot.metrics.running.note_departure(self.client);
         }
         self.within_deadline(context, poll)
     }

@@ -7,7 +7,7 @@ use super::{client_address, cors, host};
 use crate::auth::{Attempt, Rate};
 use poem::Request;
 use poem::http::{StatusCode, header};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use vivarium_schema::auth::{Origin, invalid_token};
@@ -28,6 +28,8 @@ pub struct RequestContext<'a> {
     pub origin: Origin,
     /// The address that rate limits are keyed by.
     pub address: IpAddr,
+    /// The other end of the HTTP connection.
+    pub client: Option<SocketAddr>,
     /// From this machine to a loopback name, with no sign of a proxy.
     is_direct: bool,
 }
@@ -69,6 +71,7 @@ impl<'a> RequestContext<'a> {
             request_id,
             origin,
             address,
+            client: request.remote_addr().as_socket_addr().copied(),
             is_direct,
         })
     }
@@ -83,7 +86,7 @@ impl<'a> RequestContext<'a> {
     ) -> RequestContext<'a> {
         let (route, _) = Route::find("/graphql").expect("the table has this route");
         let (route, is_direct) = (Route { path: "the SQL port", ..route }, origin == Origin::Local);
-        RequestContext { service, route, database_name, request_id, origin, address, is_direct }
+        RequestContext { service, route, database_name, request_id, origin, address, client: None, is_direct }
     }
 
     /// A path of this server as clients reach it, for links.

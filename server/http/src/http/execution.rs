@@ -6,8 +6,10 @@ use super::guard;
 use super::occupancy::HolderSlot;
 use super::response::HttpError;
 use super::service::HttpService;
+use super::supervision::{RestRoute, Supervision};
 use crate::auth::Caller;
 use crate::query_stats::Execution;
+use futures_util::FutureExt;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,6 +105,7 @@ pub async fn execute(
     context: &RequestContext<'_>,
     caller: &Caller,
     mut request: Request,
+    rest: Option<RestRoute<'_>>,
 ) -> Result<Response, HttpError> {
     let (service, request_id, session) = (context.service, context.request_id, &caller.session);
     let (database, admission) = (service.database(caller)?, service.admission());
@@ -115,6 +118,7 @@ pub async fn execute(
 
     let span = tracing::debug_span!("request", request_id, operation = request.operation_name.as_deref());
     let began = Instant::now();
+    let supervision = Supervision { context, caller, request: &request, rest, began };
     let answer = if request.read_only || request.kind() == Some(OperationKind::Query) {
         let deadline = began + timeout;
         let mut first = Some(Arc::clone(&request));
@@ -123,13 +127,17 @@ pub async fn execute(
             Arc::new(Request { timeout, ..Request::clone(&request) })
         };
         let start = || database.execute(first.take().unwrap_or_else(with_time_left), session);
-        pin!(admission.run_query(slot, deadline, start)).instrument(span.clone()).await?
+        let query = pin!(admission.run_query(slot, deadline, start).instrument(span.clone()));
+        supervision.run(query).await?
     } else {
-        // A mutation keeps its slot: cancelling it could leave its outcome unknown.
-        database.execute(Arc::clone(&request), session).instrument(span.clone()).await
+        // A mutation keeps its slot: restarting it in another lane could repeat its commit.
+        let mutation =
+            pin!(database.execute(Arc::clone(&request), session).instrument(span.clone()).map(Ok::<_, HttpError>));
+        supervision.run(mutation).await?
     };
     let elapsed = began.elapsed();
     service.counters().answered(answer.mutation, elapsed, &answer.errors);
+    database.counters().count_operation(elapsed, !answer.errors.is_empty());
     audit_errors(context, caller, &answer.errors);
     // Explained operations stay out of the statistics: `plan` does not execute, and `analyze` is slower.
     if request.explain.is_none() && is_operation(&answer) {
@@ -145,7 +153,7 @@ pub async fn execute(
             answer_bytes,
         });
     }
-    span.in_scope(|| report(service, &answer, elapsed));
+    span.in_scope(|| report(&answer, elapsed));
     Ok(answer)
 }
 
@@ -154,8 +162,9 @@ pub fn execute_boxed<'a>(
     context: &'a RequestContext<'_>,
     caller: &'a Caller,
     request: Request,
+    rest: Option<RestRoute<'a>>,
 ) -> BoxFuture<'a, Result<Response, HttpError>> {
-    Box::pin(execute(context, caller, request))
+    Box::pin(execute(context, caller, request, rest))
 }
 
 /// Logs an audit event if the database refused the caller.
@@ -174,12 +183,8 @@ fn is_operation(answer: &Response) -> bool {
     )
 }
 
-fn report(service: &HttpService, answer: &Response, elapsed: Duration) {
+fn report(answer: &Response, elapsed: Duration) {
     let duration_ms = elapsed.as_secs_f64() * 1e3;
     let code = answer.errors.first();
-    if elapsed >= Duration::from_millis(service.options().http.slow_ms) {
-        tracing::warn!(duration_ms, ?code, mutation = answer.mutation, "slow request");
-    } else {
-        tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request answered");
-    }
+    tracing::debug!(duration_ms, ?code, mutation = answer.mutation, bytes = answer.body.len(), "request answered");
 }

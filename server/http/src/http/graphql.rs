@@ -49,7 +49,7 @@ pub async fn handle(
         return Box::pin(stream::handle(context, caller, request, operation)).await;
     };
     let media = if media == ResponseMediaType::Html { ResponseMediaType::Json } else { media };
-    let answer = execution::execute(context, caller, operation).await?;
+    let answer = execution::execute(context, caller, operation, None).await?;
     let reservation = context.service.response_memory().reserve(answer.body.len(), answer.mutation)?;
     let mut response = into_response(answer, is_get(request), media, context.request_id);
     if let Some(reservation) = reservation {

@@ -8,6 +8,8 @@ use super::response::{self, HttpError, VERSION};
 use super::route::Route;
 use super::{body, execution};
 use crate::auth::Caller;
+use crate::metrics::code_name;
+use crate::running::{self, Work};
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use serde::Deserialize;
@@ -62,7 +64,7 @@ pub async fn handle(
         None => return Err(wrong_method("GET, HEAD", "A bucket can only be listed. Write to /kv/BUCKET/KEY.")),
     };
     let call = kv::Request { bucket, operation, idempotency_key: idempotency_key(request.headers())?, timeout: None };
-    let answer = execute(context, caller, call).await?;
+    let answer = execute(context, caller, request.method(), call).await?;
     let mut response = into_response(context, request, answer.outcome)?;
     response.headers_mut().insert(VERSION, answer.version.0.into());
     Ok(response)
@@ -123,6 +125,7 @@ fn tag_version(tag: &str) -> Option<Version> {
 async fn execute(
     context: &RequestContext<'_>,
     caller: &Caller,
+    method: &Method,
     mut call: kv::Request,
 ) -> Result<kv::Response, HttpError> {
     let (service, database) = (context.service, context.service.database(caller)?);
@@ -130,10 +133,16 @@ async fn execute(
     let _slots = allowance.admit(service, caller).await?;
     call.timeout = Some(allowance.timeout);
     let began = Instant::now();
-    let answer = database.kv(&call, &caller.session).await;
-    service.counters().answered(matches!(call.operation, Operation::Write(_)), began.elapsed(), &[]);
-    answer.map_err(|abort| {
-        let mut refusal = HttpError::from(abort);
+    let answer = database.kv(&call, &caller.session).await.map_err(HttpError::from);
+    let elapsed = began.elapsed();
+    service.counters().answered(matches!(call.operation, Operation::Write(_)), elapsed, &[]);
+    database.counters().count_operation(elapsed, answer.is_err());
+    if elapsed >= service.options().slow() {
+        let work = Work::Kv(format!("{method} /kv/{}", call.bucket));
+        let code = answer.as_ref().err().map(|refusal| code_name(refusal.code));
+        running::Operation::new(caller, context.address, context.request_id, began, work).log_slow(code.as_deref());
+    }
+    answer.map_err(|mut refusal| {
         execution::audit_errors(context, caller, &[refusal.code]);
         if refusal.extra.contains_key("currentVersion") {
             refusal.status = StatusCode::PRECONDITION_FAILED;

@@ -39,6 +39,7 @@ mod server;
 mod service;
 mod sql_guard;
 mod stream;
+mod supervision;
 mod tls;
 mod websocket;
 

@@ -13,6 +13,7 @@ use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter, Slow
 use crate::config::{HttpSettings, RateLimitSettings, Settings};
 use crate::metrics::{Counters, Metrics};
 use crate::query_stats::QueryStats;
+use crate::running::RunningOperations;
 use crate::state::AppState;
 use poem::Response;
 use poem::http::{HeaderValue, StatusCode, header};
@@ -56,6 +57,11 @@ impl ServiceOptions {
             exposed: settings.is_exposed(),
             dev: settings.auth.dev,
         }
+    }
+
+    /// Operations that take this long are logged.
+    pub(super) fn slow(&self) -> Duration {
+        Duration::from_millis(self.http.slow_ms)
     }
 }
 
@@ -210,6 +216,9 @@ impl HttpService {
     }
     pub(super) fn operations(&self) -> &QueryStats {
         &self.inner.metrics.operations
+    }
+    pub(super) fn running(&self) -> &Arc<RunningOperations> {
+        &self.inner.metrics.running
     }
     pub(super) fn counters(&self) -> &Counters {
         &self.inner.metrics.requests

@@ -8,16 +8,19 @@ use super::service::HttpService;
 use super::{Tls, client_address, guard};
 use crate::auth::Caller;
 use crate::config::SqlSettings;
+use crate::running::{CHECK_INTERVAL, Listed, Operation, Work};
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::{ServerConnection, StreamOwned};
 use vivarium_schema::auth::{Identity, Origin};
 use vivarium_schema::database::{Databases, MAIN_NAME};
 use vivarium_schema::{ApiError, Code, Database, Session};
-use vivarium_sql::port::{Client, Guard, Permit, Socket, SqlState, Stream};
+use vivarium_sql::port::{Client, Guard, Permit, RunningStatement, Socket, SqlState, Stream};
 
 /// The guard of one connection.
 pub struct SqlGuard {
@@ -30,6 +33,7 @@ pub struct SqlGuard {
     /// Takes the place of a request id in the log.
     id: String,
     signed_in: OnceLock<(Caller, Database)>,
+    statement: Mutex<Option<Listed>>,
 }
 
 impl SqlGuard {
@@ -47,11 +51,31 @@ impl SqlGuard {
             address: client_address::network(peer, options.rate_limits.ipv6_prefix_bits),
             id: service.request_ids().take(None),
             signed_in: OnceLock::new(),
+            statement: Mutex::default(),
         }
     }
 
     fn context(&self, database: Arc<str>) -> RequestContext<'_> {
         RequestContext::of_sql(&self.service, database, &self.id, self.origin, self.address)
+    }
+
+    fn statement(&self) -> MutexGuard<'_, Option<Listed>> {
+        self.statement.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits for slots, unless the statement is cancelled first.
+    fn wait_for<T>(&self, slots: impl Future<Output = Result<T, HttpError>>) -> Result<T, ApiError> {
+        self.handle.block_on(async {
+            let mut slots = pin!(slots);
+            loop {
+                if let Ok(slots) = timeout(CHECK_INTERVAL, &mut slots).await {
+                    return slots.map_err(failure);
+                }
+                if self.statement().as_ref().is_some_and(|listed| listed.operation.is_cancelled()) {
+                    return Err(ApiError::new(Code::Cancelled, "canceling statement due to an admin's request"));
+                }
+            }
+        })
     }
 }
 
@@ -112,7 +136,7 @@ impl Guard for SqlGuard {
         guard::charge(&self.context(Arc::clone(&caller.database_name)), caller, database).map_err(failure)?;
         let admission = self.service.admission();
         let quota = database.quotas().concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
-        let slots = self.handle.block_on(async {
+        let slots = self.wait_for(async {
             let within_quota = match &quota {
                 Some(lane) => Some(lane.hold(wait_max).await?),
                 None => None,
@@ -120,18 +144,30 @@ impl Guard for SqlGuard {
             Ok((within_quota, admission.short_lane().hold(wait_max).await?))
         });
         // Keep the quota's lane alive: admission control drops unreferenced lanes.
-        Ok(Box::new((slots.map_err(failure)?, quota)))
+        Ok(Box::new((slots?, quota)))
     }
 
     fn admit_long(&self, wait_max: Duration) -> Result<Permit, ApiError> {
-        Ok(Box::new(self.handle.block_on(self.service.admission().long_lane().hold(wait_max)).map_err(failure)?))
+        Ok(Box::new(self.wait_for(self.service.admission().long_lane().hold(wait_max))?))
+    }
+
+    fn started(&self, statement: Arc<RunningStatement>) {
+        let (caller, _) = self.signed_in.get().expect("statements follow the sign-in");
+        let operation = Operation::new(caller, self.address, &self.id, Instant::now(), Work::Sql(statement));
+        *self.statement() = Some(self.service.running().add(self.service.request_ids().take(None), operation));
+    }
+
+    fn ended(&self, error: Option<SqlState>) {
+        let (Some(listed), Some((_, database))) = (self.statement().take(), self.signed_in.get()) else { return };
+        let elapsed = listed.operation.began.elapsed();
+        database.counters().count_operation(elapsed, error.is_some());
+        if elapsed >= self.service.options().slow() {
+            listed.operation.log_slow(error.map(|code| code.as_str()));
+        }
     }
 
     fn executed(&self, elapsed: Duration) {
         self.service.metrics().sql.statements.observe(elapsed.as_secs_f64());
-        if elapsed >= Duration::from_millis(self.service.options().http.slow_ms) {
-            tracing::warn!(duration_ms = elapsed.as_secs_f64() * 1e3, connection = self.id, "slow SQL statement");
-        }
     }
 
     fn failed(&self, code: SqlState) {

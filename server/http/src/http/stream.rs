@@ -47,7 +47,7 @@ pub async fn handle(
         HttpError::new(StatusCode::NOT_ACCEPTABLE, Code::OperationNotAllowed, message)
     })?;
     if !operation.is_subscription() {
-        return single_result(context, format, execution::execute_boxed(context, caller, operation).await?);
+        return single_result(context, format, execution::execute_boxed(context, caller, operation, None).await?);
     }
     operation.resume_after = last_event_id(request)?;
     let slot = service.occupancy().open_stream(&service.metrics().live.http_streams)?;

@@ -1,13 +1,16 @@
 //! Prometheus metrics, plus the per-operation statistics. Recording a request for Prometheus takes no lock shared
 //! between queries and mutations.
 
+mod databases;
 mod live;
+mod process;
 mod shards;
 
 use crate::query_stats::QueryStats;
+use crate::running::RunningOperations;
 use live::LiveGauges;
 use prometheus_client::encoding::EncodeLabelSet;
-use prometheus_client::encoding::text::encode;
+use prometheus_client::encoding::text::{encode, encode_registry};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -19,6 +22,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use vivarium_consensus::{Node, Role};
 use vivarium_schema::Code;
+use vivarium_schema::database::Databases;
 
 /// From 50 µs, doubling, to about 26 s: beyond the longest operation that is allowed by default.
 const DURATION_SECONDS_FIRST: f64 = 50e-6;
@@ -35,6 +39,8 @@ pub struct Metrics {
     pub disk_free_bytes: Gauge,
     /// Per-operation statistics; too high in cardinality for Prometheus labels.
     pub operations: Arc<QueryStats>,
+    /// The operations that have not ended.
+    pub running: Arc<RunningOperations>,
     /// How far the deletion of expired data is behind.
     pub expiry_lag_seconds: Gauge,
     /// Subscriptions.
@@ -173,6 +179,7 @@ impl Default for Metrics {
             connections,
             disk_free_bytes,
             operations: Arc::default(),
+            running: Arc::default(),
             expiry_lag_seconds,
             live,
             node,
@@ -211,12 +218,23 @@ impl Counters {
 
     /// Counts an error.
     pub fn refused(&self, code: Code) {
-        self.errors.get_or_create(&ErrorLabels { code: name(code) }).inc();
+        self.errors.get_or_create(&ErrorLabels { code: code_name(code) }).inc();
     }
 }
 
+/// Encodes the metrics whose series come and go, to be put before those of [`Metrics::encode`].
+pub fn encode_transient(all: &Databases) -> String {
+    let (mut registry, opened) = (Registry::with_prefix("vivarium"), all.opened());
+    let counters = Vec::from_iter(opened.iter().map(|(name, database)| (name.as_str(), database.counters())));
+    databases::register(&mut registry, &counters);
+    process::register(&mut registry);
+    let mut text = String::new();
+    encode_registry(&mut text, &registry).expect("a string takes everything");
+    text
+}
+
 /// The code as clients see it.
-fn name(code: Code) -> String {
+pub fn code_name(code: Code) -> String {
     match serde_json::to_value(code) {
         Ok(serde_json::Value::String(name)) => name,
         other => unreachable!("a code is written as a string, not as {other:?}"),

@@ -5,6 +5,8 @@
 mod histogram;
 mod normalize;
 
+pub use normalize::strip_literals;
+
 use histogram::Histogram;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -83,7 +85,7 @@ impl QueryStats {
             return operation.add(call);
         }
         // Normalized outside the lock, which every request takes.
-        let document = normalize::strip_literals(call.document);
+        let document = strip_literals(call.document);
         let shape = hash(&document, call.name);
         let operation = OperationStats::new(document, call);
         self.lock().entry(call.database).or_default().insert(text, shape, operation).add(call);

@@ -19,6 +19,8 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "collections { name }",
             "indexes { name }",
             "costliestOperations { calls }",
+            "runningOperations { id }",
+            "cancelOperation(id: 'x')",
             "explain(query: '') { __typename }",
             "verify { documents }",
             "keys { name }",
@@ -44,6 +46,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
         &["root"],
         &[
             "databases { name }",
+            "runningOperations(cluster: true) { id }",
             "audit(cluster: true) { hash }",
             "verifyAudit(cluster: true) { rows }",
             "createKey(name: 'new', roles: ['admin'], cluster: true) { first }",

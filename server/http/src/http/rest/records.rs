@@ -117,7 +117,9 @@ impl Exchange<'_> {
             original: request.idempotency_key.as_ref().map(|_| request.canonical()),
             ..vivarium_schema::Request::default()
         };
-        let answer = execution::execute_boxed(self.context, self.caller, translated).await.map_err(Stop::Busy)?;
+        let route = Some((&request.method, request.collection_path.as_str()));
+        let answer =
+            execution::execute_boxed(self.context, self.caller, translated, route).await.map_err(Stop::Busy)?;
         Ok(Outcome {
             action,
             type_name: target.collection.name.clone(),

@@ -196,7 +196,7 @@ impl<'a> SocketSession<'a> {
 
 /// An outage is reported as an error here: after a close, the client would repeat a mutation whose outcome is unknown.
 async fn execute(context: &RequestContext<'_>, caller: &Caller, id: Id, request: Request) -> Result<Step, HttpError> {
-    let answer = execution::execute_boxed(context, caller, request).await?;
+    let answer = execution::execute_boxed(context, caller, request, None).await?;
     if let Some(code) = answer.refused {
         return Ok(refused(caller, code, answer.body));
     }

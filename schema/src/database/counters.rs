@@ -1,0 +1,50 @@
+//! What a database has done on this node since it was opened, for metrics. Counting takes no lock.
+
+use super::Database;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+use vivarium_consensus::Error;
+
+/// The counters of one database.
+#[derive(Debug, Default)]
+pub struct Counters {
+    /// Operations and SQL statements that have ended.
+    pub operations: AtomicU64,
+    /// Those of them with an error.
+    pub failures: AtomicU64,
+    /// Their total duration.
+    pub operation_micros: AtomicU64,
+    /// Attempts of transactions that ended in a conflict.
+    pub conflicts: AtomicU64,
+    /// Attempts that the server began after an earlier one had failed.
+    pub retries: AtomicU64,
+}
+
+impl Counters {
+    /// Counts an operation that has ended.
+    pub fn count_operation(&self, elapsed: Duration, has_failed: bool) {
+        self.operations.fetch_add(1, Relaxed);
+        self.operation_micros.fetch_add(elapsed.as_micros() as u64, Relaxed);
+        if has_failed {
+            self.failures.fetch_add(1, Relaxed);
+        }
+    }
+
+    /// Counts the error of an attempt, if it is a conflict.
+    pub(super) fn count_conflict(&self, error: &Error) {
+        if matches!(error, Error::Conflict) {
+            self.conflicts.fetch_add(1, Relaxed);
+        }
+    }
+
+    pub(super) fn count_retry(&self) {
+        self.retries.fetch_add(1, Relaxed);
+    }
+}
+
+impl Database {
+    /// Its counters on this node.
+    pub fn counters(&self) -> &Counters {
+        &self.inner.counters
+    }
+}
