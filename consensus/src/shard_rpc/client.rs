@@ -43,7 +43,7 @@ impl ShardClient {
         let response = self.progress.unless_terminated((self.call)(peer, request.encode(), deadline)).await.flatten();
         let response = response.and_then(|bytes| ShardResponse::decode(&bytes));
         if response.is_none() {
-            self.failed().insert(peer, now());
+            self.suspect(peer);
         }
         response
     }
@@ -58,6 +58,11 @@ impl ShardClient {
         let member_table = self.address_book.member_table();
         let peers = self.address_book.transport().map(Transport::peers).unwrap_or_default();
         peers.into_iter().map(|peer| peer.node).filter(|node| !member_table.is_removed(*node)).collect()
+    }
+
+    /// Makes reads prefer other replicas to `peer` for a while.
+    pub(super) fn suspect(&self, peer: u64) {
+        self.failed().insert(peer, now());
     }
 
     /// True if `peer` has recently failed to respond.

@@ -142,7 +142,11 @@ impl LocalShards {
             }
             ShardRequest::Read { shards, at, read } => {
                 if !mutant("replica-reads-before-applying") {
-                    progress.wait_for_version(at, deadline).await?;
+                    // After a short wait the reader is told `Behind`: its requests must not pile up here.
+                    match progress.wait_for_version(at, deadline.min(now() + REPORT_WAIT_MAX)).await {
+                        Ok(()) | Err(Error::DeadlineExceeded) => {}
+                        Err(error) => return Err(error),
+                    }
                 }
                 match self.answer(shards, at, &read) {
                     Err(vivarium_storage::Error::HistoryGone { watermark, .. }) => {

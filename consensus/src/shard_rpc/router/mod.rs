@@ -1,0 +1,259 @@
+//! Routes a read to replicas of its shards: the local snapshot for what it holds, and a cover of peers for the rest.
+//!
+//! Invariant: every row is returned by exactly one replica, even if another takes over midway.
+//! Reads are hedged: another replica is asked beside one that is slow, and the first complete answer is used.
+
+use crate::shard_rpc::local::LocalShards;
+use crate::shard_rpc::message::{ShardRequest, ShardResponse};
+use crate::shard_rpc::read::{ReadPage, ReadResult, ShardRead};
+use crate::{Error, Result};
+use futures_util::future::{Either, join_all, select};
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::time::Duration;
+use vivarium_storage::engine::{ShardRefusal, ShardSet};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sleep, sometimes};
+use vivarium_storage::{Snapshot, Version};
+
+/// How long to wait for a replica before asking another one too.
+const PATIENCE: Duration = Duration::from_millis(100);
+/// The pause after all replicas of a shard have failed.
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// How long a read continues without any response: enough for several elections or a restart.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// How often a replica that has not answered yet is asked for a sign of life.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a live replica may work on one page of a read that has no deadline.
+const PAGE_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Results, with the node that found each.
+type Found = Vec<(u64, ReadResult)>;
+/// Reads of disjoint sets of shards.
+type Reads = Vec<(ShardSet, ShardRead)>;
+
+/// One read in progress.
+#[derive(Clone)]
+struct Routing<'a> {
+    local: &'a LocalShards,
+    at: Version,
+    /// The position of the reader's snapshot. A replica that has applied it has `at`.
+    index: u64,
+    deadline: Option<Instant>,
+    answered_at: Instant,
+    patience: Duration,
+    /// The peers that have failed since the last pause. In a hedge, also those that it competes with.
+    failed: BTreeSet<u64>,
+    /// The oldest version of a peer that no longer has `at`.
+    gone: Option<Version>,
+}
+
+/// How a read that was sent to one replica ends.
+enum Outcome {
+    /// Its response; `None` if it failed or stayed silent.
+    Response(Option<ShardResponse>),
+    /// It is alive, but the deadline has passed.
+    Late,
+    /// Other replicas have completed the read.
+    Hedged(Found),
+}
+
+impl LocalShards {
+    /// Runs `read` on `shards` as of `at`, which `snapshot` has applied. Returns what each node found, and the time spent
+    /// waiting for peers.
+    ///
+    /// # Errors
+    /// `ShardsUnavailable`; `DeadlineExceeded` if the replicas are only slow; `VersionGone`; `Reopened` if the read must
+    /// restart at a newer snapshot; storage errors.
+    pub async fn read(
+        &self,
+        (snapshot, at): (&Snapshot, Version),
+        (shards, read): (ShardSet, ShardRead),
+        deadline: Option<Instant>,
+    ) -> Result<(Found, Duration)> {
+        let (mut found, local) = (Vec::new(), shards & snapshot.holdings().held);
+        let mut left = vec![(shards - local, read.only(shards - local))];
+        let mut local_read = (!local.is_empty()).then(|| read.only(local));
+        while let Some(read) = local_read {
+            let reader = snapshot.read_shards(local, at).expect("the snapshot holds them, and has the version");
+            let ReadPage { found: rows, rest } = read.run(&reader)?;
+            found.push((self.client.node, rows));
+            if rest.is_some() {
+                tokio::task::yield_now().await;
+            }
+            local_read = rest;
+        }
+        left.retain(|(shards, _)| !shards.is_empty());
+        let began = now();
+        let mut routing = Routing {
+            local: self,
+            at,
+            index: snapshot.position().index,
+            deadline,
+            answered_at: began,
+            patience: PATIENCE,
+            failed: BTreeSet::new(),
+            gone: None,
+        };
+        while !left.is_empty() {
+            self.client.progress.check()?;
+            match routing.assign(&left) {
+                Ok(calls) => left = routing.round(calls, &mut found).await?,
+                Err(unavailable) => routing.pause(unavailable, &read).await?,
+            }
+        }
+        Ok((found, now() - began))
+    }
+}
+
+impl Routing<'_> {
+    /// Divides `reads` among replicas. The error has shards that no replica is left for.
+    fn assign(&self, reads: &Reads) -> std::result::Result<Vec<(u64, ShardSet, ShardRead)>, ShardSet> {
+        let mut calls = Vec::new();
+        for (shards, read) in reads {
+            calls.extend(self.cover(*shards)?.into_iter().map(|(node, part)| (node, part, read.only(part))));
+        }
+        Ok(calls)
+    }
+
+    /// Makes the calls, and returns the remaining reads.
+    async fn round(&mut self, calls: Vec<(u64, ShardSet, ShardRead)>, found: &mut Found) -> Result<Reads> {
+        let outcomes = join_all(calls.iter().map(|(node, shards, read)| self.race(*node, *shards, read))).await;
+        let mut left = Vec::new();
+        for ((node, shards, read), outcome) in calls.into_iter().zip(outcomes) {
+            match outcome {
+                Outcome::Response(Some(ShardResponse::Answer(answer))) => {
+                    sometimes("a replica answers a read of another node");
+                    self.answered_at = now();
+                    found.push((node, answer.found));
+                    left.extend(answer.rest.map(|rest| (shards & rest.shards(), rest)));
+                }
+                Outcome::Hedged(results) => {
+                    self.local.client.suspect(node);
+                    self.answered_at = now();
+                    found.extend(results);
+                }
+                Outcome::Late => return Err(Error::DeadlineExceeded),
+                Outcome::Response(failure) => {
+                    sometimes("a read is sent to another replica");
+                    if let Some(ShardResponse::Gone { oldest }) = failure {
+                        self.gone = Some(oldest);
+                    }
+                    self.failed.insert(node);
+                    // A planted bug: the shards of a replica that fails count as empty.
+                    left.extend((!mutant("failed-replica-counts-as-empty")).then_some((shards, read)));
+                }
+            }
+        }
+        Ok(left)
+    }
+
+    /// Asks `node`, and other replicas too if it is slow.
+    async fn race(&self, node: u64, shards: ShardSet, read: &ShardRead) -> Outcome {
+        let mut asked = pin!(self.ask(node, shards, read));
+        if let Either::Left((outcome, _)) = select(&mut asked, pin!(sleep(self.patience))).await {
+            return outcome;
+        }
+        // A planted bug: the work of a slow replica is given up.
+        if mutant("slow-replica-is-taken-for-dead") {
+            return Outcome::Response(None);
+        }
+        match select(asked, self.hedge(node, shards, read)).await {
+            Either::Left((Outcome::Response(None), hedge)) => {
+                hedge.await.map_or(Outcome::Response(None), Outcome::Hedged)
+            }
+            Either::Left((outcome, _)) => outcome,
+            Either::Right((Some(found), _)) => Outcome::Hedged(found),
+            Either::Right((None, asked)) => asked.await,
+        }
+    }
+
+    /// Runs a whole read without the replica `slow`. `None` once each of the others has failed.
+    fn hedge<'f>(&'f self, slow: u64, shards: ShardSet, read: &'f ShardRead) -> BoxFuture<'f, Option<Found>> {
+        Box::pin(async move {
+            // A read that is slow everywhere should not occupy all replicas at once.
+            let mut routing = Routing { patience: 4 * self.patience, ..self.clone() };
+            routing.failed.insert(slow);
+            let (mut left, mut found) = (vec![(shards, read.clone())], Vec::new());
+            while !left.is_empty() {
+                let calls = routing.assign(&left).ok()?;
+                left = routing.round(calls, &mut found).await.ok()?;
+            }
+            Some(found)
+        })
+    }
+
+    /// Waits for the response of `node` for as long as it shows that it can answer.
+    async fn ask(&self, node: u64, shards: ShardSet, read: &ShardRead) -> Outcome {
+        let request = ShardRequest::Read { shards, at: self.at, read: read.clone() };
+        let deadline = self.deadline.unwrap_or_else(|| now() + PAGE_TIME_MAX);
+        let call = async {
+            loop {
+                match self.local.call(node, &request, deadline).await {
+                    Some(ShardResponse::Refused(ShardRefusal::Behind)) if now() < deadline => sleep(RETRY_PAUSE).await,
+                    response => return response,
+                }
+            }
+        };
+        let mut heard_at = self.answered_at;
+        let response = match select(pin!(call), pin!(self.until_silent(node, &mut heard_at))).await {
+            Either::Left((response, _)) => response,
+            Either::Right(_) => {
+                self.local.client.suspect(node);
+                None
+            }
+        };
+        let is_late = response.is_none() && heard_at > self.answered_at && now() >= deadline;
+        if is_late { Outcome::Late } else { Outcome::Response(response) }
+    }
+
+    /// Returns once `node` has not reported for [`SILENCE_MAX`] that it has the reader's version.
+    async fn until_silent(&self, node: u64, heard_at: &mut Instant) {
+        let probe = ShardRequest::Report { index: self.index };
+        loop {
+            let silent_at = *heard_at + SILENCE_MAX;
+            sleep(PROBE_INTERVAL.min(silent_at.saturating_duration_since(now()))).await;
+            if now() >= silent_at {
+                return;
+            }
+            let response = self.local.call(node, &probe, silent_at).await;
+            if matches!(response, Some(ShardResponse::Report(report)) if report.index >= self.index) {
+                *heard_at = now();
+            }
+        }
+    }
+
+    /// A cover by the peers that have not failed, without suspected ones if possible.
+    fn cover(&self, shards: ShardSet) -> std::result::Result<Vec<(u64, ShardSet)>, ShardSet> {
+        let client = &self.local.client;
+        let map = client.address_book.shard_map().ok_or(shards)?;
+        let is_usable = |node| !self.failed.contains(&node);
+        map.cover(shards, client.node, |node| is_usable(node) && !client.suspects(node))
+            .or_else(|_| map.cover(shards, client.node, is_usable))
+    }
+
+    /// Waits before retrying the replicas, or fails the read.
+    async fn pause(&mut self, shards: ShardSet, read: &ShardRead) -> Result<()> {
+        match self.gone {
+            Some(_) if read.is_of_pairs() => return Err(Error::Reopened),
+            Some(oldest) => return Err(Error::VersionGone { version: self.at, oldest }),
+            None if now() + RETRY_PAUSE >= self.deadline() => {
+                sometimes("no replica of a shard answers");
+                self.local.client.warn_unavailable(shards);
+                return Err(Error::ShardsUnavailable(shards));
+            }
+            None => {}
+        }
+        sleep(RETRY_PAUSE).await;
+        self.failed.clear();
+        Ok(())
+    }
+
+    fn deadline(&self) -> Instant {
+        let silent_until = self.answered_at + SILENCE_MAX;
+        self.deadline.map_or(silent_until, |deadline| deadline.min(silent_until))
+    }
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests;
