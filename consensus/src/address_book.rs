@@ -28,6 +28,8 @@ struct Network {
     own: u64,
     /// Addresses that the local member table lacks or has out of date.
     learned: Mutex<BTreeMap<u64, LearnedAddress>>,
+    /// The zones that members have reported to this node, while there is no shard map to record them.
+    reported_zones: ArcSwap<BTreeMap<u64, String>>,
 }
 
 /// An address that overrides the member table until the member's row changes.
@@ -55,7 +57,13 @@ impl AddressBook {
         AddressBook {
             member_table: ArcSwap::default(),
             shard_map: ArcSwapOption::empty(),
-            network: Some(Network { transport, folder, own, learned: Mutex::default() }),
+            network: Some(Network {
+                transport,
+                folder,
+                own,
+                learned: Mutex::default(),
+                reported_zones: ArcSwap::default(),
+            }),
         }
     }
 
@@ -67,6 +75,23 @@ impl AddressBook {
     /// The shard map as applied locally; `None` while every node holds all data.
     pub fn shard_map(&self) -> Option<Arc<ShardMap>> {
         self.shard_map.load_full()
+    }
+
+    /// The zones of the members, as far as they are known.
+    pub fn zones(&self) -> Arc<BTreeMap<u64, String>> {
+        match self.shard_map() {
+            Some(map) => Arc::new(map.members.iter().map(|(node, member)| (*node, member.zone.clone())).collect()),
+            None => self.network.as_ref().map(|network| network.reported_zones.load_full()).unwrap_or_default(),
+        }
+    }
+
+    /// Records the zones that members have reported. A silent member keeps its last one.
+    pub fn learn_zones(&self, reported: BTreeMap<u64, String>) {
+        let Some(network) = &self.network else { return };
+        let (mut zones, member_table) = (BTreeMap::clone(&network.reported_zones.load()), self.member_table());
+        zones.extend(reported);
+        zones.retain(|node, _| !member_table.is_removed(*node));
+        network.reported_zones.store(Arc::new(zones));
     }
 
     /// True if purging the log must wait for the replicas of shards. A cluster's last node may be served without peers.

@@ -4,6 +4,7 @@
 
 use super::lifecycle::NodeLifecycle;
 use crate::membership::{FeatureLevelNegotiator, check_not_removed, discover_peers, find_duplicate, update_address};
+use crate::raft_loop::VOTERS_MAX;
 use crate::rpc::{LeaderLocation, Request};
 use crate::running_node::RunningNode;
 use crate::transport::Transport;
@@ -53,10 +54,23 @@ pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others:
                 if let Err(error) = levels.refresh(&node).await {
                     tracing::debug!(%error, "feature levels could not be recorded");
                 }
+                if let Err(error) = poll_zones(&node).await {
+                    tracing::debug!(%error, "the zones of the members are not known");
+                }
             }
         }
         runtime::sleep(ANNOUNCE_EVERY).await;
     }
+}
+
+/// A leader that must choose among its members needs their zones. Without a shard map it asks for them.
+async fn poll_zones(node: &RunningNode) -> Result<()> {
+    let has_choice = node.address_book.member_table().present().count() > VOTERS_MAX;
+    if has_choice && node.leader.location() == LeaderLocation::Local && node.address_book.shard_map().is_none() {
+        let poll = node.shards.poll_replicas(0, None, |_| false).await?;
+        node.address_book.learn_zones(poll.0.into_iter().map(|(id, report)| (id, report.zone)).collect());
+    }
+    Ok(())
 }
 
 /// Connected followers that send nothing, possibly because they lack this leader's address.

@@ -17,6 +17,8 @@ pub(crate) enum MembershipChange {
     AddLearner(u64),
     /// Makes a learner a voter.
     Promote(u64),
+    /// Makes a voter a learner.
+    Demote(u64),
     /// Removes a voter or learner.
     Remove(u64),
 }
@@ -79,7 +81,9 @@ impl Group {
                 return None;
             }
             let (kind, node) = match change {
-                MembershipChange::AddLearner(node) => (ConfChangeType::AddLearnerNode, node),
+                MembershipChange::AddLearner(node) | MembershipChange::Demote(node) => {
+                    (ConfChangeType::AddLearnerNode, node)
+                }
                 MembershipChange::Promote(node) => (ConfChangeType::AddNode, node),
                 MembershipChange::Remove(node) => (ConfChangeType::RemoveNode, node),
             };

@@ -1,9 +1,12 @@
 //! Chooses the leader's next step in reconciling the Raft configuration with the member table.
 //!
-//! Each step is safe on its own, so a new leader continues where the previous one stopped.
+//! Each step is safe on its own, so a new leader continues where the previous one stopped. Voters are spread over
+//! zones by exchange: a learner is promoted, and the surplus voter is then demoted.
 
+use crate::address_book::AddressBook;
 use crate::raft::{Follower, Group, MembershipChange, Role};
 use crate::state_machine::MemberTable;
+use std::collections::BTreeMap;
 use vivarium_storage::runtime::mutant;
 
 /// Further members stay learners: every commit waits for a majority of the voters.
@@ -16,13 +19,14 @@ const BEHIND_MAX: u64 = 256;
 pub(super) enum ReconfigurationStep {
     /// Propose this.
     Change(MembershipChange),
-    /// The leader is being removed, and must transfer leadership first.
+    /// The leader is being removed or was demoted, and must transfer leadership first.
     TransferLeadership(u64),
 }
 
 /// The next step. `None` if the configuration matches the member table, this node does not lead, or the step depends on
 /// unreachable nodes.
-pub(super) fn next_step(group: &Group, member_table: &MemberTable) -> Option<ReconfigurationStep> {
+pub(super) fn next_step(group: &Group, address_book: &AddressBook) -> Option<ReconfigurationStep> {
+    let member_table = address_book.member_table();
     if group.role() != Role::Leader || member_table.is_empty() {
         return None;
     }
@@ -32,8 +36,9 @@ pub(super) fn next_step(group: &Group, member_table: &MemberTable) -> Option<Rec
         voters: group.voters(),
         followers: &followers,
         committed: group.committed_index(),
+        zones: &address_book.zones(),
     };
-    view.next_step(member_table)
+    view.next_step(&member_table)
 }
 
 struct GroupView<'a> {
@@ -41,11 +46,14 @@ struct GroupView<'a> {
     voters: Vec<u64>,
     followers: &'a [Follower],
     committed: u64,
+    /// The zones of the members, as far as they are known.
+    zones: &'a BTreeMap<u64, String>,
 }
 
 impl GroupView<'_> {
     fn next_step(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
         self.next_removal(member_table)
+            .or_else(|| self.next_demotion(member_table))
             .or_else(|| self.next_promotion(member_table))
             .or_else(|| self.next_learner(member_table))
     }
@@ -59,7 +67,8 @@ impl GroupView<'_> {
         {
             return Some(ReconfigurationStep::Change(MembershipChange::Remove(gone.node)));
         }
-        if !member_table.is_removed(self.own) {
+        // A voter can be elected before it has applied its own demotion.
+        if !member_table.is_removed(self.own) && self.voters.contains(&self.own) {
             return None;
         }
         let successors = self
@@ -71,12 +80,21 @@ impl GroupView<'_> {
             .map(|successor| ReconfigurationStep::TransferLeadership(successor.node))
     }
 
-    fn next_promotion(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
-        // A voter that leaves may need its successor's vote for that.
-        if self.voters.iter().filter(|voter| !member_table.is_removed(**voter)).count() >= VOTERS_MAX {
+    /// Completes an exchange: a voter of the zone that has most becomes a learner.
+    fn next_demotion(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
+        let staying = self.staying_voters(member_table);
+        if staying.len() <= VOTERS_MAX {
             return None;
         }
-        let ready = self.followers.iter().find(|follower| {
+        let voters = self.followers.iter().filter(|follower| staying.contains(&follower.node));
+        let surplus = voters.max_by_key(|voter| (self.neighbours(&staying, voter.node), !voter.active))?.node;
+        self.has_quorum_without(surplus).then_some(ReconfigurationStep::Change(MembershipChange::Demote(surplus)))
+    }
+
+    fn next_promotion(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
+        // A voter that leaves may need its successor's vote for that.
+        let staying = self.staying_voters(member_table);
+        let ready = self.followers.iter().filter(|follower| {
             // `active` alone is not enough: the learner must also have acknowledged entries.
             !follower.voter
                 && follower.active
@@ -84,7 +102,29 @@ impl GroupView<'_> {
                 && follower.matched + BEHIND_MAX >= self.committed
                 && member_table.get(follower.node).is_some_and(|row| !row.removed)
         });
-        ready.map(|learner| ReconfigurationStep::Change(MembershipChange::Promote(learner.node)))
+        let learner = ready.min_by_key(|learner| self.neighbours(&staying, learner.node))?.node;
+        let is_wanted = staying.len() < VOTERS_MAX || self.is_exchange_due(&staying, learner);
+        is_wanted.then_some(ReconfigurationStep::Change(MembershipChange::Promote(learner)))
+    }
+
+    /// True if the voters would be spread more evenly with `learner`. An exchange can wait for a healthy cluster.
+    fn is_exchange_due(&self, staying: &[u64], learner: u64) -> bool {
+        let most = staying.iter().map(|voter| self.neighbours(staying, *voter)).max().unwrap_or_default();
+        staying.len() == VOTERS_MAX
+            && staying.iter().chain([&learner]).all(|node| self.zones.contains_key(node))
+            && self.followers.iter().all(|follower| follower.active || !follower.voter)
+            && self.neighbours(staying, learner) + 1 < most
+    }
+
+    fn staying_voters(&self, member_table: &MemberTable) -> Vec<u64> {
+        self.voters.iter().copied().filter(|voter| !member_table.is_removed(*voter)).collect()
+    }
+
+    /// How many of `voters` are in the zone of `node`.
+    fn neighbours(&self, voters: &[u64], node: u64) -> usize {
+        let zone = self.zones.get(&node);
+        // A planted bug: the first learners to catch up vote, wherever they are.
+        voters.iter().filter(|voter| self.zones.get(*voter) == zone || mutant("voters-ignore-zones")).count()
     }
 
     fn next_learner(&self, member_table: &MemberTable) -> Option<ReconfigurationStep> {
@@ -113,7 +153,7 @@ mod tests {
     }
 
     fn step(voters: &[u64], followers: &[Follower], member_table: &MemberTable) -> Option<ReconfigurationStep> {
-        let view = GroupView { own: 1, voters: voters.to_vec(), followers, committed: 1000 };
+        let view = GroupView { own: 1, voters: voters.to_vec(), followers, committed: 1000, zones: &BTreeMap::new() };
         view.next_step(member_table)
     }
 
@@ -123,7 +163,13 @@ mod tests {
         assert_eq!(step(&[1], &[], &member_table), Some(ReconfigurationStep::Change(MembershipChange::AddLearner(2))));
         assert_eq!(step(&[1], &[follower(2, false, 10, true)], &member_table), None);
         assert_eq!(step(&[1], &[follower(2, false, 990, false)], &member_table), None);
-        let view = GroupView { own: 1, voters: vec![1], followers: &[follower(2, false, 0, true)], committed: 9 };
+        let view = GroupView {
+            own: 1,
+            voters: vec![1],
+            followers: &[follower(2, false, 0, true)],
+            committed: 9,
+            zones: &BTreeMap::new(),
+        };
         assert_eq!(view.next_step(&member_table), None, "it was never heard from, and a vote of its would be missed");
         let caught_up = [follower(2, false, 990, true)];
         assert_eq!(
@@ -141,6 +187,56 @@ mod tests {
         assert_eq!(step(&voters, &followers, &table(0)), None);
         let promoted = Some(ReconfigurationStep::Change(MembershipChange::Promote(8)));
         assert_eq!(step(&[1, 3, 4, 5, 6, 7], &followers[1..], &table(2)), promoted);
+    }
+
+    /// The voters' zones once no step is left. Nodes have the letters of `zones`, and the first `voters` vote at first.
+    fn spread(zones: &str, voters: u64, down: Option<u64>) -> String {
+        let zones: BTreeMap<u64, String> = (1..).zip(zones.chars().map(String::from)).collect();
+        let member_table = MemberTable::of(&zones.keys().map(|node| (*node, false)).collect::<Vec<_>>());
+        let mut voters: Vec<u64> = (1..=voters).collect();
+        for _ in 0..20 {
+            let others = zones.keys().skip(1);
+            let followers: Vec<_> =
+                others.map(|node| follower(*node, voters.contains(node), 1000, Some(*node) != down)).collect();
+            let view =
+                GroupView { own: 1, voters: voters.clone(), followers: &followers, committed: 1000, zones: &zones };
+            match view.next_step(&member_table) {
+                Some(ReconfigurationStep::Change(MembershipChange::Promote(node))) => voters.push(node),
+                Some(ReconfigurationStep::Change(MembershipChange::Demote(node))) => voters.retain(|it| *it != node),
+                Some(other) => panic!("{other:?}"),
+                None => {
+                    voters.sort_by_key(|voter| &zones[voter]);
+                    return voters.iter().map(|voter| zones[voter].as_str()).collect();
+                }
+            }
+            assert!(voters.len() <= VOTERS_MAX + 1);
+        }
+        panic!("the voters keep changing");
+    }
+
+    #[test]
+    fn voters_are_spread_over_zones() {
+        assert_eq!(spread("aaaabbbbcccc", 7, None), "aaabbcc");
+        assert_eq!(spread("aaaaaaabc", 7, None), "aaaaabc");
+        assert_eq!(spread("aaaaaaaaa", 7, None), "aaaaaaa");
+        assert_eq!(spread("aaaabbbb", 7, None), "aaaabbb", "an exchange that gains nothing");
+        assert_eq!(spread("aaaabbbc", 7, Some(2)), "aaaabbb", "no exchange begins while a voter is down");
+        assert_eq!(spread("aaaabbbc", 8, Some(5)), "aaabbbc", "one that has begun is completed");
+        assert_eq!(spread("aaabbbac", 6, Some(2)), "aaabbbc", "a free seat goes to the zone with fewest");
+    }
+
+    #[test]
+    #[cfg(all(not(madsim), debug_assertions))]
+    fn the_planted_bug_is_detected() {
+        let test = "raft_loop::reconfiguration::tests::voters_are_spread_over_zones";
+        vivarium_storage::runtime::mutation_testing::assert_killed("voters-ignore-zones", test);
+    }
+
+    #[test]
+    fn a_leader_that_was_demoted_hands_over() {
+        let member_table = MemberTable::of(&[(1, false), (2, false)]);
+        let handed_over = Some(ReconfigurationStep::TransferLeadership(2));
+        assert_eq!(step(&[2], &[follower(2, true, 990, true)], &member_table), handed_over);
     }
 
     #[test]

@@ -147,7 +147,7 @@ impl Replica {
     /// Reconciles the configuration with the member table, one change at a time. A refused change is retried on a later
     /// tick.
     fn reconcile_configuration(&mut self) -> StepResult {
-        match reconfiguration::next_step(&self.group, &self.context.address_book.member_table()) {
+        match reconfiguration::next_step(&self.group, &self.context.address_book) {
             None => Ok(()),
             Some(ReconfigurationStep::TransferLeadership(to)) => {
                 sometimes("a leader that is to go hands over");
@@ -160,7 +160,7 @@ impl Replica {
                     match change {
                         MembershipChange::Promote(_) => sometimes("a learner is promoted"),
                         MembershipChange::Remove(_) => sometimes("a member is removed"),
-                        MembershipChange::AddLearner(_) => {}
+                        MembershipChange::AddLearner(_) | MembershipChange::Demote(_) => {}
                     }
                 }
                 self.track_leadership()

@@ -43,6 +43,8 @@ pub struct Cluster {
     pub checkpoint_bytes_per_second_max: u64,
     /// The settings of the nodes that are opened from now on.
     pub two_phase: TwoPhaseOptions,
+    /// The zone of the nodes that are opened from now on.
+    pub zone: &'static str,
 }
 
 impl Cluster {
@@ -60,6 +62,7 @@ impl Cluster {
             segment_bytes,
             checkpoint_bytes_per_second_max: ClusterOptions::new("").checkpoint_bytes_per_second_max,
             two_phase: TwoPhaseOptions::default(),
+            zone: "",
         };
         cluster.open(1).await;
         let first = cluster.nodes[&1].clone();
@@ -94,6 +97,7 @@ impl Cluster {
             cluster: Some(ClusterOptions {
                 checkpoint_bytes_per_second_max: self.checkpoint_bytes_per_second_max,
                 two_phase: self.two_phase,
+                zone: self.zone.to_owned(),
                 ..ClusterOptions::new(self.addresses[&number].clone())
             }),
         }

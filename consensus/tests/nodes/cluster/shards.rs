@@ -250,6 +250,29 @@ async fn data_is_first_spread_only_while_every_member_responds() {
     assert_eq!(node.shard_status().await.unwrap().replicas, Replicas::All);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "make long"]
+async fn long_voters_are_exchanged_until_a_zone_can_fail() {
+    for replicas in [Replicas::All, Replicas::Three] {
+        let mut cluster = spread(4, replicas).await;
+        for zone in ["b", "b", "b", "c", "c"] {
+            cluster.zone = zone;
+            let number = cluster.admit().await;
+            cluster.open(number).await;
+            // The last two get their votes only in exchange for others.
+            cluster.until_votes(number).await;
+        }
+        let node = cluster.nodes[&9].clone();
+        until("the exchange is complete", || async { node.status().voters.len() == 7 }).await;
+        settle(&cluster).await;
+        for number in 1..=4 {
+            cluster.close(number).await;
+        }
+        put_pairs(&cluster.nodes[&cluster.leader(None).await], "second").await;
+        all_read(&cluster, "second").await;
+    }
+}
+
 #[test]
 #[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {
