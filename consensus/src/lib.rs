@@ -47,7 +47,7 @@ pub use raft::{Follower, Role};
 pub use raft_loop::{QueueDepths, VOTERS_MAX};
 pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;
-pub use running_node::NodeStatus;
+pub use running_node::{NodeStatus, Shortfall};
 pub use shard_rpc::ShardReport;
 pub use state_machine::{CommitOutcome, FeatureLevel, IDEMPOTENCY_MINUTES, IdempotencyKey};
 pub use transaction::{

@@ -38,6 +38,13 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: vivarium
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: vivarium
       containers:
         - name: vivarium
           image: vivarium
@@ -87,6 +94,8 @@ spec:
               port: http
             timeoutSeconds: 5
             failureThreshold: 6
+          # A pod on a new volume is ready once it votes and every shard has its replicas. Rolling updates and the
+          # disruption budget wait for that, so keep this probe on this path.
           readinessProbe:
             httpGet:
               path: /health/ready

@@ -165,6 +165,7 @@ async fn serve_node(
     tasks.spawn(service.clone().maintain());
     tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
     tasks.spawn(supervise(state.node().clone(), signals, stop.clone()));
+    tasks.spawn(service.metrics().shards.watch(state.clone()));
     tasks.spawn(vivarium_admin::audit_members(state.clone()));
     let registration = local_servers::register(address, &settings.data);
     let shutdown_requested = Box::pin(shutdown_requested(stopping.clone(), service.clone(), registration));

@@ -3,7 +3,7 @@
 use super::changes::{REMOVED, mark_removed};
 use crate::rpc::Request;
 use crate::running_node::RunningNode;
-use crate::shards::ShardMap;
+use crate::shards::{Assignment, ShardMap};
 use crate::transaction::update_shard_map;
 use crate::transport::{PeerStatus, Transport};
 use crate::{Error, Result};
@@ -107,10 +107,14 @@ pub(crate) fn members(node: &RunningNode) -> Vec<Member> {
 /// As [`crate::Node::remove_member`].
 pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<()> {
     node.leader.call_leader(&Request::Remove(id), deadline).await?;
-    if !begin_drain(node, id, deadline).await? {
+    let is_draining = begin_drain(node, id, deadline).await?;
+    if !is_draining {
         mark_removed(node, id, deadline).await?;
     }
     while node.raft_status.load().has(id) {
+        if let Some(map) = node.address_book.shard_map().filter(|_| is_draining) {
+            map.check_still_leaving(id)?;
+        }
         if now() + POLL_INTERVAL >= deadline {
             return Err(Error::DeadlineExceeded);
         }
@@ -152,4 +156,32 @@ async fn begin_drain(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Res
         Ok(())
     };
     update_shard_map(node, deadline, mark_leaving).await.map(|()| true)
+}
+
+/// See [`crate::Node::cancel_removal`].
+///
+/// # Errors
+/// As [`crate::Node::cancel_removal`].
+pub(crate) async fn cancel_drain(node: &Arc<RunningNode>, id: u64, deadline: Instant) -> Result<()> {
+    let check_member = || match node.address_book.member_table().get(id) {
+        None => Err(Error::Refused(format!("the cluster has no node {id}"))),
+        Some(row) if row.removed => {
+            Err(Error::Refused(format!("node {id} is already removed; join with a new folder")))
+        }
+        Some(_) => Ok(()),
+    };
+    let keep = |map: &mut ShardMap| {
+        check_member()?;
+        let is_drained = map.assignment(id) == Assignment::default();
+        let Some(member) = map.members.get_mut(&id).filter(|member| member.is_leaving) else { return Ok(()) };
+        // The planner removes a drained member without reading the map again.
+        if is_drained {
+            return Err(Error::Refused(format!("node {id} has handed over all its shards, and is being removed")));
+        }
+        member.is_leaving = false;
+        Ok(())
+    };
+    update_shard_map(node, deadline, keep).await?;
+    // A member that stopped responding may have been removed meanwhile, without a drain.
+    check_member()
 }

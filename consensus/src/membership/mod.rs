@@ -26,7 +26,7 @@ pub use founding::{found_or_join, is_replicated};
 pub(crate) use join::prepare;
 pub use join::{initialise, join, token};
 pub use members::{Connection, Member, MemberState};
-pub(crate) use members::{members, remove};
+pub(crate) use members::{cancel_drain, members, remove};
 pub(crate) use replace::{begin_replacement, replace};
 pub use restore::{LoggedCommit, Restored, restore, restore_and_replay};
 pub use token::Token;

@@ -316,8 +316,8 @@ impl Node {
     /// reachable member first hands over its shards.
     ///
     /// # Errors
-    /// `Refused` if there is no such node, or the rest would lack a quorum or a shard; `Unavailable`; `DeadlineExceeded`, after
-    /// which the removal may still complete.
+    /// `Refused` if there is no such node, or the rest would lack a quorum or a shard, or the removal is
+    /// cancelled; `Unavailable`; `DeadlineExceeded`, after which the removal may still complete.
     pub fn remove_member(&self, id: u64, deadline: Instant) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move { membership::remove(&self.running()?, id, deadline).await })
     }

@@ -2,8 +2,9 @@
 
 use super::Node;
 use super::lifecycle::NodeLifecycle;
+use crate::membership::cancel_drain;
 use crate::rebalance::{self, Mover, NextRound, Planner, ShardStatus, advance_floor};
-use crate::running_node::RunningNode;
+use crate::running_node::{RunningNode, Shortfall};
 use crate::shard_rpc::ShardReport;
 use crate::shards::{Replicas, ShardMap};
 use crate::transaction::{ClusterSnapshot, update_shard_map};
@@ -54,12 +55,36 @@ impl Node {
         })
     }
 
+    /// Cancels the removal of a member that is handing over its shards. It then gets its share back. Does nothing for a
+    /// member that is not being removed.
+    ///
+    /// # Errors
+    /// `Refused` if there is no such member, or it has handed over everything; transaction errors.
+    pub fn cancel_removal(&self, id: u64, deadline: Instant) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move { cancel_drain(&self.running()?, id, deadline).await })
+    }
+
+    /// What this node lacks before another one may be stopped: its vote, or shards. Asks no other node, so call it only
+    /// after a strong read. Once it is `None`, it stays so until the node reopens.
+    ///
+    /// # Errors
+    /// `Reopened`, `Stopped`, storage errors.
+    pub fn shortfall(&self) -> Result<Option<Shortfall>> {
+        let node = self.running()?;
+        node.readiness.shortfall(&node)
+    }
+
     /// Collects every member's shard report. Needs no leader, and takes 1.5 seconds at most.
     ///
     /// # Errors
     /// `Reopened`, `Stopped`, storage errors.
     pub fn shard_status(&self) -> BoxFuture<'_, Result<ShardStatus>> {
         Box::pin(async move { rebalance::status(&*self.running()?).await })
+    }
+
+    /// True if a number of replicas was ever set. False while the node reopens.
+    pub fn is_sharded(&self) -> bool {
+        self.running().is_ok_and(|node| node.address_book.shard_map().is_some())
     }
 
     /// The shards of this node alone.

@@ -50,6 +50,8 @@ pub(crate) async fn status(node: &RunningNode) -> Result<ShardStatus> {
     let map = stored.as_deref().cloned().unwrap_or_else(|| ShardMap::fully_replicated(ids.iter().copied()));
     let index = node.progress.applied();
     let poll = node.shards.poll_replicas(index, None, |_| false).await?;
+    // A node that reopens ends its calls, which says nothing about its peers.
+    node.progress.check()?;
     let describe = |id: &u64| {
         let report = poll.0.get(id).cloned();
         let reported =

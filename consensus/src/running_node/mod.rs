@@ -1,9 +1,11 @@
 //! The components of an open node: store, log, applier, driver and leader client. Starts and stops them.
 
 mod cluster_access;
+mod readiness;
 mod status;
 
 pub(crate) use cluster_access::ClusterAccess;
+pub use readiness::Shortfall;
 pub use status::NodeStatus;
 
 use crate::address_book::AddressBook;
@@ -48,6 +50,7 @@ pub(crate) struct RunningNode {
     pub log_holds: Arc<LogHolds>,
     pub leader: LeaderClient,
     pub shards: Arc<LocalShards>,
+    pub readiness: readiness::Readiness,
     pub watches: Arc<WatchTable>,
     pub clock: ClusterClock,
     /// The Raft status that the driver publishes.
@@ -190,6 +193,7 @@ impl RunningNode {
             log_holds,
             leader,
             shards,
+            readiness: readiness::Readiness::default(),
             watches,
             clock: ClusterClock::new(options.runtime.clone()),
             raft_status,

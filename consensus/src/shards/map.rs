@@ -108,6 +108,19 @@ impl ShardMap {
         self.nodes.iter().map(|(node, assignment)| (*node, *assignment))
     }
 
+    /// For a caller that waits for the end of a node's drain.
+    ///
+    /// # Errors
+    /// `Refused` if the drain was cancelled.
+    pub fn check_still_leaving(&self, node: u64) -> crate::Result<()> {
+        match self.members.get(&node) {
+            Some(member) if !member.is_leaving => {
+                Err(crate::Error::Refused(format!("the removal of node {node} was cancelled")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Records a node's report that its store holds `held`. Only shards that it was assigned to copy count, so a late
     /// report cannot restore a removed replica.
     pub fn cut_over(&mut self, node: u64, held: ShardSet) {

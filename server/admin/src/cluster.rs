@@ -202,9 +202,12 @@ pub(super) fn remove_member<'a>(
     })
 }
 
+fn shard_map(node: &Node) -> Option<ShardMap> {
+    ShardMap::read(&node.store().ok()?.snapshot()).ok()?
+}
+
 fn is_draining(node: &Node, number: u64) -> bool {
-    let map = node.store().ok().and_then(|store| ShardMap::read(&store.snapshot()).ok()?);
-    map.is_some_and(|map| map.members.get(&number).is_some_and(|member| member.is_leaving))
+    shard_map(node).is_some_and(|map| map.members.get(&number).is_some_and(|member| member.is_leaving))
 }
 
 /// Waits until the leader has removed a drained node. Like a schema change, that takes as long as the data needs.
@@ -218,6 +221,9 @@ async fn await_removal(node: &Node, number: u64) -> consensus::Result<()> {
         // The member list is briefly unavailable while a node reopens.
         if node.members().is_ok_and(|members| members.iter().all(|member| member.node != number)) {
             return Ok(());
+        }
+        if let Some(map) = shard_map(node) {
+            map.check_still_leaving(number)?;
         }
         sleep(DRAIN_POLL_INTERVAL).await;
     }

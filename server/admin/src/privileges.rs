@@ -29,7 +29,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         }
         ("Query", "databases")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
-        | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves")
+        | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves" | "cancelRemoval")
         | ("Mutation", "removeMember" | "transferLeadership") => Privilege::ClusterAdmin,
         _ => return None,
     })

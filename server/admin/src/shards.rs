@@ -111,6 +111,17 @@ impl ShardMutation {
     async fn resume_shard_moves(&self, context: &Context<'_>) -> Result<ChangeShardsResult> {
         set_moves(context, Moves::Running, "shards.resume").await
     }
+
+    /// Cancels the removal of a node that is still handing over its shards. It then gets its share back.
+    async fn cancel_removal(
+        &self,
+        context: &Context<'_>,
+        #[graphql(desc = "The node's number.")] node: BigInt,
+    ) -> Result<ChangeShardsResult> {
+        let action = "member.keep";
+        audit(context, action, &format!("requested for node {}", node.0)).await?;
+        outcome(context, action, context.data::<AppState>()?.node().cancel_removal(node.0, deadline()).await).await
+    }
 }
 
 fn set_moves<'a>(context: &'a Context<'_>, moves: Moves, action: &'a str) -> BoxFuture<'a, Result<ChangeShardsResult>> {

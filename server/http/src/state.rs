@@ -51,6 +51,16 @@ impl AppState {
         let _ = self.database.set(database);
     }
 
+    /// Why the next node may not be stopped although this one serves, as a sentence fragment. `None` too while the
+    /// database is closed: until then the node's view of its cluster may be out of date.
+    pub fn shortfall(&self) -> Option<String> {
+        self.database()?;
+        match self.node.shortfall() {
+            Ok(shortfall) => shortfall.map(|shortfall| shortfall.to_string()),
+            Err(error) => Some(error.to_string()),
+        }
+    }
+
     /// Why the server is not ready, as a sentence fragment; `None` when it is.
     pub fn not_ready_reason(&self) -> Option<String> {
         let status = self.node.status();

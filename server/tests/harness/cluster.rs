@@ -121,6 +121,8 @@ struct Node {
     binary: String,
     listen: String,
     certificate: Vec<String>,
+    /// The arguments with which a new folder finds the cluster.
+    seeds: Vec<String>,
     server: Option<Server>,
     paused: bool,
     removed: bool,
@@ -170,6 +172,7 @@ impl Cluster {
             binary: self.deployment.binary.clone(),
             listen,
             certificate,
+            seeds: Vec::new(),
             server: None,
             paused: false,
             removed: false,
@@ -241,6 +244,7 @@ impl Cluster {
         let (data, listen) = (self.data(number), self.listen(number));
         command.args(["serve", "--data", &data, "--cluster-listen", &listen]);
         command.args(self.certificate(number)).args(&self.deployment.arguments);
+        command.args(&self.nodes.read().unwrap()[number - 1].seeds);
         if let Some(zone) = self.deployment.zones.iter().cycle().nth(number - 1) {
             command.args(["--zone", zone]);
         }
@@ -251,6 +255,16 @@ impl Cluster {
         let server = Server::launch(command, namespace)?;
         self.nodes.write().unwrap()[number - 1].server = Some(server);
         Ok(())
+    }
+
+    /// Deletes the folder of a stopped node, and starts it with the list of all nodes, so that it replaces itself.
+    pub fn replace_volume(&self, number: usize) {
+        std::fs::remove_dir_all(self.data(number)).unwrap();
+        let list: Vec<String> = self.members().into_iter().map(|member| self.listen(member)).collect();
+        let token = self.deployment.test_dir.write("join-token", &self.token);
+        self.nodes.write().unwrap()[number - 1].seeds =
+            vec!["--join".into(), list.join(","), "--token-file".into(), token];
+        self.serve(number);
     }
 
     /// The nodes that [`Cluster::remove`] has not removed.
@@ -276,8 +290,11 @@ impl Cluster {
 
     /// Sets the number of replicas, and waits until the shards have settled.
     pub fn spread(&self, replicas: usize) {
-        let url = self.url(self.members()[0]);
-        succeed(&["cluster", "shards", "--replicas", &replicas.to_string(), "--force", "--url", &url]);
+        let first = self.members()[0];
+        let arguments =
+            ["cluster", "shards", "--replicas", &replicas.to_string(), "--force", "--url", &self.url(first)];
+        let output = self.command(first).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         self.settle(replicas);
     }
 

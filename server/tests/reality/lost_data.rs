@@ -85,10 +85,10 @@ fn remove(cluster: &Cluster, node: usize, names: &[&str]) {
     assert!(Command::new("rm").arg("-rf").args(paths).status().unwrap().success());
 }
 
-/// Waits until the machine's node has caught up, and every machine has one member, which votes. Returns the node's id.
+/// Waits until the machine's node is ready, and every machine has one member, which votes. Returns the node's id.
 fn await_voter(cluster: &Cluster, node: usize) -> String {
     until("every machine has a voter", || {
-        strong_read(cluster, node)?;
+        strong_read(cluster, node).filter(|()| cluster.is_ready(node))?;
         let view = query(cluster, node, "/admin/graphql", "{ cluster { node members { node part } } }")?;
         let (id, members) = (view["cluster"]["node"].as_str()?, view["cluster"]["members"].as_array()?);
         let all_vote =

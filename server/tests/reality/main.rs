@@ -9,6 +9,7 @@ mod harness;
 mod lost_data;
 mod nemesis;
 mod recorder;
+mod replacement;
 mod run;
 mod shards;
 mod upgrade;
@@ -56,7 +57,7 @@ fn deployment(load: Load) -> Deployment {
 /// Mounts a small disk for each node.
 fn mount_disks(deployment: &mut Deployment) {
     let mount = |node| SmallDisk::mount(&deployment.test_dir.path(&format!("node-{node}")), DISK_SIZE);
-    deployment.disks = (1..=NODES).map(mount).collect();
+    deployment.disks = (1..=deployment.nodes).map(mount).collect();
 }
 
 /// Machines with few open files, whose fsyncs can be delayed.
@@ -66,13 +67,15 @@ fn constrained_deployment(load: Load) -> Deployment {
 
 /// Injects each fault once; the lists run concurrently.
 fn break_and_check(deployment: Deployment, load: Load, seed: u64, lists: &[&[Fault]]) {
-    run_and_check(deployment, load, seed, |cluster, recorder| {
-        std::thread::scope(|scope| {
-            for (number, list) in lists.iter().enumerate() {
-                let mut rng = Rng::stream(seed, &format!("nemesis/{number}"));
-                scope.spawn(move || nemesis::inject(cluster, recorder, list, &mut rng));
-            }
-        });
+    run_and_check(deployment, load, seed, |cluster, recorder| inject_all(cluster, recorder, seed, lists));
+}
+
+fn inject_all(cluster: &Cluster, recorder: &Recorder, seed: u64, lists: &[&[Fault]]) {
+    std::thread::scope(|scope| {
+        for (number, list) in lists.iter().enumerate() {
+            let mut rng = Rng::stream(seed, &format!("nemesis/{number}"));
+            scope.spawn(move || nemesis::inject(cluster, recorder, list, &mut rng));
+        }
     });
 }
 
@@ -253,8 +256,8 @@ fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_
     cluster.stop_and_check(&[1, 2, 3]);
 }
 
-/// Runs rounds until the time is up, each with its own seed: all faults, two at a time. `VIVARIUM_BINARY` names another
-/// build for the nodes, such as a release.
+/// Runs rounds until the time is up, each with its own seed: all faults, two at a time. Two rounds in five have shards,
+/// and end with a replacement of all nodes. `VIVARIUM_BINARY` names another build for the nodes, such as a release.
 #[test]
 #[ignore = "needs root, and runs as long as VIVARIUM_REALITY_SECONDS says, from seed VIVARIUM_REALITY_SEED: make reality"]
 fn rounds_for_as_long_as_is_asked() {
@@ -267,8 +270,10 @@ fn rounds_for_as_long_as_is_asked() {
         }
         let load = run::ALL[seed as usize % run::ALL.len()];
         let authority = (seed % 2 == 0).then(Authority::new);
+        let has_shards = matches!(seed % 5, 2 | 4);
+        let nodes = if has_shards { replacement::NODES } else { NODES };
         let mut deployment =
-            Deployment { network: Some(Network::create(NODES)), authority, ..constrained_deployment(load) };
+            Deployment { nodes, network: Some(Network::create(nodes)), authority, ..constrained_deployment(load) };
         mount_disks(&mut deployment);
         if let Ok(binary) = std::env::var("VIVARIUM_BINARY") {
             deployment.binary = binary;
@@ -278,7 +283,16 @@ fn rounds_for_as_long_as_is_asked() {
             1 => ([&nemesis::PROCESSES, &nemesis::RESOURCES], load),
             _ => ([&nemesis::FOLDERS, &nemesis::RESOURCES], load.stretched(2)),
         };
-        break_and_check(deployment, load, seed, &lists);
+        let load = if has_shards { load.stretched(replacement::STRETCH) } else { load };
+        run_and_check(deployment, load, seed, |cluster, recorder| {
+            if has_shards {
+                cluster.spread(replacement::REPLICAS);
+            }
+            inject_all(cluster, recorder, seed, &lists);
+            if has_shards {
+                replacement::replace_all(cluster, recorder);
+            }
+        });
     }
 }
 

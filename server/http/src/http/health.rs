@@ -14,7 +14,7 @@ pub fn live() -> Response {
 pub fn ready(service: &HttpService) -> Response {
     let not_ready_reason =
         if service.is_stopping() { Some("stopping".to_owned()) } else { service.state().not_ready_reason() };
-    match not_ready_reason {
+    match not_ready_reason.or_else(|| service.state().shortfall()) {
         None => text(StatusCode::OK, "ready\n"),
         Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),
     }

@@ -49,7 +49,8 @@ pub struct Metrics {
     pub sql: SqlMetrics,
     node: NodeGauges,
     raft: RaftGauges,
-    shards: ShardGauges,
+    /// This node's shards, and the state of all.
+    pub shards: ShardGauges,
 }
 
 /// The metrics with the prefix `vivarium_sql`.

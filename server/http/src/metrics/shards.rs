@@ -1,11 +1,17 @@
-//! The Prometheus metrics of this node's shards. A scrape reads the local store only, and asks no other node.
+//! The Prometheus metrics of shards. A scrape reads the local store only; a background task asks the other nodes.
 
+use crate::state::AppState;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use vivarium_consensus::Node;
 use vivarium_consensus::shards::ShardMap;
+use vivarium_storage::runtime::{BoxFuture, sleep};
+
+/// The pause between two polls of all nodes: well below a scrape interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The metrics with the prefix `vivarium_shards`.
 #[derive(Default)]
@@ -17,6 +23,8 @@ pub struct ShardGauges {
     deleting: Gauge,
     replicas: Gauge,
     paused: Gauge,
+    unavailable: Gauge,
+    under_replicated: Gauge,
     calls: Counter,
     written_rows: Counter,
 }
@@ -40,10 +48,31 @@ impl ShardGauges {
             ("deleting", "Shards whose rows this node is deleting", &self.deleting),
             ("replicas", "The target number of replicas of each shard; 0 for all nodes", &self.replicas),
             ("paused", "1 when moves are paused", &self.paused),
+            ("unavailable", "Shards that no node serves, of those that this node reaches", &self.unavailable),
+            ("under_replicated", "Shards that fewer reachable nodes serve than are wanted", &self.under_replicated),
         ];
         for (name, help, gauge) in gauges {
             registry.register(name, help, gauge.clone());
         }
+    }
+
+    /// Keeps the gauges about all shards current, until it is dropped. They stay 0 without a shard map.
+    pub fn watch(&self, state: AppState) -> BoxFuture<'static, ()> {
+        let (unavailable, under_replicated) = (self.unavailable.clone(), self.under_replicated.clone());
+        Box::pin(async move {
+            loop {
+                // A node becomes complete when it is first seen to be, and that must not depend on a probe.
+                state.shortfall();
+                let node = state.node();
+                if node.is_sharded()
+                    && let Ok(status) = node.shard_status().await
+                {
+                    unavailable.set(status.unavailable.len() as i64);
+                    under_replicated.set(status.under_replicated.len() as i64);
+                }
+                sleep(POLL_INTERVAL).await;
+            }
+        })
     }
 
     /// Copies the node's state. While it reopens, the last values stay.

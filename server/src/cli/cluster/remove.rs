@@ -1,6 +1,6 @@
 //! `vivarium cluster remove`.
 
-use super::shards::{Layout, MoveProgress};
+use super::shards::{Layout, MoveProgress, change};
 use crate::cli::progress;
 use crate::cli::server_args::ServerArgs;
 use crate::client::Client;
@@ -16,6 +16,9 @@ pub struct Remove {
     /// The node's number, from `vivarium cluster status`
     #[arg(value_name = "NODE")]
     node: u64,
+    /// Cancel the removal of a node that is still handing over its shards
+    #[arg(long)]
+    cancel: bool,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -46,6 +49,13 @@ impl Remove {
     pub fn run(self) -> Result<(), CliError> {
         let node = self.node;
         let client = self.server.client()?;
+        if self.cancel {
+            change(&client, &format!("cancelRemoval(node: \"{node}\")"))?;
+            output::print_info(&format!(
+                "Node {node} stays, and gets its share of the shards back. `vivarium cluster shards --wait` shows the progress."
+            ));
+            return Ok(());
+        }
         let ask = move |client: &Client| client.change(REMOVE, &json!({ "node": node.to_string() }), ADVICE);
         let (mut pace, mut is_announced) = (MoveProgress::default(), false);
         let describe = || {
@@ -55,7 +65,8 @@ impl Remove {
             }
             if !std::mem::replace(&mut is_announced, true) {
                 output::print_info(&format!(
-                    "Node {node} is handing over its shards and will then be removed. Keep it running. Ctrl-C only stops waiting."
+                    "Node {node} is handing over its shards and will then be removed. Keep it running. Ctrl-C only stops waiting; \
+                     `vivarium cluster remove {node} --cancel` keeps the node."
                 ));
             }
             Ok(pace.describe(&layout, Instant::now()))

@@ -60,6 +60,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "setReplicas(replicas: 3) { __typename }",
             "pauseShardMoves { __typename }",
             "resumeShardMoves { __typename }",
+            "cancelRemoval(node: 9) { __typename }",
             "removeMember(node: 9) { __typename }",
             "transferLeadership(to: 9) { __typename }",
         ],

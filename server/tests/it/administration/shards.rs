@@ -123,3 +123,47 @@ fn the_last_copy_of_a_shard_cannot_leave_and_a_drain_outlives_its_command() {
     assert_eq!(counts(&at(&cluster, 1, "cluster shards --wait").json(), "holds"), [64]);
     cluster.stop_and_check(&[1]);
 }
+
+#[test]
+fn a_missing_node_shows_in_metrics_and_the_check_and_its_replacement_is_ready_with_its_shards() {
+    let cluster = Cluster::start(4);
+    let writers = Load::new(&cluster);
+    (0..10).for_each(|number| writers.write(number, 0));
+    at(&cluster, 1, "cluster shards --replicas 3 --check --wait --timeout 1m").succeed();
+    let await_gauges = |lacking: usize| {
+        let lines = [format!("_shards_under_replicated {lacking}\n"), "_shards_unavailable 0\n".to_owned()];
+        until("the gauges follow", || {
+            let metrics = cluster.with(2, |server| server.get("/metrics", None));
+            lines.iter().all(|line| metrics.text().contains(line.as_str())).then_some(())
+        });
+    };
+    cluster.take(4).kill();
+    cluster.leader(&[1, 2, 3]);
+    await_gauges(48);
+    at(&cluster, 1, "cluster shards --check --wait --timeout 1s").fail(1, "Node 4 is unreachable");
+
+    // This drain cannot end, because node 4 has to copy.
+    std::thread::scope(|scope| {
+        scope.spawn(|| at(&cluster, 1, "cluster remove 3").fail(4, "was cancelled"));
+        until("the drain begins", || (cluster.shards(2)["nodes"][2]["leaving"] == true).then_some(()));
+        at(&cluster, 2, "cluster remove 3 --cancel").succeed();
+    });
+    at(&cluster, 2, "cluster remove 9 --cancel").fail(4, "no node 9");
+
+    at(&cluster, 1, "cluster shards --pause").succeed();
+    cluster.replace_volume(4);
+    until("the new node serves, and says why it is not ready", || {
+        let probe = cluster.with(4, |server| server.get("/health/ready", None));
+        assert_eq!(probe.status, 503);
+        probe.text().contains("moves are paused").then_some(())
+    });
+    (1..=3).for_each(|node| cluster.ready(node));
+    at(&cluster, 4, "cluster shards --check").fail(1, "too few replicas");
+    at(&cluster, 2, "cluster remove 4 --cancel").fail(4, "already removed");
+    at(&cluster, 1, "cluster shards --resume").succeed();
+    cluster.ready(4);
+    assert!(counts(&cluster.shards(4), "holds")[3] >= 48);
+    assert_eq!(counts(&at(&cluster, 3, "cluster shards --check --wait --timeout 1m").json(), "holds"), [48; 4]);
+    await_gauges(0);
+    writers.assert_kept(&[4]);
+}

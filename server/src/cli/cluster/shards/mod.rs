@@ -1,5 +1,6 @@
 //! `vivarium cluster shards`.
 
+mod check;
 mod layout;
 mod pace;
 #[cfg(test)]
@@ -9,9 +10,11 @@ pub(super) use layout::Layout;
 pub(super) use pace::MoveProgress;
 
 use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
+use crate::cli::quantity::{self, Limit};
 use crate::cli::server_args::ServerArgs;
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
+use check::Check;
 use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
@@ -36,9 +39,15 @@ pub struct Shards {
     /// Resume shard moves
     #[arg(long)]
     resume: bool,
-    /// Wait until all moves are complete
+    /// Wait until all moves are complete; with --check, until the check passes
     #[arg(long)]
     wait: bool,
+    /// Exit with 1 unless the next node may be stopped: all nodes respond and vote, and every shard has its replicas
+    #[arg(long)]
+    check: bool,
+    /// End the wait for the check after this time, such as 90s or 2h
+    #[arg(long, value_name = "DURATION", requires_all = ["check", "wait"], value_parser = quantity::seconds)]
+    timeout: Option<Limit>,
     #[command(flatten)]
     server: ServerArgs,
     /// Print JSON
@@ -55,7 +64,7 @@ impl Shards {
     /// Makes the changes, waits if asked to, and prints a row for each node.
     ///
     /// # Errors
-    /// When the server is unreachable or refuses a change.
+    /// When the server is unreachable or refuses a change, or the check fails.
     pub fn run(self) -> Result<(), CliError> {
         if self.replicas == Some(Replicas::One) && !self.force {
             let message = "Nothing was changed. With 1 replica, requests fail while any node is down, and the data of a \
@@ -71,11 +80,24 @@ impl Shards {
         if self.pause || self.resume {
             change(&client, if self.pause { "pauseShardMoves" } else { "resumeShardMoves" })?;
         }
+        if self.check {
+            return self.run_check(&client);
+        }
         let settled = self.wait.then(|| wait(&client)).transpose()?;
         if !self.json {
             return print_table(&client);
         }
         output::json(&settled.map_or_else(|| Layout::fetch(&client), Ok)?)
+    }
+
+    fn run_check(&self, client: &Client) -> Result<(), CliError> {
+        let time_max = self.timeout.and_then(|limit| limit.0).map_or(Duration::MAX, Duration::from_secs);
+        let check = if self.wait { Check::wait(client, time_max) } else { Check::fetch(client) }?;
+        if self.json {
+            output::json(&check.layout)?;
+        }
+        output::print_info(check.verdict()?);
+        Ok(())
     }
 }
 
@@ -90,7 +112,7 @@ fn print_table(client: &Client) -> Result<(), CliError> {
     Ok(())
 }
 
-fn change(client: &Client, field: &str) -> Result<(), CliError> {
+pub(super) fn change(client: &Client, field: &str) -> Result<(), CliError> {
     let mutation = format!("mutation {{ {field} {{ __typename ... on RefusedChange {{ reason }} }} }}");
     let Outcome { reason } = client.admin_field(&mutation, &json!({}))?;
     reason.map_or(Ok(()), |reason| Err(CliError::new(Exit::Refused, reason)))

@@ -1,5 +1,6 @@
 //! What `cluster shards` prints.
 
+use super::check::{Check, Member, Membership};
 use super::layout::ShardNode;
 use super::{Layout, MoveProgress};
 use std::ops::Range;
@@ -79,4 +80,39 @@ fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
     assert_eq!(at(60, 16), None, "it is overdue");
     assert_eq!([at(61, 0), at(90, 8)], [None, None], "the plan has changed");
     assert_eq!(at(91, 16), None, "two copies ran side by side");
+}
+
+#[test]
+fn the_check_names_each_reason_not_to_stop_a_node() {
+    let verdict = |parts: &[&str], change: &dyn Fn(&mut Check)| {
+        let member = |(number, part): (u8, &&str)| Member { node: number.to_string(), part: (*part).to_owned() };
+        let membership = Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() };
+        let nodes = (1..=parts.len() as u8).map(|number| node(number, 0..64, 0..64)).collect();
+        let mut check = Check { membership, layout: Layout { settled: true, ..layout(nodes) } };
+        change(&mut check);
+        check.verdict().map_or_else(|failure| failure.message, str::to_owned) + "\n"
+    };
+    let three = &["VOTER"; 3];
+    let verdicts = [
+        verdict(three, &|_| ()),
+        verdict(&[&["VOTER"; 7][..], &["LEARNER"]].concat(), &|_| ()),
+        verdict(three, &|check| (check.layout.settled, check.layout.paused) = (false, true)),
+        verdict(three, &|check| check.layout.replicas = Some(1)),
+        verdict(&["VOTER"], &|check| check.layout.replicas = None),
+        verdict(&["VOTER"; 2], &|_| ()),
+        verdict(&["VOTER", "LEAVING", "LEARNER", "EXPECTED"], &|_| ()),
+        verdict(three, &|check| (check.membership.leader, check.layout.nodes[1].reachable) = (None, false)),
+        verdict(three, &|check| (check.layout.under_replicated, check.layout.settled) = (vec![4, 5], false)),
+    ];
+    insta::assert_snapshot!(verdicts.concat(), @r"
+    The cluster is complete: one node may be stopped.
+    The cluster is complete: one node may be stopped.
+    The cluster is complete: one node may be stopped.
+    The cluster is complete, but with 1 replica its data is unavailable while a node is down.
+    The cluster is complete, but with fewer than 3 voters it is unavailable while a node is down.
+    Do not stop another node. 3 replicas need 3 nodes, and the cluster has 2.
+    Do not stop another node. Node 2 is being removed. Node 3 does not vote yet. Node 4 does not vote yet.
+    Do not stop another node. No leader is known. Node 2 is unreachable.
+    Do not stop another node. Shards with too few replicas: 2. Shards are moving.
+    ");
 }

@@ -1,0 +1,112 @@
+//! `vivarium cluster shards --check`: whether the cluster is complete, so that the next node may be stopped.
+//!
+//! It uses only fields that the last release has too, and so can guard the upgrade from it.
+
+use super::{Layout, MoveProgress};
+use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
+use crate::client::Client;
+use crate::terminal::{CliError, Exit};
+use serde::Deserialize;
+use serde_json::json;
+use std::time::{Duration, Instant};
+use vivarium_consensus::VOTERS_MAX;
+
+const CLUSTER: &str = "{ cluster { leader members { node part } } }";
+
+/// The state of a cluster, as one node sees it.
+pub(super) struct Check {
+    pub membership: Membership,
+    pub layout: Layout,
+}
+
+/// The control plane's `Cluster`.
+#[derive(Deserialize)]
+pub(super) struct Membership {
+    pub leader: Option<String>,
+    pub members: Vec<Member>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Member {
+    pub node: String,
+    pub part: String,
+}
+
+impl Check {
+    /// Fetches the state from a server.
+    pub fn fetch(client: &Client) -> Result<Check, CliError> {
+        Ok(Check { membership: client.admin_field(CLUSTER, &json!({}))?, layout: Layout::fetch(client)? })
+    }
+
+    /// Fetches the state until the cluster is complete, or `time_max` has passed. Tolerates a server that is starting.
+    #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
+    pub fn wait(client: &Client, time_max: Duration) -> Result<Check, CliError> {
+        let (mut shown, mut pace) = (ProgressDisplay::new(), MoveProgress::default());
+        let (began, mut heard) = (Instant::now(), Instant::now());
+        loop {
+            let was_ready = client.is_ready();
+            let (fetched, is_over) = (Check::fetch(client), began.elapsed() >= time_max);
+            match fetched {
+                Ok(check) => {
+                    let Some(problem) = check.problems().into_iter().next().filter(|_| !is_over) else {
+                        return Ok(check);
+                    };
+                    heard = Instant::now();
+                    shown.show(format!("{problem} {}", pace.describe(&check.layout, heard)));
+                }
+                // A ready server that refuses the key will keep doing so.
+                Err(failure) if was_ready && failure.exit != Exit::Unreachable => return Err(failure),
+                Err(failure) if is_over || heard.elapsed() >= IDLE_TIMEOUT => return Err(failure),
+                Err(_) => {}
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// What to tell the operator of a complete cluster.
+    ///
+    /// # Errors
+    /// `Found`, with the problems, if it is not complete.
+    pub fn verdict(&self) -> Result<&'static str, CliError> {
+        let problems = self.problems();
+        if !problems.is_empty() {
+            return Err(CliError::new(Exit::Found, format!("Do not stop another node. {}", problems.join(" "))));
+        }
+        Ok(match (self.layout.replicas, self.voters()) {
+            (Some(1), _) => "The cluster is complete, but with 1 replica its data is unavailable while a node is down.",
+            (_, ..3) => "The cluster is complete, but with fewer than 3 voters it is unavailable while a node is down.",
+            _ => "The cluster is complete: one node may be stopped.",
+        })
+    }
+
+    /// A sentence for each reason not to stop a node.
+    fn problems(&self) -> Vec<String> {
+        let (Membership { leader, members }, layout) = (&self.membership, &self.layout);
+        let mut problems = Vec::from_iter(leader.is_none().then(|| "No leader is known.".to_owned()));
+        let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
+        problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
+        for Member { node, part } in members {
+            match part.as_str() {
+                "VOTER" => {}
+                "LEARNER" if self.voters() >= VOTERS_MAX => {}
+                "LEAVING" => problems.push(format!("Node {node} is being removed.")),
+                _ => problems.push(format!("Node {node} does not vote yet.")),
+            }
+        }
+        if !layout.under_replicated.is_empty() {
+            problems.push(format!("Shards with too few replicas: {}.", layout.under_replicated.len()));
+        }
+        let staying = layout.nodes.iter().filter(|node| !node.leaving).count();
+        if let Some(replicas) = layout.replicas.filter(|replicas| *replicas > staying) {
+            problems.push(format!("{replicas} replicas need {replicas} nodes, and the cluster has {staying}."));
+        }
+        if !layout.settled && !layout.paused {
+            problems.push("Shards are moving.".to_owned());
+        }
+        problems
+    }
+
+    fn voters(&self) -> usize {
+        self.membership.members.iter().filter(|member| member.part == "VOTER").count()
+    }
+}
