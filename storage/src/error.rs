@@ -109,7 +109,7 @@ impl Error {
 /// The operating system reports a lack of inodes as a lack of space.
 fn hint(error: &std::io::Error) -> &'static str {
     if error.kind() == std::io::ErrorKind::StorageFull {
-        "; the disk is out of bytes (df -h) or inodes (df -i)"
+        "; the disk is full: it is out of bytes (df -h) or inodes (df -i)"
     } else {
         ""
     }

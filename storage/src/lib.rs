@@ -2,6 +2,7 @@
 //!
 //! This crate is independent of Raft, GraphQL and the catalog. All formats are specified in `docs/internals/format.md`.
 
+mod activity;
 mod disk;
 pub mod document;
 pub mod engine;
@@ -14,6 +15,7 @@ pub mod value;
 pub mod wal;
 mod zeros;
 
+pub use activity::{DiskActivity, DiskWork, SyncTimes};
 pub use document::{Document, DocumentBuilder};
 pub use engine::{Cell, Mutation, Position, Snapshot, Space, Store, StoreOptions};
 pub use error::{Error, Result};

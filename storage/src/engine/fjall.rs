@@ -7,7 +7,7 @@ use super::corruption::CorruptionFlag;
 use super::retention::Retained;
 use super::{journal_repair, keyspaces};
 use crate::runtime::{buggify, mutant, sometimes};
-use crate::{Error, Result, Version};
+use crate::{DiskActivity, Error, Result, Version};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use fjall::config::HashRatioPolicy;
 use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable};
@@ -161,6 +161,7 @@ pub(super) struct TableOptions {
 pub(super) struct Tables {
     /// Corruption found by reads.
     pub corruption: CorruptionFlag,
+    pub activity: Arc<DiskActivity>,
     dir: Arc<Path>,
     keyspaces: Vec<Keyspace>,
     database: Database,
@@ -233,6 +234,7 @@ impl Tables {
         });
         let tables = Tables {
             corruption: CorruptionFlag::none(),
+            activity: Arc::default(),
             dir: dir.into(),
             keyspaces,
             database,
@@ -316,7 +318,7 @@ impl Tables {
         Ok(())
     }
     pub fn persist(&self) -> Result<()> {
-        self.database.persist(PersistMode::SyncAll).map_err(|error| self.translate(error))
+        self.activity.sync(|| self.database.persist(PersistMode::SyncAll)).map_err(|error| self.translate(error))
     }
     /// Allows history below `watermark` to be dropped, unless it is `retained`. The caller has made both durable.
     pub fn allow_dropping(&self, watermark: Version, retained: Arc<Retained>) {

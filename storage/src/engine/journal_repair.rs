@@ -8,7 +8,7 @@ use crate::runtime::sometimes;
 use crate::zeros::{data_len, is_zero};
 use crate::{Error, Result};
 use std::fs::File;
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
 /// The read size. Preallocated space after the last batch is zero-filled, so an all-zero chunk ends the journal.
@@ -113,14 +113,29 @@ fn read_data(path: &Path) -> Result<Vec<u8>> {
 fn rewrite(path: &Path, bytes: &[u8], found: &JournalScan) -> Result<()> {
     let len = path.metadata().map_err(io("read", path))?.len();
     let fresh = path.with_extension("new");
-    let mut file = File::create(&fresh).map_err(io("create", &fresh))?;
-    file.write_all(&bytes[..found.end]).map_err(io("write", &fresh))?;
     // fjall appends into preallocated space after the last batch. A truncated journal keeps none.
     let len = if found.end == found.data_end { len } else { found.end as u64 };
+    let mut file = File::create(&fresh).map_err(io("create", &fresh))?;
+    match file.write_all(&bytes[..found.end]) {
+        Err(error) if error.kind() == ErrorKind::StorageFull => {
+            drop(file);
+            std::fs::remove_file(&fresh).map_err(io("delete", &fresh))?;
+            return overwrite(path, &bytes[..found.end], len);
+        }
+        written => written.map_err(io("write", &fresh))?,
+    }
     file.set_len(len).map_err(io("extend", &fresh))?;
     file.sync_all().map_err(io("fsync", &fresh))?;
     std::fs::rename(&fresh, path).map_err(io("rename", &fresh))?;
     sync_parent(path)
+}
+
+/// As [`rewrite`], on a disk without room for a copy: writes the same bytes over themselves, so that they are synced.
+fn overwrite(path: &Path, batches: &[u8], len: u64) -> Result<()> {
+    let mut file = File::options().write(true).open(path).map_err(io("open", path))?;
+    file.write_all(batches).map_err(io("write", path))?;
+    file.set_len(len).map_err(io("truncate", path))?;
+    file.sync_all().map_err(io("fsync", path))
 }
 
 /// The end offset and sequence number of the batch at `start`, if it is complete: `[1][items u32][sequence u64] ([2]...

@@ -49,6 +49,7 @@ impl<'a> PendingWrites<'a> {
         let holdings = &self.before.holdings;
         for mutation in mutations.iter().filter(|mutation| holdings.applies(mutation.space, &mutation.key)) {
             self.add_write(mutation, version)?;
+            self.before.engine.tables.activity.advance();
         }
         // A planted bug: the changes of a whole batch get the version of its last entry.
         if !mutant("batched-changes-share-a-version") {

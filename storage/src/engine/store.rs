@@ -13,7 +13,7 @@ use super::snapshot::{Engine, Snapshot};
 use super::{Apply, CATALOG, Position, Space, StoreOptions, StoreUsage, catalog_database};
 use crate::disk::{io, set_aside, sync_folder, sync_parent};
 use crate::runtime::mutant;
-use crate::{DatabaseId, Error, Result, Version};
+use crate::{DatabaseId, DiskActivity, Error, Result, Version};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -290,6 +290,10 @@ impl Store {
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut closed = self.inner.engine.closed.subscribe();
         async move { while closed.changed().await.is_ok() {} }
+    }
+    /// The progress of applies, and the durations of [`Store::persist`]. Callers mark their work on it.
+    pub fn activity(&self) -> &Arc<DiskActivity> {
+        &self.inner.engine.tables.activity
     }
     /// The store's folder.
     pub fn dir(&self) -> &Path {

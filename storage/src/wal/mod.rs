@@ -16,8 +16,8 @@ mod writer;
 
 pub use salvage::Salvage;
 
-use crate::Result;
 use crate::runtime::{self, Runtime, buggify};
+use crate::{DiskActivity, Result};
 use bytes::Bytes;
 use record::FlatRecord;
 use shared::SharedLog;
@@ -232,6 +232,10 @@ impl Wal {
     pub fn fsyncs(&self) -> u64 {
         self.inner.shared.fsyncs.load(Ordering::Relaxed)
     }
+    /// The progress of the writer, and the durations of its syncs.
+    pub fn activity(&self) -> &Arc<DiskActivity> {
+        &self.inner.shared.activity
+    }
     /// Fails after a failed write or fsync, when only a restart can determine the state on disk.
     ///
     /// # Errors
@@ -261,6 +265,7 @@ fn write(writer: Writer, shared: Arc<SharedLog>, runtime: &Runtime) -> WriterHan
     let (runtime, task_writer) = (runtime.clone(), writer.clone());
     let task = runtime::spawn("log", async move {
         while shared.wait().await {
+            let _work = shared.activity.begin();
             // Simulate the latency of a write and an fsync; the calls themselves take no virtual time.
             let is_slow = buggify("buggify: the disk of the log is slow");
             let micros = 100 + runtime.random() % if is_slow { 400_000 } else { 1_900 };

@@ -8,7 +8,7 @@ use super::segment_set::SegmentSet;
 use super::{Completion, GroupId, RecoveredGroup, segment};
 use crate::disk::io;
 use crate::runtime::buggify;
-use crate::{Error, Result};
+use crate::{DiskActivity, Error, Result};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -32,6 +32,7 @@ pub(super) struct SharedLog {
     state: Mutex<State>,
     wake: WriterSignal,
     pub fsyncs: AtomicU64,
+    pub activity: Arc<DiskActivity>,
 }
 
 struct State {
@@ -86,6 +87,7 @@ impl SharedLog {
             }),
             wake: WriterSignal::default(),
             fsyncs: AtomicU64::new(0),
+            activity: Arc::default(),
         }
     }
     pub fn dir(&self) -> &Path {

@@ -98,6 +98,7 @@ impl Writer {
         if jobs.is_empty() {
             return;
         }
+        let _work = self.shared.activity.begin();
         let mut items = Vec::new();
         let mut completions = Vec::with_capacity(jobs.len());
         for QueuedAppend { items: mut some, done } in jobs {
@@ -147,6 +148,7 @@ impl Writer {
     /// Seals the log: an empty batch proves that the one before it was synced. A full segment is left as it is.
     pub fn seal(&mut self) {
         let fits = self.offset + BLOCK as u64 <= self.bytes;
+        let _work = self.shared.activity.begin();
         if self.unsynced_tail && fits && self.shared.stopped().is_none() {
             let pending = PendingBatch { items: &[], logical_sequence: self.logical_sequence, previous: self.chain };
             if let Err(error) = self.write(&pending) {
@@ -173,7 +175,7 @@ impl Writer {
         let (bytes, chain) = self.batch.finish(self.log, self.sequence, pending.logical_sequence);
         let path = segment::path(&self.dir, self.number);
         self.file.write_all_at(bytes, self.offset).map_err(io("write", &path))?;
-        let synced = self.file.sync_data().map_err(io("fsync", &path));
+        let synced = self.shared.activity.sync(|| self.file.sync_data()).map_err(io("fsync", &path));
         self.shared.fsyncs.fetch_add(1, Ordering::Relaxed);
         if !mutant("fsync-error-ignored") {
             synced?;
@@ -208,6 +210,7 @@ impl Writer {
             None => segment::create(&self.dir, &header, bytes)?,
         };
         sometimes("the log goes on in another segment");
+        self.shared.activity.advance();
         self.file = Arc::new(file);
         self.number = number;
         self.bytes = bytes;
@@ -237,6 +240,7 @@ impl Writer {
             // One by one and oldest first: a crash must not leave a gap.
             sync_folder(&self.dir)?;
             self.shared.remove_segment(number);
+            self.shared.activity.advance();
         }
         Ok(())
     }
