@@ -1,5 +1,6 @@
 //! The errors of this crate: one variant per way in which a caller reacts.
 
+use crate::disk_health::DiskSpace;
 use std::time::Duration;
 use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{Space, Version};
@@ -23,6 +24,14 @@ pub enum Error {
     /// written.
     #[error("too few replicas of {0} can be reached")]
     ShardsUnavailable(ShardSet),
+    /// The disk of a node is below its reserve. Nothing was written.
+    #[error("the disk of node {node} is full")]
+    DiskFull {
+        /// The node with the least space.
+        node: u64,
+        /// How little that is.
+        space: DiskSpace,
+    },
     /// The node reopened to install a snapshot, or the replicas no longer have its snapshot's key-value pairs. Nothing was written: retry the transaction.
     #[error("the node was reopened meanwhile")]
     Reopened,

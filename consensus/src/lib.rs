@@ -3,10 +3,11 @@
 //! A commit is one log entry. It is acknowledged once a majority has it on disk and this node has applied it. Each
 //! folder uses only those after it: `node`, `rebalance`, `membership`, `transaction`, `running_node`, `rpc`,
 //! `recovery`, `raft_loop`, `shard_rpc`, `state_transfer`, `state_machine`, `watch`, `conflict_check`, `shards`, `raft`,
-//! `transport`.
+//! `transport`, `disk_health`.
 
 mod address_book;
 mod conflict_check;
+mod disk_health;
 mod error;
 mod events;
 mod log_holds;
@@ -30,6 +31,7 @@ mod transport;
 mod watch;
 
 pub use conflict_check::ReadSet;
+pub use disk_health::{DiskSpace, DiskState, STALL_TIME};
 pub use error::{Error, Result};
 pub use events::RaftEvent;
 #[cfg(madsim)]

@@ -6,6 +6,7 @@ mod build_kind;
 mod cli;
 mod client;
 mod disk_space;
+mod disk_stall;
 mod import;
 mod ip_family;
 mod local_servers;

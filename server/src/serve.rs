@@ -2,7 +2,8 @@
 //!
 //! Invariant: no acknowledged write is lost, however the server stops; the exit code gives the reason.
 
-use crate::disk_space;
+use crate::disk_space::{self, SpaceMonitor};
+use crate::disk_stall;
 use crate::import::upload::upload;
 use crate::local_servers::{self, Registration};
 use crate::resources::Resources;
@@ -12,7 +13,7 @@ use crate::sql_port::SqlListener;
 use crate::startup_keys;
 use crate::terminal::{CliError, Exit, output};
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
@@ -132,6 +133,11 @@ async fn serve(
     let signals = signals.await.expect("waiting for a signal does not panic");
     let state = AppState::new(node.clone(), settings.limits.clone(), &settings.data);
     let metrics = listener.metrics();
+    // Both go on while the node closes, on threads that no read can block.
+    let (threads, stall_max) =
+        (node.runtime().priority_threads(), Duration::from_millis(settings.storage.stall_ms_max));
+    let _space = threads.spawn("disk space", SpaceMonitor::start(&settings, node.clone(), metrics.clone()).await.run());
+    let _stall = threads.spawn("stall", disk_stall::exit_when_stalled(node.clone(), settings.data.clone(), stall_max));
     let handlers = Handlers {
         admin: vivarium_admin::handler(state.clone(), &metrics, MailWarning::new(&providers)),
         upload: |file| Box::pin(upload(file)),
@@ -163,8 +169,7 @@ async fn serve_node(
     let (stop, stopping) = watch::channel(None);
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());
-    tasks.spawn(disk_space::watch(settings.data.clone(), service.metrics()));
-    tasks.spawn(supervise(state.node().clone(), signals, stop.clone()));
+    tasks.spawn(supervise(state.node().clone(), settings.data.clone(), signals, stop.clone()));
     tasks.spawn(service.metrics().shards.watch(state.clone()));
     tasks.spawn(vivarium_admin::audit_members(state.clone()));
     let registration = local_servers::register(address, &settings.data);
@@ -444,10 +449,10 @@ async fn exit_on_signal(mut signals: ShutdownSignal, opened: oneshot::Receiver<(
 }
 
 /// Waits for a reason to stop, then for a second signal, which exits immediately.
-async fn supervise(node: Node, mut signals: ShutdownSignal, stop: watch::Sender<Option<StopReason>>) {
+async fn supervise(node: Node, data: PathBuf, mut signals: ShutdownSignal, stop: watch::Sender<Option<StopReason>>) {
     let reason = tokio::select! {
         name = signals.next() => StopReason::Signal(name),
-        reason = node.stopped() => StopReason::Node(reason),
+        reason = node.stopped() => StopReason::Node(disk_space::explain_stop(&data, reason).await),
     };
     match &reason {
         StopReason::Signal(name) => tracing::info!(signal = name, "stopping: finishing in-flight requests"),

@@ -5,8 +5,14 @@ use crate::history::End;
 use crate::workload::{Action, Reply};
 
 /// Error codes that guarantee that nothing was written, besides those that the model predicts.
-const DEFINITE_FAILURES: [&str; 5] =
-    ["TRANSACTION_CONFLICT", "UNIQUE_VIOLATION", "NOT_FOUND", "REFERENCE_VIOLATION", "PRECONDITION_FAILED"];
+const DEFINITE_FAILURES: [&str; 6] = [
+    "TRANSACTION_CONFLICT",
+    "UNIQUE_VIOLATION",
+    "NOT_FOUND",
+    "REFERENCE_VIOLATION",
+    "PRECONDITION_FAILED",
+    "DISK_FULL",
+];
 /// Error codes for a malformed request. The workloads never send one.
 const BAD_REQUESTS: [&str; 7] = [
     "GRAPHQL_PARSE_FAILED",

@@ -91,6 +91,13 @@ def test_a_wait_beyond_the_retry_window_is_not_begun(db: Vivarium) -> None:
         Faulty(limited).client(db).graphql(CREATE)
 
 
+def test_a_full_disk_is_a_refusal_and_is_not_retried(db: Vivarium) -> None:
+    network = Faulty(refusal(507, "DISK_FULL", retryable=False))
+    with pytest.raises(errors.DiskFullError):
+        network.client(db).graphql(CREATE)
+    assert (len(network.requests), tags(db)) == (1, 0)
+
+
 def test_the_page_of_another_server_is_a_network_error(db: Vivarium) -> None:
     with pytest.raises(errors.NetworkError, match="<html>"):
         Faulty(httpx.Response(200, html="<html>")).client(db).graphql("{ __typename }")

@@ -97,6 +97,13 @@ test('a wait beyond the retry window is not begun', async t => {
   assert.equal(proxy.requests.length, 1);
 });
 
+test('a full disk is a refusal, and is not retried', async t => {
+  const proxy = await FaultyProxy.start(t, server);
+  proxy.faults.push(refusal(507, { code: 'DISK_FULL', retryable: false }));
+  await assert.rejects(connect({ url: proxy.url }).request(Create, { text: 'full' }), { code: 'DISK_FULL' });
+  assert.equal(proxy.requests.length, 1);
+});
+
 test('a violation is thrown with its details, and not retried', async t => {
   const proxy = await FaultyProxy.start(t, server);
   const db = connect({ url: proxy.url });

@@ -2,6 +2,7 @@
 //!
 //! A node is open, reopening or stopped. Closing and reopening exclude each other.
 
+use crate::disk_health::DiskHealth;
 use crate::membership::Token;
 use crate::options::NodeOptions;
 use crate::progress::{Progress, Termination};
@@ -12,6 +13,7 @@ use crate::{Error, Result};
 use std::future::pending;
 use std::sync::{Arc, Weak};
 use tokio::sync::{Mutex, watch};
+use vivarium_storage::runtime::Task;
 use vivarium_storage::{DataFolder, Identity};
 
 /// Owns the [`RunningNode`], and replaces it on reopening.
@@ -25,6 +27,7 @@ pub(crate) struct NodeLifecycle {
     closing: watch::Sender<bool>,
     /// Held while the node closes or reopens.
     transition: Mutex<()>,
+    _disk_watch: Task,
 }
 
 #[derive(Clone)]
@@ -50,7 +53,13 @@ impl NodeLifecycle {
         let running = RunningNode::open_or_repair(&folder, identity, &options, &access, pending()).await?;
         let state = watch::Sender::new(State::Open(Arc::new(running)));
         let closing = watch::Sender::new(false);
-        Ok(Arc::new(NodeLifecycle { folder, options, access, identity, state, closing, transition: Mutex::new(()) }))
+        let (transition, _disk_watch) = (Mutex::new(()), super::disks::spawn_watch(&access, &options));
+        Ok(Arc::new(NodeLifecycle { folder, options, access, identity, state, closing, transition, _disk_watch }))
+    }
+
+    /// What the node knows of disks.
+    pub fn disks(&self) -> &DiskHealth {
+        &self.access.disks
     }
 
     /// The current running node.
@@ -89,7 +98,9 @@ impl NodeLifecycle {
     pub fn status(&self) -> NodeStatus {
         match &*self.state.borrow() {
             State::Open(running) => running.status(),
-            State::Reopening(status) | State::Stopped(status, _) => (**status).clone(),
+            State::Reopening(status) | State::Stopped(status, _) => {
+                NodeStatus { disk: self.disks().own(), ..(**status).clone() }
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod announcer;
 mod backup_log;
+mod disks;
 mod export;
 mod lifecycle;
 mod rpc_server;
@@ -109,6 +110,7 @@ impl Node {
             sink: Arc::new(transport.clone()),
             address_book: Arc::new(AddressBook::new(transport.clone(), folder.clone(), identity.node)),
             client: Some(snapshot_client(transport.clone())),
+            disks: Arc::default(),
         };
         let opened = Node::open_and_attach(folder.clone(), identity, options.clone(), access, |lifecycle| {
             server.attach(lifecycle);

@@ -97,6 +97,13 @@ impl InboundHandler for RpcServer {
                 }
                 // The level is a property of the binary: it is reported even while the node opens.
                 (_, Ok((Request::FeatureLevel, _))) => Ok(Response::FeatureLevel(FeatureLevel::CURRENT.0)),
+                // An alarm must not expire because this node reopens.
+                (_, Ok((Request::Disk(state), _))) => {
+                    if let Some(lifecycle) = lifecycle.upgrade().filter(|_| from != 0) {
+                        lifecycle.disks().record(from, state);
+                    }
+                    Ok(Response::Done)
+                }
                 (_, Err(error)) => Err(Error::Refused(format!("the request cannot be read: {error}"))),
                 (Err(error), _) => Err(error),
                 (Ok(node), Ok((request, wait))) => {
@@ -185,7 +192,9 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             Ok(assignment(node, id))
         }
         Request::Probe(address) => answer_probe(node, &address, deadline).await,
-        Request::Snapshot(_) | Request::Shards(_) | Request::FeatureLevel => unreachable!("handled by the caller"),
+        Request::Snapshot(_) | Request::Shards(_) | Request::FeatureLevel | Request::Disk(_) => {
+            unreachable!("handled by the caller")
+        }
         Request::Clock => Ok(Response::Clock(node.clock.local_time())),
         Request::Announce(_) if from == 0 => Err(Error::Refused("only a member can announce an address".into())),
         Request::Announce(address) => {

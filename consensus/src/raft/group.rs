@@ -296,6 +296,11 @@ impl Group {
         }
     }
 
+    /// True while a leadership transfer is under way.
+    pub fn is_transferring(&self) -> bool {
+        self.raw.raft.lead_transferee.is_some()
+    }
+
     /// The current term.
     pub fn term(&self) -> u64 {
         self.raw.raft.term

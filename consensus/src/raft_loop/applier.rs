@@ -100,7 +100,10 @@ impl Applier {
             if buggify("buggify: the applier is slow") {
                 sleep(SLOW_APPLY).await;
             }
+            let work = self.config.store.activity().begin();
             disk_latency(DiskWriter::Store).await;
+            // Waiting for the parts of other nodes is no stall.
+            drop(work);
             let decisions = decisions(&batch);
             let applied = match decisions.is_empty() {
                 true => self.apply(batch, bytes),
@@ -124,6 +127,7 @@ impl Applier {
         loop {
             let left = self.measure_at.saturating_duration_since(now());
             if left.is_zero() {
+                let _work = self.config.store.activity().begin();
                 self.config.store.measure();
                 self.measure_at = now() + MEASURE_EVERY;
             } else if let Ok(next) = timeout(left, self.config.queue.recv()).await {
@@ -144,6 +148,7 @@ impl Applier {
             for (index, decision) in decisions {
                 shards.obtain_parts(*index, decision).await?;
             }
+            let _work = self.config.store.activity().begin();
             let _assignment = shards.lock_assignment();
             if decisions.iter().all(|(_, decision)| shards.missing_parts(decision).is_empty()) {
                 // Parts fill the log too.
@@ -154,6 +159,7 @@ impl Applier {
     }
 
     fn apply(&mut self, batch: Vec<ApplyTask>, bytes: usize) -> Result<()> {
+        let _work = self.config.store.activity().begin();
         let (entries, responders): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|task| (task.entry, task.responder)).unzip();
         let applied = self.state_machine.apply(entries)?;

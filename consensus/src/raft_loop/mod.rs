@@ -24,6 +24,7 @@ pub use reconfiguration::VOTERS_MAX;
 pub(crate) use status::RaftStatus;
 
 use crate::address_book::AddressBook;
+use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::{PanicGuard, Progress};
 use crate::raft::Group;
@@ -63,6 +64,7 @@ pub(crate) struct DriverConfig {
     /// Serves snapshots to lagging peers.
     pub snapshot_sender: Arc<SnapshotSender>,
     pub log_holds: Arc<LogHolds>,
+    pub disks: Arc<DiskHealth>,
     /// Fetches snapshots; `None` on a standalone node.
     pub fetcher: Option<SnapshotFetcher>,
 }
@@ -94,6 +96,7 @@ impl Driver {
             address_book,
             snapshot_sender,
             log_holds,
+            disks,
             fetcher,
         } = config;
         let raft_status = Arc::new(ArcSwap::from_pointee(RaftStatus::of(&group)));
@@ -109,6 +112,7 @@ impl Driver {
             address_book,
             snapshot_sender,
             log_holds,
+            disks,
         };
         let replicas = BTreeMap::from([(GROUP, Replica::new(GROUP, group, installer, context))]);
         Driver { replicas, progress, receiver, raft_status, next_tick: now() + TICK, close_by: None }

@@ -3,6 +3,7 @@
 use super::message::{Request, Response};
 use crate::address_book::AddressBook;
 use crate::conflict_check::RetryQueues;
+use crate::disk_health::DiskHealth;
 use crate::progress::{Progress, RETRY_WITHOUT_LEADER, with_deadline};
 use crate::raft::Role;
 use crate::raft_loop::{DriverHandle, DriverMessage, RaftStatus};
@@ -51,6 +52,7 @@ pub(crate) struct LeaderClient {
     pub driver_handle: DriverHandle,
     pub progress: Arc<Progress>,
     pub retry_queues: RetryQueues,
+    pub disks: Arc<DiskHealth>,
 }
 
 impl LeaderClient {
@@ -62,6 +64,17 @@ impl LeaderClient {
             Some(leader) if leader != self.node => LeaderLocation::Remote(leader),
             _ => LeaderLocation::Unknown,
         }
+    }
+
+    /// Sends a client to another node while this one's disk is stalled: it would wait here until its deadline.
+    ///
+    /// # Errors
+    /// `Unavailable`, unless this node is the only voter.
+    pub fn check_disk(&self) -> Result<()> {
+        if self.disks.own().is_stalled() && self.raft_status.load().voters != [self.node] {
+            return Err(Error::Unavailable { retry_after: RETRY_WITHOUT_LEADER });
+        }
+        Ok(())
     }
 
     /// Submits a client request to the driver.
@@ -102,6 +115,9 @@ impl LeaderClient {
                     .wait_for_index(index, runtime::now() + Duration::from_millis(100))
                     .await
                     .or(Ok(()));
+            }
+            if index > self.progress.applied() {
+                self.check_disk()?;
             }
             self.progress.wait_for_index(index, deadline).await?;
             self.progress.caught_up(asked);

@@ -35,6 +35,7 @@ impl LeaderClient {
             | Request::Shards(_)
             | Request::Announce(_)
             | Request::Probe(_)
+            | Request::Disk(_)
             | Request::FeatureLevel
             | Request::Clock => {
                 unreachable!("these requests are handled elsewhere")

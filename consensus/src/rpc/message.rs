@@ -3,6 +3,7 @@
 //! A request carries a timeout rather than a deadline, because clocks differ.
 
 use crate::conflict_check::{AccessMode, ContendedRange, ReadSet};
+use crate::disk_health::DiskState;
 use crate::progress::{RETRY_WHILE_REOPENING, RETRY_WITHOUT_LEADER};
 use crate::state_machine::{EncodedCommit, FeatureLevel};
 use crate::{Error, Result};
@@ -46,6 +47,8 @@ pub(crate) enum Request {
     Probe(String),
     /// A request about the receiver's shards.
     Shards(Vec<u8>),
+    /// Record the state of the sender's disk.
+    Disk(DiskState),
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -118,6 +121,7 @@ enum RequestKind {
     Clock,
     Probe(String),
     Shards,
+    Disk(DiskState),
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -156,6 +160,7 @@ impl Request {
                 (RequestKind::Join { join_id: *join_id, address: address.clone() }, std::slice::from_ref(&level.0))
             }
             Request::FeatureLevel => (RequestKind::FeatureLevel, &[]),
+            Request::Disk(state) => (RequestKind::Disk(*state), &[]),
             Request::Clock => (RequestKind::Clock, &[]),
             Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
             Request::Remove(node) => (RequestKind::Remove(*node), &[]),
@@ -186,6 +191,7 @@ impl Request {
         let level = tail.first().copied().map_or(FeatureLevel::BASELINE, FeatureLevel);
         let request = match head.kind {
             RequestKind::FeatureLevel => Request::FeatureLevel,
+            RequestKind::Disk(state) => Request::Disk(state),
             RequestKind::Clock => Request::Clock,
             RequestKind::Probe(address) => Request::Probe(address),
             RequestKind::Commit { snapshot, read_set } => commit(snapshot, read_set, None)?,
@@ -256,6 +262,7 @@ impl From<Error> for RpcError {
             error @ (Error::Listen { .. }
             | Error::Peer { .. }
             | Error::ShardsUnavailable(_)
+            | Error::DiskFull { .. }
             | Error::ReadsTooMuch { .. }
             | Error::NotRetained { .. }
             | Error::VersionLost { .. }) => RpcError::Broken(error.to_string()),
@@ -332,6 +339,8 @@ mod tests {
         assert_eq!(Request::FeatureLevel.encode(Duration::ZERO), [1, 0, 9]);
         assert_eq!(Response::FeatureLevel(1).encode(), [1, 6, 1]);
         assert_eq!(Request::Shards(vec![8]).encode(Duration::ZERO), [1, 0, 12, 8]);
+        let disk = DiskState { is_log_stalled: true, is_store_stalled: false, space: crate::DiskSpace::Exhausted };
+        assert_eq!(Request::Disk(disk).encode(Duration::ZERO), [1, 0, 13, 1, 0, 2]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);
         assert_eq!(Response::Done.encode(), [1, 0]);

@@ -1,6 +1,7 @@
 //! A running node's means of reaching its cluster. They outlive reopening.
 
 use crate::address_book::AddressBook;
+use crate::disk_health::DiskHealth;
 use crate::options::NodeOptions;
 use crate::raft_loop::{MessageSink, NoPeers};
 use crate::state_transfer::{SnapshotClient, SnapshotFetcher};
@@ -17,6 +18,7 @@ pub(crate) struct ClusterAccess {
     pub address_book: Arc<AddressBook>,
     /// Requests snapshots from peers.
     pub client: Option<SnapshotClient>,
+    pub disks: Arc<DiskHealth>,
 }
 
 impl ClusterAccess {
@@ -26,6 +28,7 @@ impl ClusterAccess {
             sink: Arc::new(NoPeers),
             address_book: Arc::new(AddressBook::standalone()),
             client: None,
+            disks: Arc::default(),
         }
     }
 

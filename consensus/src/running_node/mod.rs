@@ -132,6 +132,7 @@ impl RunningNode {
         access.address_book.refresh(&recovered.store.snapshot())?;
         let (committed_before, alone) = (group.committed_index(), group.is_sole_voter());
         let Recovery { store, wal, .. } = recovered;
+        access.disks.attach(wal.activity(), store.activity());
         let progress = Arc::new(Progress::new(store.position()));
         let (driver_handle, receiver) = driver_channel();
         let (apply_sender, queue) = mpsc::unbounded_channel();
@@ -171,6 +172,7 @@ impl RunningNode {
             address_book: access.address_book.clone(),
             snapshot_sender: snapshot_sender.clone(),
             log_holds: log_holds.clone(),
+            disks: access.disks.clone(),
             fetcher,
         });
         let raft_status = driver.raft_status();
@@ -185,6 +187,7 @@ impl RunningNode {
             driver_handle,
             progress: progress.clone(),
             retry_queues: RetryQueues::default(),
+            disks: access.disks.clone(),
         };
         Ok(RunningNode {
             store,
@@ -254,6 +257,7 @@ impl RunningNode {
             log_bytes: self.wal.disk_bytes(),
             log_fsyncs: self.wal.fsyncs(),
             store_bytes: self.store.usage().disk_bytes,
+            disk: self.leader.disks.own(),
             stopped: progress.stop_reason(),
         }
     }
@@ -308,6 +312,7 @@ impl RunningNode {
         if let Some(reason) = self.progress.stop_reason() {
             return Err(Error::Stopped(reason));
         }
+        let _work = self.store.activity().begin();
         self.store.persist()?;
         self.wal.close();
         Ok(self.wal.check()?)

@@ -1,5 +1,6 @@
 //! The status that a node reports to operators.
 
+use crate::disk_health::DiskState;
 use crate::raft::Role;
 use serde::Serialize;
 use vivarium_storage::Version;
@@ -35,6 +36,8 @@ pub struct NodeStatus {
     pub log_fsyncs: u64,
     /// Bytes of store on disk.
     pub store_bytes: u64,
+    /// What is wrong with its disk.
+    pub disk: DiskState,
     /// Why the node stopped, if it did.
     pub stopped: Option<String>,
 }

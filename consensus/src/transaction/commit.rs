@@ -33,7 +33,8 @@ impl Transaction {
     /// # Errors
     /// `Conflict` and `Reopened` (nothing written: retry), `Unavailable` and `DeadlineExceeded` (nothing written),
     /// `UnknownOutcome` (the deadline passed or the node stopped after the log had taken the commit over: ask
-    /// [`crate::Node::outcome`]), `TooLarge`, `Stopped` (nothing written), `Storage` for a key that is too long.
+    /// [`crate::Node::outcome`]), `TooLarge`, `DiskFull`, `Stopped` (nothing written), `Storage` for a key that is too
+    /// long.
     pub fn commit(self, options: CommitOptions, deadline: Instant) -> BoxFuture<'static, Result<CommitOutcome>> {
         Box::pin(async move {
             let outcome = self.commit_as(None, options, deadline).await;
@@ -85,6 +86,8 @@ impl Transaction {
             return Err(Error::TooLarge { bytes, limit });
         }
         self.check_not_stalled()?;
+        self.check_not_exhausted()?;
+        self.node.leader.check_disk()?;
         if !self.relinked.is_empty() {
             Box::pin(self.revive_links()).await?;
         }

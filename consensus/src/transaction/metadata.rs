@@ -48,6 +48,11 @@ impl Transaction {
     /// # Errors
     /// As [`Transaction::get_many`].
     pub fn grows_data(&self) -> BoxFuture<'_, Result<bool>> {
+        Box::pin(async move { self.data_bytes().await.map(|(added, removed)| added > removed) })
+    }
+
+    /// The bytes of data that the buffered writes add, and those that they replace or delete.
+    pub(super) fn data_bytes(&self) -> BoxFuture<'_, Result<(usize, usize)>> {
         Box::pin(async move {
             let (mut added, mut removed) = (0, 0);
             for space in [Space::Document, Space::Index, Space::KeyValue] {
@@ -58,7 +63,7 @@ impl Transaction {
                     removed += stored.map_or(0, |cell| key.len() + cell.value.len());
                 }
             }
-            Ok(added > removed)
+            Ok((added, removed))
         })
     }
 

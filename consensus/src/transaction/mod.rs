@@ -5,6 +5,7 @@
 mod begin;
 mod cluster_snapshot;
 mod commit;
+mod disk_space;
 mod history;
 mod metadata;
 mod read_budget;

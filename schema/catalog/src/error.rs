@@ -30,6 +30,7 @@ pub enum Code {
     Cancelled,
     RateLimited,
     Unavailable,
+    DiskFull,
     InternalServerError,
 }
 

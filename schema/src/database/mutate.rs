@@ -89,9 +89,11 @@ pub(super) async fn run(
             let failure = response::write_failure(abort);
             match failure.code {
                 // These map to HTTP statuses.
-                Code::DeadlineExceeded | Code::Unavailable | Code::Unauthenticated | Code::Forbidden => {
-                    response::refused(request, true, failure.all())
-                }
+                Code::DeadlineExceeded
+                | Code::Unavailable
+                | Code::Unauthenticated
+                | Code::Forbidden
+                | Code::DiskFull => response::refused(request, true, failure.all()),
                 Code::Cancelled => response::refused(request, true, failure.all()),
                 _ => response::rolled_back(request, failure.all()),
             }

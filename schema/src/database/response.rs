@@ -242,6 +242,14 @@ pub(super) fn failure(abort: TransactionError) -> ApiError {
         .with("retryAfterMs", REOPENING_MS),
         Error::Reopened => ApiError::new(Code::Unavailable, "This node is catching up. Try again later.")
             .with("retryAfterMs", REOPENING_MS),
+        Error::DiskFull { node, space: vivarium_consensus::DiskSpace::Exhausted } => ApiError::new(
+            Code::DiskFull,
+            format!("The disk of node {node} is too full even for deletes. Nothing was written: make room on it."),
+        ),
+        Error::DiskFull { node, .. } => ApiError::new(
+            Code::DiskFull,
+            format!("The disk of node {node} is full. Nothing was written: delete data, or make room on it."),
+        ),
         Error::UnknownOutcome => ApiError::new(
             Code::Unavailable,
             "It is not known whether the operation was committed. Check, or send it again with its idempotency key.",

@@ -4,6 +4,7 @@
 
 use super::big_int::BigInt;
 use super::context::{database_of, session_of};
+use super::disk::DiskAlarm;
 use super::error::{refused, unexpected_of_node};
 use super::mutation::RefusedChange;
 use super::status::Role;
@@ -59,6 +60,8 @@ pub struct Member {
     reachable: Option<bool>,
     /// Since when it is not reached, in microseconds since 1970; null while it is, or when that is not known.
     unreachable_since: Option<BigInt>,
+    /// What is wrong with its disk, as far as the node that was asked has heard.
+    disk_alarms: Vec<DiskAlarm>,
 }
 
 /// What a node is in the group.
@@ -81,9 +84,13 @@ impl Cluster {
     /// When the node is reopening or has stopped.
     pub fn of(node: &Node) -> async_graphql::Result<Cluster> {
         let members = node.members().map_err(|error| unexpected_of_node(&error))?;
-        let status = node.status();
+        let (status, disks) = (node.status(), node.disk_alarms());
+        let member = |member: consensus::Member| {
+            let disk_alarms = disks.get(&member.node).copied().map(DiskAlarm::of).unwrap_or_default();
+            Member::of(member, &status, disk_alarms)
+        };
         Ok(Cluster {
-            members: members.into_iter().map(|member| Member::of(member, &status)).collect(),
+            members: members.into_iter().map(member).collect(),
             id: status.cluster,
             node: status.node.into(),
             leader: status.leader.map(BigInt),
@@ -94,7 +101,7 @@ impl Cluster {
 }
 
 impl Member {
-    fn of(member: consensus::Member, asked: &consensus::NodeStatus) -> Member {
+    fn of(member: consensus::Member, asked: &consensus::NodeStatus, disk_alarms: Vec<DiskAlarm>) -> Member {
         let own = member.node == asked.node;
         let matched = if own { Some(asked.last_index) } else { member.matched_index };
         let lag = if own {
@@ -131,6 +138,7 @@ impl Member {
             lag: lag.map(BigInt),
             reachable,
             unreachable_since: lost.map(|connection| connection.since_micros.into()),
+            disk_alarms,
         }
     }
 }

@@ -35,10 +35,12 @@ pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
             Code::Unavailable,
             format!("Too few replicas of {shards} are reachable. Check `vivarium cluster shards` and try again."),
         ),
+        Node::DiskFull { node, .. } => {
+            (Code::DiskFull, format!("The disk of node {node} is full. Nothing was changed: make room on it."))
+        }
         Node::UnknownOutcome => {
             let message = "It is not known whether the request took effect. Check that before retrying.";
             return with_unknown_outcome(coded(message.into(), Code::Unavailable));
-        }
         Node::Reopened => (Code::Unavailable, "This node is catching up. Try again.".into()),
         Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),
         Node::DeadlineExceeded => {

@@ -9,6 +9,7 @@ mod collections;
 mod context;
 mod cost;
 mod databases;
+mod disk;
 mod error;
 mod expiry;
 mod grants;

@@ -67,6 +67,9 @@ impl AppState {
         if let Some(reason) = status.stopped {
             return Some(format!("stopped: {reason}"));
         }
+        if let Some(disk) = status.disk.stalled() {
+            return Some(format!("the disk of the {disk} is stalled"));
+        }
         if status.leader.is_none() {
             return Some("no leader is known yet".to_owned());
         }

@@ -36,6 +36,13 @@ impl SmallDisk {
         }
     }
 
+    /// Fills it with a ballast file, until about `left_bytes` are free.
+    pub fn fill_up_to(&self, left_bytes: u64) {
+        let disk = rustix::fs::statvfs(&self.folder).unwrap();
+        let bytes = (disk.f_bavail * disk.f_frsize).saturating_sub(left_bytes);
+        std::fs::write(self.ballast(), vec![1; bytes as usize]).unwrap();
+    }
+
     /// Removes the ballast file.
     pub fn empty(&self) {
         std::fs::remove_file(self.ballast()).unwrap();

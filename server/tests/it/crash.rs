@@ -96,7 +96,8 @@ fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
     let test_dir = TestDir::new();
     let disk = SmallDisk::mount(&test_dir.path("disk"), "48m");
     let schema = test_dir.write("schema.graphql", NOTES);
-    let config = test_dir.write("vivarium.toml", "[storage]\nsegment_bytes = 4194304\nmemtable_bytes = 4194304\n");
+    let config = test_dir
+        .write("vivarium.toml", "[storage]\nsegment_bytes = 4194304\nmemtable_bytes = 4194304\nreserve_bytes = 0\n");
     let arguments = ["--data", &test_dir.text("disk/data"), "--schema", &schema, "--config", &config];
     let next = AtomicI64::new(0);
     let server = Server::start(&arguments);
@@ -107,7 +108,7 @@ fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
     let (status, words) = server.stop_or_await_exit();
     assert!(status.code() == Some(7) || status.code() == Some(0), "{status}: {words}");
     assert!(!words.contains("panicked"), "{words}");
-    assert!(words.contains("No space left"), "{words}");
+    assert!(words.contains("No space left") && words.contains("the disk is full"), "{words}");
 
     disk.grow("160m");
     let server = Server::start(&arguments);

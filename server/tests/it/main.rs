@@ -14,6 +14,7 @@ mod cluster;
 mod crash;
 mod folders;
 mod founding;
+mod full_disks;
 mod http;
 mod import;
 mod instance;

@@ -1,9 +1,9 @@
-//! Real processes on disks that stall, or are slower than the network: no node stops, the leader stays, and liveness
-//! probes succeed.
+//! Real processes on disks that stall, or are slower than the network. A slow disk stops no node and causes no
+//! election; a leader whose disk stays stalled hands over and exits.
 
 use crate::harness::cluster::{Cluster, Deployment, Load, post, until};
 use crate::harness::slow::{FsyncDelay, SlowDisks};
-use crate::harness::{NOTES, pause};
+use crate::harness::{NOTES, pause, succeed};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -13,9 +13,10 @@ const BYTES_WRITTEN: usize = 80 << 20;
 const TEXT_BYTES: usize = 900 << 10;
 
 /// A cluster whose disks can be slowed down, and the node that leads. Its store flushes often.
-fn cluster() -> (Cluster, usize) {
+fn cluster(stall_ms_max: u64) -> (Cluster, usize) {
     let mut deployment = Deployment::new(3, NOTES);
-    let configuration = deployment.test_dir.write("vivarium.toml", "[storage]\nmemtable_bytes = 262144\n");
+    let configuration = format!("[storage]\nmemtable_bytes = 262144\nstall_ms_max = {stall_ms_max}\n");
+    let configuration = deployment.test_dir.write("vivarium.toml", &configuration);
     deployment.arguments = vec!["--config".to_owned(), configuration];
     deployment.slow_disks = Some(SlowDisks::new());
     let cluster = Cluster::bootstrap(deployment);
@@ -49,7 +50,7 @@ fn term(cluster: &Cluster, number: usize) -> String {
 
 #[test]
 fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
-    let (cluster, leader) = cluster();
+    let (cluster, leader) = cluster(600_000);
     let follower = if leader == 1 { 2 } else { 1 };
     cluster.delay_fsync(follower, FsyncDelay { log_ms: 600_000, store_ms: 0 });
     for number in 0..BYTES_WRITTEN / TEXT_BYTES {
@@ -64,8 +65,34 @@ fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
 }
 
 #[test]
+fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
+    let (cluster, leader) = cluster(10_000);
+    let (other, load) = (leader % 3 + 1, Load::new(&cluster));
+    cluster.delay_fsync(leader, FsyncDelay { log_ms: 600_000, store_ms: 0 });
+    let since = Instant::now();
+    load.write(1, other - 1);
+    assert!(since.elapsed() < Duration::from_secs(10), "writes resumed after {:?}", since.elapsed());
+    cluster.with(leader, |server| {
+        assert_eq!(server.get("/health/ready", None).text(), "not ready: the disk of the log is stalled\n");
+        assert!(server.get("/metrics", None).text().contains("vivarium_disk_stalled{disk=\"log\"} 1"));
+        let read = server.ask("{ notes { totalCount } }", json!({}));
+        assert_eq!(read["errors"][0]["extensions"]["code"], "UNAVAILABLE", "{read}");
+    });
+    let status = succeed(&["cluster", "status", "--url", &cluster.url(other)]);
+    assert!(status.lines().nth(leader).unwrap().ends_with("log stalled"), "{status}");
+
+    until("the stalled node exits", || cluster.has_ended(leader).then_some(()));
+    let (status, words) = cluster.take(leader).end();
+    assert!(status.code() == Some(7) && words.contains("the disk of its log"), "{status}: {words}");
+    cluster.delay_fsync(leader, FsyncDelay::default());
+    cluster.serve(leader);
+    cluster.ready(leader);
+    load.assert_kept(&[1, 2, 3]);
+}
+
+#[test]
 fn a_slow_store_delays_neither_heartbeats_nor_the_liveness_probe() {
-    let (cluster, leader) = cluster();
+    let (cluster, leader) = cluster(600_000);
     let before = term(&cluster, leader);
     for number in [1, 2, 3] {
         cluster.delay_fsync(number, FsyncDelay { log_ms: 0, store_ms: 400 });

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a test may panic, and says what it does")]
 
 mod client;
+mod disks;
 #[path = "../harness/mod.rs"]
 mod harness;
 mod lost_data;
@@ -58,6 +59,12 @@ fn deployment(load: Load) -> Deployment {
 fn mount_disks(deployment: &mut Deployment) {
     let mount = |node| SmallDisk::mount(&deployment.test_dir.path(&format!("node-{node}")), DISK_SIZE);
     deployment.disks = (1..=deployment.nodes).map(mount).collect();
+}
+
+/// As [`mount_disks`], for nodes that keep no reserve, and so write until their disk is full.
+fn mount_disks_without_reserve(deployment: &mut Deployment) {
+    deployment.test_dir.write("vivarium.toml", &format!("{CONFIG}reserve_bytes = 0\n"));
+    mount_disks(deployment);
 }
 
 /// Machines with few open files, whose fsyncs can be delayed.
@@ -146,7 +153,7 @@ fn privileged_partitioned_nodes_are_strictly_serializable() {
 #[ignore = "needs root: make test-privileged"]
 fn privileged_a_full_disk_stops_only_its_node_until_there_is_space() {
     let mut deployment = deployment(MIXED);
-    mount_disks(&mut deployment);
+    mount_disks_without_reserve(&mut deployment);
     let recorder = Recorder::new("full-disk");
     let cluster = Cluster::bootstrap(deployment);
     let _history_guard = HistoryGuard(&recorder);
@@ -277,6 +284,10 @@ fn rounds_for_as_long_as_is_asked() {
         mount_disks(&mut deployment);
         if let Ok(binary) = std::env::var("VIVARIUM_BINARY") {
             deployment.binary = binary;
+        }
+        if seed % 5 == 0 {
+            disks::round(deployment, load, seed);
+            continue;
         }
         let (lists, load): ([&[Fault]; 2], _) = match seed % 3 {
             0 => ([&nemesis::DISKS_AND_PROCESSES, &nemesis::NETWORKS], load),

@@ -127,6 +127,7 @@ impl Run<'_> {
         for node in &all {
             self.cluster.ready(*node);
         }
+        super::disks::await_room(self.cluster);
         let leader = self.cluster.leader(&all);
         self.recorder.note(&format!("all are ready after {} ms, node {leader} leads", since.elapsed().as_millis()));
     }

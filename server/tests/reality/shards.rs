@@ -74,6 +74,9 @@ fn privileged_a_disk_that_fills_during_a_copy_stops_only_its_node_and_the_copy_r
     let arguments = vec!["--checkpoint-bytes-per-second-max".into(), (1 << 20).to_string()];
     let mut deployment = Deployment { arguments, ..Deployment::new(2, NOTES) };
     deployment.disks = vec![SmallDisk::mount(&deployment.test_dir.path("node-2"), DISK_SIZE)];
+    // One log segment takes half of that disk.
+    let config = deployment.test_dir.write("vivarium.toml", "[storage]\nreserve_bytes = 0\n");
+    deployment.arguments.extend(["--config".into(), config]);
     let cluster = Cluster::bootstrap(deployment);
     cluster.serve(cluster.join(1));
     until("all vote", || (cluster.voters(1).len() == 3).then_some(()));

@@ -170,7 +170,7 @@ fn check_refusal(
 ) -> Result<(), Violation> {
     let Some(ended) = call.ended else { return Ok(()) };
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
-    if codes == ["TRANSACTION_CONFLICT"] || answer::refuses_version(&call.action, reply) {
+    if codes == ["TRANSACTION_CONFLICT"] || codes == ["DISK_FULL"] || answer::refuses_version(&call.action, reply) {
         return Ok(());
     }
     let done = history.calls.iter().filter_map(|other| match other.end {

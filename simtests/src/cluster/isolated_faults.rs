@@ -1,6 +1,7 @@
 //! Faults that are injected one at a time into the healed cluster, where every effect can be attributed to them.
 //!
-//! A stalled disk must cause no election. An older copy of a folder must be detected while the same leader leads.
+//! A short stall of a disk must cause no election, and an endless one must. An older copy of a folder must be detected
+//! while the same leader leads.
 
 use super::{Cluster, POLL_INTERVAL, now};
 use crate::check::{Violation, muted_checkers};
@@ -19,6 +20,10 @@ use vivarium_storage::runtime::sometimes;
 
 /// Three times the longest election timeout.
 const STALL_TIME: Duration = Duration::from_secs(3);
+/// Writes resume within this time after the leader's disk has stalled.
+const HANDOVER_TIME_MAX: Duration = Duration::from_secs(10);
+/// Longer than any run.
+const FOR_EVER: Duration = Duration::from_secs(1 << 30);
 /// On a healed network an acknowledgement reaches the leader within this time.
 const ACKNOWLEDGEMENT_TIME: Duration = Duration::from_millis(500);
 /// The leader reconnects to a restarted follower and sends it a heartbeat within this time.
@@ -47,6 +52,7 @@ impl Cluster {
             match fault {
                 IsolatedFault::LeaderStall(files) => self.stall(leader, files, probe).await?,
                 IsolatedFault::FollowerStall(files) => self.stall(follower, files, probe).await?,
+                IsolatedFault::EndlessStall(files) => self.stall_for_ever(leader, follower, files, probe).await?,
                 IsolatedFault::RestoreOlderCopy => self.restore_older_copy(follower, probe).await?,
             }
         }
@@ -81,6 +87,56 @@ impl Cluster {
         };
         let detail = format!("the stalled disk of machine {} ({files:?}) {effect}", index + 1);
         muted_checkers::unless_muted(Err(Violation::new("liveness", class, detail))).map(|_| ())
+    }
+
+    /// Stalls the leader's disk while a write goes through a follower. The stall ends only with the leader's process.
+    async fn stall_for_ever(
+        &mut self,
+        leader: usize,
+        follower: usize,
+        files: Files,
+        probe: u64,
+    ) -> Result<(), Violation> {
+        let term = self.newest_term();
+        slow_disk::begin(self.slots[leader].machine.id(), Slowdown::stall(files), FOR_EVER);
+        let step = Step::at_once(Some(format!("stall-{probe}")), self.plan.knobs.workload.probe(probe));
+        let is_answered = self.call_until(follower, &step, now() + HANDOVER_TIME_MAX).await?;
+        self.poll_for(ACKNOWLEDGEMENT_TIME).await?;
+        let is_replaced = self.newest_term() != term;
+        let is_reported = self.slots[leader].machine.status().is_some_and(|status| status.disk.is_stalled());
+        self.slots[leader].crash(None, &self.shared);
+        slow_disk::heal();
+        let (class, effect) = if !is_answered {
+            ("blocked-by-leader", "held up a write at another node for 10 s")
+        } else if is_replaced && !is_reported {
+            ("stall-not-reported", "is missing from the node's status")
+        } else {
+            if is_replaced {
+                sometimes("writes resume while the old leader's disk stays stalled");
+            }
+            return Ok(());
+        };
+        let detail = format!("the stalled disk of machine {} ({files:?}) {effect}", leader + 1);
+        muted_checkers::unless_muted(Err(Violation::new("liveness", class, detail))).map(|_| ())
+    }
+
+    /// Repeats a call until it succeeds. False if the deadline passes first.
+    async fn call_until(&mut self, index: usize, step: &Step, deadline: Duration) -> Result<bool, Violation> {
+        while now() < deadline {
+            let call = self.spawn_call(index, step.clone());
+            while !call.is_finished() {
+                if now() >= deadline {
+                    return Ok(false);
+                }
+                self.poll_for(POLL_INTERVAL).await?;
+            }
+            let call = call.await.expect("the supervisor's tasks are not cancelled");
+            if self.shared.with_history(|history| matches!(history.calls[call].end, End::Done { .. })) {
+                return Ok(true);
+            }
+            self.poll_for(ACKNOWLEDGEMENT_TIME).await?;
+        }
+        Ok(false)
     }
 
     /// Copies a follower's disk, lets the follower acknowledge a write, and restarts it on the copy.

@@ -268,6 +268,8 @@ pub enum IsolatedFault {
     LeaderStall(Files),
     /// A follower's disk stalls. No election may follow, and the leader must keep committing.
     FollowerStall(Files),
+    /// The leader's disk stalls for ever. The others must take writes within 10 s, and the node must report the stall.
+    EndlessStall(Files),
     /// A follower restarts on an older copy of its folder. It must stop, and rejoin under a new number.
     RestoreOlderCopy,
 }

@@ -44,5 +44,9 @@ pub fn draw_isolated(rng: &mut Rng) -> Vec<IsolatedFault> {
         IsolatedFault::FollowerStall(*rng.pick(&FILES)),
         IsolatedFault::RestoreOlderCopy,
     ];
-    all.into_iter().filter(|_| rng.chance(1, 3)).collect()
+    let mut drawn: Vec<IsolatedFault> = all.into_iter().filter(|_| rng.chance(1, 3)).collect();
+    if rng.chance(1, 3) {
+        drawn.push(IsolatedFault::EndlessStall(*rng.pick(&FILES)));
+    }
+    drawn
 }

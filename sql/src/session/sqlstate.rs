@@ -43,6 +43,7 @@ pub(crate) fn of_failure(failure: ApiError) -> Error {
         Code::BadUserInput => SqlState::INVALID_TEXT_REPRESENTATION,
         Code::Unauthenticated => SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
         Code::Forbidden if has("quota") => SqlState::DISK_FULL,
+        Code::DiskFull => SqlState::DISK_FULL,
         Code::Forbidden => SqlState::INSUFFICIENT_PRIVILEGE,
         Code::OperationNotAllowed => SqlState::READ_ONLY_SQL_TRANSACTION,
         Code::QueryTooComplex | Code::PageTooLarge | Code::AffectedLimitExceeded => SqlState::PROGRAM_LIMIT_EXCEEDED,

@@ -126,6 +126,10 @@ class UnavailableError(ResponseError):
     """The node has no leader, is overloaded or is stopping."""
 
 
+class DiskFullError(ResponseError):
+    """The disk of a node is below its reserve. Nothing was written."""
+
+
 class OperationNotAllowedError(ResponseError):
     """The route or the collection does not offer this operation."""
 
@@ -140,6 +144,7 @@ BY_CODE: Mapping[str, type[ResponseError]] = {
     "CANCELLED": OperationCancelledError,
     "CHECK_VIOLATION": CheckViolationError,
     "DEADLINE_EXCEEDED": DeadlineExceededError,
+    "DISK_FULL": DiskFullError,
     "FORBIDDEN": ForbiddenError,
     "GRAPHQL_PARSE_FAILED": InvalidOperationError,
     "GRAPHQL_VALIDATION_FAILED": InvalidOperationError,

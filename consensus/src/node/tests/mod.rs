@@ -77,7 +77,13 @@ impl Cluster {
             Box::pin(async move { answer })
         });
         let address_book = Arc::new(AddressBook::standalone());
-        let access = ClusterAccess { initial_voters: vec![1, 2, 3], sink, address_book, client: Some(client) };
+        let access = ClusterAccess {
+            initial_voters: vec![1, 2, 3],
+            sink,
+            address_book,
+            client: Some(client),
+            disks: Arc::default(),
+        };
         let options = self.options(id);
         let folder = Arc::new(DataFolder::open(&options.dir).unwrap());
         let identity =

@@ -5,6 +5,7 @@
 mod leadership;
 mod proposals;
 mod ready;
+mod stall;
 
 use super::applier::ApplyTask;
 use super::divergence;
@@ -16,6 +17,7 @@ use super::reconfiguration::{self, ReconfigurationStep};
 use super::snapshot_installer::SnapshotInstaller;
 use crate::Result;
 use crate::address_book::AddressBook;
+use crate::disk_health::DiskHealth;
 use crate::log_holds::LogHolds;
 use crate::progress::Progress;
 use crate::raft::{Group, GroupFailed, GroupInput, MembershipChange, Message, SnapshotRequired};
@@ -47,6 +49,7 @@ pub(super) struct ReplicaContext {
     pub address_book: Arc<AddressBook>,
     pub snapshot_sender: Arc<SnapshotSender>,
     pub log_holds: Arc<LogHolds>,
+    pub disks: Arc<DiskHealth>,
 }
 
 /// This node's replica of one group.
@@ -68,6 +71,8 @@ pub(super) struct Replica {
     /// The number of the `Ready` that commits a snapshot installation. Once it is set, the group takes no further
     /// input.
     install_number: Option<u64>,
+    /// The transfers that this leader has begun because its disk is stalled.
+    handovers: usize,
 }
 
 /// Why the node must stop.
@@ -92,6 +97,7 @@ impl Replica {
             queued_bytes_max: QUEUED_BYTES_MAX,
             installer,
             install_number: None,
+            handovers: 0,
         }
     }
 
@@ -141,6 +147,7 @@ impl Replica {
             return Ok(());
         }
         self.step(GroupInput::Tick)?;
+        self.hand_over_if_stalled()?;
         self.reconcile_configuration()
     }
 

@@ -2,6 +2,7 @@
 
 mod clock;
 mod damage;
+mod disk_space;
 mod fixture;
 mod forwarding;
 mod lost_majority;

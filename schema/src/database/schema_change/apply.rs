@@ -156,7 +156,7 @@ async fn try_apply(
         }
         // Another node rolled the change back. The next attempt finds the reason.
         Finished::Built(_) => Ok(Attempt::Retry),
-        Finished::RolledBack(sentence) => Err(Error::Refused(sentence)),
+        Finished::RolledBack(reason) => Err(reason),
     }
 }
 

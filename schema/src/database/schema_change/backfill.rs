@@ -30,6 +30,8 @@ const BATCH_TRIES_MAX: u32 = 50;
 pub(super) const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// Linear backoff: a batch waits n times this after its n-th failure.
 const PAUSE: Duration = Duration::from_millis(5);
+/// How long a batch waits after it found a disk full.
+const DISK_FULL_PAUSE: Duration = Duration::from_millis(250);
 
 /// Why a backfill ends early.
 #[derive(Debug)]
@@ -198,6 +200,7 @@ impl<'a> Backfill<'a> {
             changed: self.resume_point.changed + changed,
             next: rest.start.clone(),
         };
+        transaction.check_reserve().await?;
         catalog_store::put_resume_point(&mut transaction, self.database, &resume_point);
         let commit = transact::commit_internal(transaction, deadline());
         let (committed, following) = tokio::join!(commit, self.prefetch(task, &rest));
@@ -235,6 +238,11 @@ impl<'a> Backfill<'a> {
             // An election or a store replacement is in progress.
             Error::Unavailable { retry_after } => runtime::sleep(retry_after).await,
             Error::Reopened | Error::ShardsUnavailable(_) => {}
+            // The runner rolls the change back, or starts this batch again.
+            Error::DiskFull { .. } => {
+                runtime::sleep(DISK_FULL_PAUSE).await;
+                return Err(error.into());
+            }
             other => return Err(other.into()),
         }
         runtime::sleep(PAUSE * tries).await;

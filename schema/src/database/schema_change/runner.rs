@@ -11,7 +11,7 @@ use super::{Error, compatibility, transition, validate};
 use crate::catalog::{Catalog, Conversion};
 use crate::database::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
-use vivarium_consensus::{Consistency, Node};
+use vivarium_consensus::{Consistency, Error as NodeError, Node};
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
@@ -23,7 +23,7 @@ pub(super) enum Finished {
     /// Holds the number of records rewritten or indexed.
     Built(u64),
     /// Holds the reason.
-    RolledBack(String),
+    RolledBack(Error),
 }
 
 /// Finishes the pending change. Usually there is none, which costs one read.
@@ -89,7 +89,15 @@ pub(super) fn finish<'f>(
                         compatibility::check_rebuilding_rollback(node).await?;
                     }
                     switch_catalog(node, database, version, 0, &back).await?;
-                    invalid = Some(format!("The data does not fit the schema; nothing was applied. {sentence}"));
+                    let reason = format!("The data does not fit the schema; nothing was applied. {sentence}");
+                    invalid = Some(Error::Refused(reason));
+                }
+                // A change that waited for room would hold up the drops that make room.
+                Err(BackfillError::Consensus(full @ NodeError::DiskFull { .. }))
+                    if build.dual_writes && !build.restores =>
+                {
+                    switch_catalog(node, database, version, 0, &rolled_back(&pending, build)).await?;
+                    invalid = Some(full.into());
                 }
                 Err(error) => superseded(error)?,
             }
@@ -97,10 +105,10 @@ pub(super) fn finish<'f>(
     })
 }
 
-/// Ignores `Superseded`, so that the caller reloads the pending change.
+/// Ignores `Superseded` and `DiskFull`, so that the caller reloads the pending change and goes on.
 fn superseded(error: BackfillError) -> Result<(), Error> {
     match error {
-        BackfillError::Superseded => Ok(()),
+        BackfillError::Superseded | BackfillError::Consensus(NodeError::DiskFull { .. }) => Ok(()),
         BackfillError::Consensus(error) => Err(error.into()),
         BackfillError::InvalidDocument(sentence) => unreachable!("what is cleared away fits anything: {sentence}"),
     }

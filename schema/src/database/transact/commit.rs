@@ -61,7 +61,7 @@ impl Database {
     ///
     /// # Errors
     /// `CHECK_VIOLATION` or `UNIQUE_VIOLATION` if a write does not fit a pending schema; `NOT_FOUND` in a dropped
-    /// database; `FORBIDDEN` beyond its quota; those of [`Transaction::commit`].
+    /// database; `FORBIDDEN` beyond its quota; `DISK_FULL`; those of [`Transaction::commit`].
     pub(in crate::database) async fn commit(
         &self,
         mut transaction: OpenTransaction,
@@ -105,7 +105,15 @@ pub(super) fn before_commit<'f>(
             migrated => migrated?,
         }
         database.inner.registration.check_live(transaction)?;
-        if checks.has_quota { database.check_quota(transaction).await } else { Ok(()) }
+        if !checks.has_quota {
+            return Ok(());
+        }
+        match transaction.check_reserve().await {
+            // As a refusal, it is confirmed at the newest snapshot, and yields to an earlier outcome of the request.
+            Err(full @ Error::DiskFull { .. }) => Err(TransactionError::from(full).into_failure().into()),
+            Err(error) => Err(error.into()),
+            Ok(()) => database.check_quota(transaction).await,
+        }
     })
 }
 

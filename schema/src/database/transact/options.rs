@@ -65,7 +65,7 @@ impl TransactOptions {
         TransactOptions { is_dry_run: true, ..self }
     }
 
-    /// May enlarge a database that has reached its byte quota.
+    /// May enlarge a database that has reached its byte quota, and use the reserve of a disk.
     pub(crate) fn without_quota(self) -> TransactOptions {
         TransactOptions { has_quota: false, ..self }
     }

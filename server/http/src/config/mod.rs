@@ -30,7 +30,7 @@ use serde::Deserialize;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{ClusterOptions, NodeOptions, Token};
+use vivarium_consensus::{ClusterOptions, NodeOptions, STALL_TIME, Token};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{StoreOptions, WalOptions};
@@ -137,6 +137,10 @@ pub struct StorageSettings {
     pub segment_bytes: u64,
     /// Newest log segments that are kept for nodes that are behind.
     pub log_segments_kept: u32,
+    /// Free bytes below which writes that add data are refused. Default: 1 GiB, or half of a smaller disk.
+    pub reserve_bytes: Option<u64>,
+    /// How long the disk may make no progress before the process exits, in milliseconds.
+    pub stall_ms_max: u64,
     /// Table files kept open between reads; derived from the process's file limit.
     #[serde(skip)]
     pub files_max: usize,
@@ -151,6 +155,8 @@ impl Default for StorageSettings {
             log_cache_bytes: 16 * 1024 * 1024,
             segment_bytes: 64 * 1024 * 1024,
             log_segments_kept: 2,
+            reserve_bytes: None,
+            stall_ms_max: 60_000,
             files_max: StoreOptions::default().files_max,
         }
     }
@@ -317,6 +323,10 @@ impl Settings {
         ];
         if let Some((name, _)) = positive.iter().find(|(_, value)| *value == 0) {
             return Err(SettingsError::invalid(format!("The setting {name} is 0. It must be at least 1.")));
+        }
+        if Duration::from_millis(self.storage.stall_ms_max) < STALL_TIME {
+            let message = format!("The setting storage.stall_ms_max must be at least {}.", STALL_TIME.as_millis());
+            return Err(SettingsError::invalid(message));
         }
         if self.limits.page_default > self.limits.page_max {
             let message = format!(

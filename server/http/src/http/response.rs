@@ -168,6 +168,7 @@ pub fn status_of(code: Code, media: ResponseMediaType) -> StatusCode {
         Code::Cancelled => StatusCode::CONFLICT,
         Code::RateLimited => StatusCode::TOO_MANY_REQUESTS,
         Code::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
+        Code::DiskFull => StatusCode::INSUFFICIENT_STORAGE,
         Code::InternalServerError => StatusCode::INTERNAL_SERVER_ERROR,
         Code::PersistedQueryNotFound
         | Code::NotFound

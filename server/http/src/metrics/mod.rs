@@ -2,12 +2,14 @@
 //! between queries and mutations.
 
 mod databases;
+mod disk;
 mod live;
 mod process;
 mod shards;
 
 use crate::query_stats::QueryStats;
 use crate::running::RunningOperations;
+use disk::DiskGauges;
 use live::LiveGauges;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::{encode, encode_registry};
@@ -35,8 +37,8 @@ pub struct Metrics {
     pub requests: Counters,
     /// Connections that are open.
     pub connections: Gauge,
-    /// Free bytes on the data folder's disk.
-    pub disk_free_bytes: Gauge,
+    /// The data folder's disk.
+    pub disk: DiskGauges,
     /// Per-operation statistics; too high in cardinality for Prometheus labels.
     pub operations: Arc<QueryStats>,
     /// The operations that have not ended.
@@ -160,8 +162,8 @@ impl Default for Metrics {
 
         let connections = Gauge::default();
         registry.register("connections", "Open connections", connections.clone());
-        let disk_free_bytes = Gauge::default();
-        registry.register("disk_free_bytes", "Free bytes on the data folder's disk", disk_free_bytes.clone());
+        let disk = DiskGauges::default();
+        disk.register(&mut registry);
         let expiry_lag_seconds = Gauge::default();
         let help = "For how long expired data has been waiting for its deletion";
         registry.register("expiry_lag_seconds", help, expiry_lag_seconds.clone());
@@ -178,7 +180,7 @@ impl Default for Metrics {
             registry,
             requests,
             connections,
-            disk_free_bytes,
+            disk,
             operations: Arc::default(),
             running: Arc::default(),
             expiry_lag_seconds,
@@ -194,6 +196,7 @@ impl Metrics {
     /// Samples the node and encodes all metrics.
     pub fn encode(&self, node: &Node) -> String {
         self.node.sample(node);
+        self.disk.sample(node);
         self.raft.sample(node);
         self.shards.sample(node);
         let mut text = String::new();

@@ -43,10 +43,12 @@ struct Member {
     lag: Option<String>,
     reachable: Option<bool>,
     unreachable_since: Option<String>,
+    #[serde(default)]
+    disk_alarms: Vec<String>,
 }
 
 const CLUSTER: &str = "{ cluster { id node leader term \
-    members { node address part replaces role matchedIndex lag reachable unreachableSince } } }";
+    members { node address part replaces role matchedIndex lag reachable unreachableSince diskAlarms } } }";
 
 impl Status {
     /// Prints a row for each node.
@@ -54,7 +56,14 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let ClusterResponse { cluster } = self.server.client()?.admin(CLUSTER, &json!({}))?;
+        let client = self.server.client()?;
+        let ClusterResponse { cluster } = match client.admin(CLUSTER, &json!({})) {
+            // A server of an earlier release.
+            Err(error) if error.message.contains("diskAlarms") => {
+                client.admin(&CLUSTER.replace("diskAlarms", ""), &json!({}))?
+            }
+            answer => answer?,
+        };
         if self.json {
             return output::json(&cluster);
         }
@@ -65,7 +74,7 @@ impl Status {
 }
 
 fn table(cluster: &Cluster) -> String {
-    let head = ["node", "address", "part", "role", "matched", "lag", "reachable"];
+    let head = ["node", "address", "part", "role", "matched", "lag", "reachable", "disk"];
     let word = |text: &Option<String>| text.as_deref().unwrap_or("-").to_lowercase();
     let row = |member: &Member| {
         let reachable = match (member.reachable, &member.unreachable_since) {
@@ -74,6 +83,7 @@ fn table(cluster: &Cluster) -> String {
             (Some(false), None) => "no".to_owned(),
             (None, _) => "-".to_owned(),
         };
+        let alarms = member.disk_alarms.join(", ").replace('_', " ");
         [
             member.node.clone(),
             member.address.clone().unwrap_or_else(|| "-".to_owned()),
@@ -82,6 +92,7 @@ fn table(cluster: &Cluster) -> String {
             word(&member.matched_index),
             word(&member.lag),
             reachable,
+            word(&Some(alarms).filter(|alarms| !alarms.is_empty())),
         ]
     };
     terminal::table(head, cluster.members.iter().map(row))
@@ -123,6 +134,7 @@ mod tests {
             lag: lag.map(str::to_owned),
             reachable,
             unreachable_since: (reachable == Some(false)).then(|| "1763715600000000".to_owned()),
+            disk_alarms: Vec::from_iter((lag == Some("17")).then(|| "LOG_STALLED".to_owned())),
         }
     }
 
@@ -136,10 +148,10 @@ mod tests {
         let mut cluster =
             Cluster { id: "c".into(), node: "1".into(), leader: Some("1".into()), term: "4".into(), members };
         insta::assert_snapshot!(table(&cluster), @r"
-        node  address          part   role      matched  lag  reachable
-        1     127.0.0.1:4101   voter  leader    1200     0    yes
-        2     127.0.0.1:4102   voter  follower  1200     17   yes
-        10    127.0.0.1:41010  voter  -         -        -    no, since 2025-11-21T09:00:00Z
+        node  address          part   role      matched  lag  reachable                       disk
+        1     127.0.0.1:4101   voter  leader    1200     0    yes                             -
+        2     127.0.0.1:4102   voter  follower  1200     17   yes                             log stalled
+        10    127.0.0.1:41010  voter  -         -        -    no, since 2025-11-21T09:00:00Z  -
         ");
         assert_eq!(summary(&cluster), "Cluster c. Connected to node 1 (leader, term 4).");
         cluster.leader = None;

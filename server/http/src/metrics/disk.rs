@@ -1,0 +1,72 @@
+//! The Prometheus metrics of disks. A scrape waits for no disk, and asks no other node.
+
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::{MetricType, TypedMetric};
+use prometheus_client::registry::Registry;
+use std::sync::{Mutex, PoisonError};
+use vivarium_consensus::{DiskSpace, Node};
+use vivarium_storage::SyncTimes;
+
+type DiskLabel = [(&'static str, &'static str); 1];
+
+/// The metrics with the prefix `vivarium_disk`.
+#[derive(Default)]
+pub struct DiskGauges {
+    /// Free bytes on the data folder's disk.
+    pub free_bytes: Gauge,
+    /// The free bytes below which writes are refused.
+    pub reserve_bytes: Gauge,
+    full_nodes: Gauge,
+    stalled: Family<DiskLabel, Gauge>,
+    sync_seconds: Family<DiskLabel, SyncHistogram>,
+}
+
+/// A copy of the histogram that the storage layer keeps.
+#[derive(Debug, Default)]
+struct SyncHistogram(Mutex<SyncTimes>);
+
+impl DiskGauges {
+    /// Adds them to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        let registry = registry.sub_registry_with_prefix("disk");
+        registry.register("free_bytes", "Free bytes on the data folder's disk", self.free_bytes.clone());
+        let help = "Free bytes below which writes that add data are refused";
+        registry.register("reserve_bytes", help, self.reserve_bytes.clone());
+        let help = "Nodes, including this one, that are known to be below their reserve";
+        registry.register("full_nodes", help, self.full_nodes.clone());
+        registry.register("stalled", "1 while the log or the store makes no progress", self.stalled.clone());
+        registry.register("sync_seconds", "Time of the syncs of the log and of the store", self.sync_seconds.clone());
+    }
+
+    /// Copies the node's state.
+    pub fn sample(&self, node: &Node) {
+        let own = node.status().disk;
+        let disks = [("log", own.is_log_stalled), ("store", own.is_store_stalled)];
+        for ((disk, is_stalled), activity) in disks.into_iter().zip(node.disk_activities()) {
+            self.stalled.get_or_create(&[("disk", disk)]).set(is_stalled.into());
+            let histogram = self.sync_seconds.get_or_create(&[("disk", disk)]);
+            *histogram.0.lock().unwrap_or_else(PoisonError::into_inner) = activity.sync_times();
+        }
+        let full = node.disk_alarms().into_values().filter(|state| state.space != DiskSpace::Enough);
+        self.full_nodes.set(full.count() as i64);
+    }
+}
+
+impl TypedMetric for SyncHistogram {
+    const TYPE: MetricType = MetricType::Histogram;
+}
+
+impl EncodeMetric for SyncHistogram {
+    fn encode(&self, mut encoder: MetricEncoder) -> std::fmt::Result {
+        let times = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let buckets = times.buckets();
+        let count = buckets.iter().map(|(_, count)| count).sum();
+        encoder.encode_histogram::<NoLabelSet>(times.total.as_secs_f64(), count, &buckets, None)
+    }
+
+    fn metric_type(&self) -> MetricType {
+        Self::TYPE
+    }
+}
