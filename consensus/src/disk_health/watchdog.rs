@@ -61,9 +61,9 @@ mod tests {
     use super::*;
 
     /// The first sample that finds a stall.
-    fn first_stall(steps: impl Iterator<Item = Option<u64>>, elapsed: Duration) -> Option<usize> {
+    fn first_stall(mut steps: impl Iterator<Item = Option<u64>>, elapsed: Duration) -> Option<usize> {
         let mut timer = StallTimer::default();
-        steps.into_iter().position(|step| {
+        steps.position(|step| {
             timer.sample(step, elapsed);
             timer.is_stalled()
         })

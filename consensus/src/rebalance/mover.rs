@@ -3,6 +3,7 @@
 //! Only this task cuts over and releases, one after the other, so it never releases a shard that it has just reported.
 
 use super::{COMMIT_TIME_MAX, NextRound};
+use crate::disk_health::DiskSpace;
 use crate::running_node::RunningNode;
 use crate::shard_rpc::{ReplicaPoll, ShardRequest, ShardResponse};
 use crate::shards::{Assignment, ShardMap};
@@ -59,7 +60,8 @@ impl Mover {
         {
             return Ok(NextRound::Now);
         }
-        if missing.is_empty() {
+        // A copy waits for room, as other writes that add data do.
+        if missing.is_empty() || node.leader.disks.own().space != DiskSpace::Enough {
             return Ok(NextRound::AfterPause);
         }
         match self.source.filter(|_| !is_between_copies) {

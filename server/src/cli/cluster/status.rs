@@ -1,8 +1,10 @@
 //! `vivarium cluster status`.
 
 use crate::cli::server_args::ServerArgs;
+use crate::client::Client;
 use crate::terminal::{self, CliError, output};
 use clap::Args;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use vivarium_consensus::VOTERS_MAX;
@@ -15,11 +17,6 @@ pub struct Status {
     /// Print JSON
     #[arg(long)]
     json: bool,
-}
-
-#[derive(Deserialize)]
-struct ClusterResponse {
-    cluster: Cluster,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -56,20 +53,23 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let client = self.server.client()?;
-        let ClusterResponse { cluster } = match client.admin(CLUSTER, &json!({})) {
-            // A server of an earlier release.
-            Err(error) if error.message.contains("diskAlarms") => {
-                client.admin(&CLUSTER.replace("diskAlarms", ""), &json!({}))?
-            }
-            answer => answer?,
-        };
+        let cluster: Cluster = fetch_cluster(&self.server.client()?, CLUSTER)?;
         if self.json {
             return output::json(&cluster);
         }
         output::data(&table(&cluster))?;
         output::print_info(&summary(&cluster));
         Ok(())
+    }
+}
+
+/// Runs a query of the cluster. A server of an earlier release is asked again without the field `diskAlarms`.
+pub(super) fn fetch_cluster<T: DeserializeOwned>(client: &Client, query: &str) -> Result<T, CliError> {
+    match client.admin_field(query, &json!({})) {
+        Err(error) if error.message.contains("diskAlarms") => {
+            client.admin_field(&query.replace("diskAlarms", ""), &json!({}))
+        }
+        answer => answer,
     }
 }
 

@@ -1,17 +1,17 @@
 //! `vivarium cluster shards --check`: whether the cluster is complete, so that the next node may be stopped.
 //!
-//! It uses only fields that the last release has too, and so can guard the upgrade from it.
+//! It needs only fields that the last release has too, and so can guard the upgrade from it.
 
 use super::{Layout, MoveProgress};
+use crate::cli::cluster::status::fetch_cluster;
 use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use crate::client::Client;
 use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
-use serde_json::json;
 use std::time::{Duration, Instant};
 use vivarium_consensus::VOTERS_MAX;
 
-const CLUSTER: &str = "{ cluster { leader members { node part } } }";
+const CLUSTER: &str = "{ cluster { leader members { node part diskAlarms } } }";
 
 /// The state of a cluster, as one node sees it.
 pub(super) struct Check {
@@ -30,12 +30,14 @@ pub(super) struct Membership {
 pub(super) struct Member {
     pub node: String,
     pub part: String,
+    #[serde(default, rename = "diskAlarms")]
+    pub disk_alarms: Vec<String>,
 }
 
 impl Check {
     /// Fetches the state from a server.
     pub fn fetch(client: &Client) -> Result<Check, CliError> {
-        Ok(Check { membership: client.admin_field(CLUSTER, &json!({}))?, layout: Layout::fetch(client)? })
+        Ok(Check { membership: fetch_cluster(client, CLUSTER)?, layout: Layout::fetch(client)? })
     }
 
     /// Fetches the state until the cluster is complete, or `time_max` has passed. Tolerates a server that is starting.
@@ -85,7 +87,10 @@ impl Check {
         let mut problems = Vec::from_iter(leader.is_none().then(|| "No leader is known.".to_owned()));
         let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
         problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
-        for Member { node, part } in members {
+        for Member { node, part, disk_alarms } in members {
+            if disk_alarms.iter().any(|alarm| alarm.ends_with("_STALLED")) {
+                problems.push(format!("The disk of node {node} is stalled."));
+            }
             match part.as_str() {
                 "VOTER" => {}
                 "LEARNER" if self.voters() >= VOTERS_MAX => {}

@@ -85,7 +85,11 @@ fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
 #[test]
 fn the_check_names_each_reason_not_to_stop_a_node() {
     let verdict = |parts: &[&str], change: &dyn Fn(&mut Check)| {
-        let member = |(number, part): (u8, &&str)| Member { node: number.to_string(), part: (*part).to_owned() };
+        let member = |(number, part): (u8, &&str)| Member {
+            node: number.to_string(),
+            part: (*part).to_owned(),
+            disk_alarms: Vec::new(),
+        };
         let membership = Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() };
         let nodes = (1..=parts.len() as u8).map(|number| node(number, 0..64, 0..64)).collect();
         let mut check = Check { membership, layout: Layout { settled: true, ..layout(nodes) } };
@@ -94,6 +98,7 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
     };
     let three = &["VOTER"; 3];
     let verdicts = [
+        verdict(three, &|check| check.membership.members[1].disk_alarms = vec!["LOG_STALLED".into()]),
         verdict(three, &|_| ()),
         verdict(&[&["VOTER"; 7][..], &["LEARNER"]].concat(), &|_| ()),
         verdict(three, &|check| (check.layout.settled, check.layout.paused) = (false, true)),
@@ -105,6 +110,7 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
         verdict(three, &|check| (check.layout.under_replicated, check.layout.settled) = (vec![4, 5], false)),
     ];
     insta::assert_snapshot!(verdicts.concat(), @r"
+    Do not stop another node. The disk of node 2 is stalled.
     The cluster is complete: one node may be stopped.
     The cluster is complete: one node may be stopped.
     The cluster is complete: one node may be stopped.
