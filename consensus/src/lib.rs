@@ -41,6 +41,7 @@ pub use membership::{
     Connection, LoggedCommit, Member, MemberState, NODES_MAX, REMOVED, RecoveryReport, Restored, Token, found_or_join,
     initialise, is_replicated, join, recover, restore, restore_and_replay, token,
 };
+pub use membership::{LostMajority, SurvivorReport, confirm_membership, recover_with};
 pub use node::{ClusterExport, LogGap, LogPage, Moves, Node};
 pub use options::{
     CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions,

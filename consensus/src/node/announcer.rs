@@ -3,7 +3,9 @@
 //! It also starts the work on shards, so that a cluster without a shard map has no task for that.
 
 use super::lifecycle::NodeLifecycle;
-use crate::membership::{FeatureLevelNegotiator, check_not_removed, discover_peers, find_duplicate, update_address};
+use crate::membership::{
+    FeatureLevelNegotiator, MajorityWatch, check_not_removed, discover_peers, find_duplicate, update_address,
+};
 use crate::raft_loop::VOTERS_MAX;
 use crate::rpc::{LeaderLocation, Request};
 use crate::running_node::RunningNode;
@@ -22,6 +24,7 @@ const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
 pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others: Vec<String>) {
     let mut asked = None;
     let mut levels = FeatureLevelNegotiator::default();
+    let mut majority = MajorityWatch::default();
     let mut has_rebalancer = false;
     loop {
         match lifecycle.upgrade().map(|lifecycle| lifecycle.running()) {
@@ -36,6 +39,7 @@ pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others:
                     has_rebalancer = true;
                     runtime::spawn_dedicated("shards", super::shards::rebalance(lifecycle.clone())).detach();
                 }
+                majority.check(&node);
                 let mut duplicate = find_duplicate(&node, &address, &mut asked).await;
                 if duplicate.is_none() && node.leader.location() == LeaderLocation::Unknown {
                     duplicate = discover_peers(&node, &others).await;

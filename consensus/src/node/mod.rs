@@ -17,7 +17,7 @@ pub use shards::Moves;
 
 use crate::address_book::AddressBook;
 use crate::conflict_check::ReadSet;
-use crate::membership::{self, Member, Token};
+use crate::membership::{self, LostMajority, Member, Token};
 use crate::options::{ClusterOptions, NodeOptions};
 use crate::progress::with_deadline;
 use crate::raft_loop::{DriverMessage, QueueDepths};
@@ -271,6 +271,11 @@ impl Node {
     /// `Reopened` while the node reopens, `Stopped`.
     pub fn members(&self) -> Result<Vec<Member>> {
         Ok(membership::members(&*self.running()?))
+    }
+
+    /// Why no leader can be elected, if this node reaches too few voters.
+    pub fn lost_majority(&self) -> Option<LostMajority> {
+        LostMajority::of(&*self.running().ok()?)
     }
 
     /// The members that are not known to run the feature level `required`, in ascending order. While there are any, data

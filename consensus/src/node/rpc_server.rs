@@ -2,7 +2,7 @@
 
 use super::lifecycle::NodeLifecycle;
 use crate::conflict_check::Contender;
-use crate::membership::{REMOVED, admit_member, answer_probe, replace_member, update_address};
+use crate::membership::{REMOVED, admit_member, answer_probe, answer_standing, replace_member, update_address};
 use crate::progress::{RETRY_WHEN_FULL, RETRY_WITHOUT_LEADER};
 use crate::raft::Message;
 use crate::raft_loop::CommitRequest;
@@ -192,6 +192,7 @@ async fn handle(node: &Arc<RunningNode>, from: u64, request: Request, deadline: 
             Ok(assignment(node, id))
         }
         Request::Probe(address) => answer_probe(node, &address, deadline).await,
+        Request::Standing(id) => answer_standing(node, id, deadline).await,
         Request::Snapshot(_) | Request::Shards(_) | Request::FeatureLevel | Request::Disk(_) => {
             unreachable!("handled by the caller")
         }

@@ -10,7 +10,8 @@ use crate::state_machine::{MemberTable, command, recovery_commit, stored_configu
 use crate::{Result, raft};
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use vivarium_storage::engine::{Position, ShardSet};
+use std::ops::Range;
+use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::sometimes;
 use vivarium_storage::wal::{GROUP, Record, Salvage};
 use vivarium_storage::{DataFolder, Error, Store, Wal};
@@ -22,8 +23,6 @@ const COPIED_BYTES_MAX: u64 = 4 << 20;
 pub(crate) struct SalvageAssessment {
     /// The store's last entry.
     pub position: Position,
-    /// The store's shards.
-    pub held: ShardSet,
     /// The last recoverable entry, in the store or following it in the log.
     pub last: u64,
     /// An upper bound on the lost log entries; `None` if unknown.
@@ -31,7 +30,8 @@ pub(crate) struct SalvageAssessment {
     /// The voters and the other members, as of the store.
     pub voters: Vec<u64>,
     pub others: BTreeSet<u64>,
-    configuration: Vec<u8>,
+    /// The Raft configuration as of the store.
+    pub configuration: Vec<u8>,
     /// The remaining entries include a configuration change.
     reconfigures: bool,
     log: Option<Salvage>,
@@ -45,15 +45,28 @@ impl SalvageAssessment {
 
     /// The term of the last recoverable entry.
     pub fn last_term(&self) -> u64 {
-        self.log.as_ref().and_then(|log| log.term(self.last)).unwrap_or_default().max(self.position.term)
+        self.term(self.last).unwrap_or_default().max(self.position.term)
+    }
+
+    /// The term of a readable entry.
+    pub fn term(&self, index: u64) -> Option<u64> {
+        self.log.as_ref()?.term(index)
+    }
+
+    /// The first readable entries of a range after the store's position.
+    ///
+    /// # Errors
+    /// Storage errors.
+    pub fn entries(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<(u64, u64, Bytes)>> {
+        let Some(log) = &self.log else { return Ok(Vec::new()) };
+        Ok(log.entries(range, bytes_max)?)
     }
 
     /// Visits, in batches, the readable entries after the store's position.
     fn for_each_remaining(&self, mut take: impl FnMut(Vec<(u64, u64, Bytes)>) -> Result<()>) -> Result<()> {
-        let Some(log) = &self.log else { return Ok(()) };
         let mut next = self.position.index + 1;
         while next <= self.last {
-            let entries = log.entries(next..self.last + 1, COPIED_BYTES_MAX)?;
+            let entries = self.entries(next..self.last + 1, COPIED_BYTES_MAX)?;
             assert!(!entries.is_empty(), "all entries after a gap are readable");
             next += entries.len() as u64;
             take(entries)?;
@@ -100,7 +113,6 @@ pub(crate) fn assess_salvage(
     let named = member_table.present().map(|(node, _)| node).chain(voters.iter().chain(&learners).copied());
     let mut salvageable = SalvageAssessment {
         position,
-        held: snapshot.holdings().held,
         last,
         lost: last_max.map(|last_max| last_max.saturating_sub(last)),
         others: named.filter(|other| *other != node).collect(),

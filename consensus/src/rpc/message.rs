@@ -49,6 +49,8 @@ pub(crate) enum Request {
     Shards(Vec<u8>),
     /// Record the state of the sender's disk.
     Disk(DiskState),
+    /// Report the epoch, and whether this node was removed.
+    Standing(u64),
 }
 
 /// The position of a forwarded commit in its sender's retry queues.
@@ -122,6 +124,7 @@ enum RequestKind {
     Probe(String),
     Shards,
     Disk(DiskState),
+    Standing(u64),
 }
 
 /// The bytes of a [`Request::Commit`].
@@ -163,6 +166,7 @@ impl Request {
             Request::Disk(state) => (RequestKind::Disk(*state), &[]),
             Request::Clock => (RequestKind::Clock, &[]),
             Request::Probe(address) => (RequestKind::Probe(address.clone()), &[]),
+            Request::Standing(node) => (RequestKind::Standing(*node), &[]),
             Request::Remove(node) => (RequestKind::Remove(*node), &[]),
             Request::Transfer(to) => (RequestKind::Transfer(*to), &[]),
             Request::Snapshot(bytes) => (RequestKind::Snapshot, bytes),
@@ -200,6 +204,7 @@ impl Request {
             }
             RequestKind::CloseVersion(version) => Request::CloseVersion(Version(version)),
             RequestKind::Join { join_id, address } => Request::Join { join_id, address, level },
+            RequestKind::Standing(node) => Request::Standing(node),
             RequestKind::Remove(node) => Request::Remove(node),
             RequestKind::Transfer(to) => Request::Transfer(to),
             RequestKind::Snapshot => Request::Snapshot(tail.to_vec()),
@@ -341,6 +346,7 @@ mod tests {
         assert_eq!(Request::Shards(vec![8]).encode(Duration::ZERO), [1, 0, 12, 8]);
         let disk = DiskState { is_log_stalled: true, is_store_stalled: false, space: crate::DiskSpace::Exhausted };
         assert_eq!(Request::Disk(disk).encode(Duration::ZERO), [1, 0, 13, 1, 0, 2]);
+        assert_eq!(Request::Standing(3).encode(Duration::ZERO), [1, 0, 14, 3]);
         assert_eq!(Request::Clock.encode(Duration::ZERO), [1, 0, 10]);
         assert_eq!(Response::Clock(300).encode(), [1, 7, 0xAC, 2]);
         assert_eq!(Response::Done.encode(), [1, 0]);

@@ -95,13 +95,13 @@ impl MemberTable {
         self.present().any(|(other, successor)| other > node && successor.address == row.address)
     }
 
-    /// The writes that mark all members except `own` as removed.
-    pub fn remove_others(&self, own: u64) -> Vec<Mutation> {
-        let remove = |(node, row): (u64, &MemberRecord)| {
-            let value = MemberRecord { removed: true, ..row.clone() }.encode();
+    /// The writes that leave `own` as the only member that is not marked removed.
+    pub fn keep_only(&self, own: u64) -> Vec<Mutation> {
+        let invert = |(node, row): (u64, &MemberRecord)| {
+            let value = MemberRecord { removed: !row.removed, ..row.clone() }.encode();
             Mutation { space: Space::Meta, key: member_key(node), value: Some(value.into()) }
         };
-        self.present().filter(|(node, _)| *node != own).map(remove).collect()
+        self.rows().filter(|(node, row)| row.removed == (*node == own)).map(invert).collect()
     }
 
     /// The writes that delete all members and their feature levels, for a new cluster.

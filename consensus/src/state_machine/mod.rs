@@ -39,8 +39,8 @@ use vivarium_storage::{Error, Mutation, Snapshot, Space, Store, Version};
 /// Applies entries to a store.
 pub(crate) struct StateMachine {
     store: Store,
-    /// `None` where the log has no decisions.
-    parts: Option<Arc<PrepareLog>>,
+    /// Where the parts of decisions are: this node's log, or in a forced recovery those of all survivors.
+    parts: Vec<Arc<PrepareLog>>,
 }
 
 /// A committed entry.
@@ -90,12 +90,13 @@ impl Entry {
 impl StateMachine {
     /// A state machine that resumes at the store's position.
     pub fn new(store: Store) -> StateMachine {
-        StateMachine { store, parts: None }
+        StateMachine { store, parts: Vec::new() }
     }
 
     /// Lets it apply decisions whose parts are in `parts`.
-    pub fn with_parts(self, parts: Arc<PrepareLog>) -> StateMachine {
-        StateMachine { parts: Some(parts), ..self }
+    pub fn with_parts(mut self, parts: Arc<PrepareLog>) -> StateMachine {
+        self.parts.push(parts);
+        self
     }
 
     /// Applies entries in one store batch, without an fsync.
@@ -189,10 +190,10 @@ impl StateMachine {
             command => return Ok(command),
         };
         let needed = decision.shards() & (snapshot.holdings().held | snapshot.holdings().copying);
-        let part = match &self.parts {
-            Some(parts) => parts.find(decision.prepared, needed)?,
-            None => PreparedWrites::empty(decision.prepared),
-        };
+        let mut part = PreparedWrites::empty(decision.prepared);
+        for parts in &self.parts {
+            part.merge(&parts.find(decision.prepared, needed - part.shards)?);
+        }
         if part.shards != needed && !mutant("decision-applied-without-writes") {
             return Err(crate::Error::ShardsUnavailable(needed - part.shards));
         }

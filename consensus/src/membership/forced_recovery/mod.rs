@@ -1,252 +1,132 @@
-//! Forced recovery from a lost majority: one survivor becomes the sole voter, and the possible data loss is reported.
+//! Forced recovery from a lost majority: one survivor becomes the sole voter, with the shards and the log entries of
+//! all survivors, and the possible data loss is reported.
 //!
-//! The checkpoint record in the log is the atomic commit point. Rationale: docs/decisions/0008.
+//! The checkpoint record in the log is the atomic commit point. Rationale: docs/decisions/0008 and 0052.
+
+mod history;
+mod plan;
+mod survivor;
+
+pub use survivor::SurvivorReport;
 
 use crate::options::NodeOptions;
 use crate::raft::{self, Payload};
-use crate::recovery::{self, Recovery, SalvageAssessment};
-use crate::shards::ShardMap;
-use crate::state_machine::{
-    Entry, MemberTable, PrepareLog, StateMachine, command, recovery_commit, stored_configuration,
-};
+use crate::recovery;
+use crate::shards::{Replicas, ShardMap};
+use crate::state_machine::{Entry, MemberTable, StateMachine, recovery_commit};
 use crate::{Error, Result};
+use plan::Plan;
 use serde::Serialize;
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::path::PathBuf;
+use survivor::{Log, Survivor};
 use tokio::sync::oneshot;
 use vivarium_storage::engine::{Position, ShardSet};
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::wal::{GROUP, Record};
-use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Mutation, Space, Store, Version, Wal};
-
-/// The maximum bytes of entries per log read.
-const READ_BYTES_MAX: u64 = 4 << 20;
+use vivarium_storage::{Epoch, Mutation, Space, Store, Version, Wal};
 
 /// The state before a forced recovery, or its result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RecoveryReport {
     /// The cluster's id, which is unchanged.
     pub cluster: String,
-    /// The survivor.
+    /// The survivor that continues.
     pub node: u64,
-    /// The previous voters, as far as the survivor knows.
+    /// The previous voters, as far as the survivors know.
     pub voters: Vec<u64>,
     /// The nodes that the recovery removes.
     pub others: Vec<u64>,
-    /// The last entry in the survivor's store.
+    /// The last entry in any survivor's store.
     pub applied_index: u64,
-    /// The last entry in its log. Those after the one in its store are applied by the recovery.
+    /// The last entry that is kept. The recovery applies the log up to it.
     pub last_index: u64,
-    /// The term of that entry. Survivors are compared by term first, then by index.
+    /// The term of that entry.
     pub last_term: u64,
-    /// The newest commit in the survivor's store: before the recovery, or after it if it was performed. Versions are
+    /// The newest commit in any survivor's store: before the recovery, or after it if it was performed. Versions are
     /// microseconds since 1970.
     pub version: Version,
     /// False for a dry run.
     pub forced: bool,
-    /// Why the log is unusable, if it is. The survivor then continues with its store and the readable entries after it.
+    /// Why the log of the survivor that continues is unusable, if it is. Its store and the readable entries after it
+    /// are used.
     pub damage: Option<String>,
-    /// An upper bound on the lost log entries; `None` if unknown.
+    /// An upper bound on the entries that this damage has destroyed; `None` if unknown.
     pub entries_lost: Option<u64>,
+    /// The entries after `last_index`. They begin with a large transaction whose values no survivor has.
+    pub entries_dropped: u64,
+    /// The number of replicas, which is kept; `None` if every node holds all data.
+    pub replicas: Option<u8>,
+    /// The folders, in the order given.
+    pub survivors: Vec<SurvivorReport>,
+}
+
+/// As [`recover_with`], from one folder.
+///
+/// # Errors
+/// As [`recover_with`].
+pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryReport> {
+    recover_with(options, &[], force).await
 }
 
 /// Makes the node in a closed data folder the sole voter of its cluster; without `force`, only reports the
-/// consequences. Writes that only other nodes hold are lost. Those nodes must never restart with their old data:
-/// together they could still form the old majority, although the recovered cluster rejects them.
+/// consequences. The closed folders `others` contribute their shards and log entries, and keep them. Writes that none
+/// of the folders holds are lost. The other nodes must never restart with their old data: together they could still
+/// form the old majority, although the recovered cluster rejects them.
 ///
 /// A node with a damaged log continues from its store. For a single node, that is the whole recovery. A replacement
 /// that the node still waits for is cancelled.
 ///
 /// # Errors
-/// `Refused` if the folder holds no node, one that is already the sole voter, or one that lacks shards; storage errors.
-pub async fn recover(options: &NodeOptions, force: bool) -> Result<RecoveryReport> {
-    // Opening it would create a data folder.
-    if DataFolder::is_vacant(&options.dir)? {
-        return Err(Error::Refused(format!(
-            "the folder {} holds no node: it is empty (is a disk not mounted?)",
-            options.dir.display()
-        )));
-    }
-    let folder = DataFolder::open(&options.dir)?;
-    let Some(identity) = folder.identity()? else {
-        return Err(Error::Refused(format!("the folder {} holds no node", options.dir.display())));
-    };
-    let awaits_replacement = folder.awaits_replacement()?;
-    if !awaits_replacement {
-        // A replacement that has already reset the folder cannot be cancelled.
-        recovery::check_no_replacement(&folder)?;
-    }
-    let (found, damage) = match recovery::open_log_and_store(&folder, options) {
-        Err(Error::Storage(error @ StorageError::Corrupt { .. })) => {
-            let Some(salvageable) = recovery::assess_salvage(&folder, options, identity.node)? else {
-                return Err(error.into());
-            };
-            // Omit the error's advice, which is to run this command.
-            let reason = recovery::lost_log(&folder, options)?.unwrap_or_else(|| error.to_string());
-            check_holdings(salvageable.held)?;
-            let damage = LogDamage { reason, lost: salvageable.lost };
-            if !force {
-                return Ok(damage.report(&identity, &salvageable, false));
+/// `Refused` if a folder holds no node, the node is already the sole voter, or the folders lack shards or do not belong
+/// together; storage errors.
+pub fn recover_with<'f>(
+    options: &'f NodeOptions,
+    others: &'f [PathBuf],
+    force: bool,
+) -> BoxFuture<'f, Result<RecoveryReport>> {
+    Box::pin(async move {
+        let dirs = [&options.dir].into_iter().chain(others);
+        let mut survivors = dirs.map(|dir| Survivor::open(dir, options)).collect::<Result<Vec<_>>>()?;
+        let (own, plan) = (&survivors[0], Plan::of(&survivors)?);
+        let mut report = report(&plan, &survivors, force);
+        let is_alone =
+            report.others.is_empty() && report.voters == [report.node] && !own.folder.awaits_replacement()?;
+        match &own.log {
+            Log::Intact { .. } if is_alone => {
+                return Err(Error::Refused(format!(
+                    "node {} is the only node of its cluster: there is nothing to recover, start it",
+                    report.node
+                )));
             }
-            recovery::install_salvaged_log(&folder, options, &salvageable)?;
-            if salvageable.is_sole_voter(identity.node) && salvageable.others.is_empty() && !awaits_replacement {
-                return Ok(damage.report(&identity, &salvageable, true));
+            _ if !force => return Ok(report),
+            Log::Damaged { salvage, .. } if is_alone && others.is_empty() && salvage.is_sole_voter(report.node) => {
+                recovery::install_salvaged_log(&own.folder, options, salvage)?;
+                return Ok(report);
             }
-            (recovery::open_log_and_store(&folder, options)?, Some(damage))
+            Log::Intact { .. } | Log::Damaged { .. } => {}
         }
-        found => (found?, None),
-    };
-    check_has_all_shards(&found.store)?;
-    let snapshot = found.store.snapshot();
-    let member_table = MemberTable::read(&snapshot)?;
-    let stored = stored_configuration(&snapshot)?.or_else(|| found.recovered.checkpoint.clone());
-    // After a crash the store may lag far behind the log, and may not contain any member yet.
-    let logged = logged_changes(&found, snapshot.position().index)?;
-    let mut named: BTreeSet<u64> = member_table.present().map(|(node, _)| node).collect();
-    let (mut voters, mut learners) = match stored {
-        Some(bytes) => raft::members_of(&bytes).map_err(|detail| corrupt(&found.store, detail))?,
-        None => (vec![recovery::FIRST_NODE], Vec::new()),
-    };
-    for change in logged {
-        named.extend(voters.iter().chain(&learners));
-        (voters, learners) =
-            raft::apply_change(&change, voters, learners).map_err(|detail| corrupt(&found.store, detail))?;
-    }
-    named.extend(voters.iter().chain(&learners));
-    let others: BTreeSet<u64> = named.into_iter().filter(|node| *node != identity.node).collect();
-    if others.is_empty() && voters == [identity.node] && !awaits_replacement {
-        return Err(Error::Refused(format!(
-            "node {} is the only node of its cluster: there is nothing to recover, start it",
-            identity.node
-        )));
-    }
-    let mut report = RecoveryReport {
-        cluster: identity.cluster.to_string(),
-        node: identity.node,
-        voters,
-        others: others.into_iter().collect(),
-        applied_index: snapshot.position().index,
-        last_index: found.recovered.last.0,
-        last_term: found.recovered.last.1,
-        version: snapshot.version(),
-        forced: false,
-        entries_lost: damage.as_ref().map_or(Some(0), |damage| damage.lost),
-        damage: damage.map(|damage| damage.reason),
-    };
-    drop(snapshot);
-    if force {
-        check_has_all_parts(&found)?;
-        // Raise the epoch first. Too early, it only cuts off nodes that are being removed anyway; too late, one of them
-        // might be accepted.
-        let epoch = Epoch(options.runtime.now_micros().max(identity.epoch.0 + 1));
-        if !mutant("forced-recovery-keeps-epoch") {
-            folder.raise_epoch(epoch)?;
-        }
-        let position = force_single_voter(&folder, found, options, identity.node).await?;
-        // Ordinary startup recovery installs the new store.
-        let recovered = recovery::open_log_and_store(&folder, options)?;
-        assert!(recovered.store.position() == position, "the recovered store is installed");
-        recovered.wal.close();
-        // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
-        folder.cancel_replacement()?;
-        report.forced = true;
-        report.version = position.version;
-    }
-    Ok(report)
+        let epochs = survivors.iter().map(|each| each.identity.epoch.0 + 1);
+        let epoch = Epoch(epochs.fold(options.runtime.now_micros(), u64::max));
+        let incoming = build_incoming(&plan, &survivors, options).inspect_err(|_| {
+            // The disk may be full. A start would delete the unfinished store too.
+            let _ = own.folder.discard().and_then(|()| own.folder.remove_leftovers());
+        })?;
+        drop(plan);
+        report.version = install(survivors.swap_remove(0), incoming, epoch, options).await?.version;
+        Ok(report)
+    })
 }
 
 /// Refuses a store that lacks some shards.
 pub(super) fn check_has_all_shards(store: &Store) -> Result<()> {
-    check_holdings(store.snapshot().holdings().held)
-}
-
-fn check_holdings(held: ShardSet) -> Result<()> {
-    if held == ShardSet::ALL {
-        return Ok(());
-    }
-    let missing = ShardSet::ALL - held;
-    Err(Error::Refused(format!(
-        "only other nodes have {missing}: bring them back, with a majority of the voters, or restore a backup"
-    )))
-}
-
-/// Refuses a log with a decision whose values only other nodes have.
-fn check_has_all_parts(found: &Recovery) -> Result<()> {
-    let parts = PrepareLog::open(found.wal.clone())?;
-    for index in found.store.position().index + 1..=found.recovered.last.0 {
-        let entry = found.wal.entries(GROUP, index..index + 1, 0)?.pop();
-        if let Some(decision) = entry.and_then(|(.., payload)| command::decision(&payload)) {
-            check_holdings(ShardSet::ALL - (decision.shards() - parts.shards(decision.prepared)))?;
-        }
-    }
-    Ok(())
+    let missing = ShardSet::ALL - store.snapshot().holdings().held;
+    if missing.is_empty() { Ok(()) } else { Err(Error::Refused(format!("only other nodes have {missing}"))) }
 }
 
 /// The write that makes every node hold all data again, if there is a shard map.
 pub(super) fn delete_shard_map(store: &Store) -> Result<Option<Mutation>> {
     let delete = |_| Mutation { space: Space::Meta, key: ShardMap::KEY.into(), value: None };
     Ok(ShardMap::read(&store.snapshot())?.map(delete))
-}
-
-/// The configuration changes in the log that the store has not applied, in order.
-fn logged_changes(found: &Recovery, applied: u64) -> Result<Vec<Vec<u8>>> {
-    let mut changes = Vec::new();
-    let (mut next, last) = (applied + 1, found.recovered.last.0);
-    while next <= last {
-        let entries = found.wal.entries(GROUP, next..last + 1, READ_BYTES_MAX)?;
-        assert!(entries.first().is_some_and(|(index, ..)| *index == next), "the log holds what the store lacks");
-        next += entries.len() as u64;
-        changes.extend(entries.into_iter().filter_map(|(.., bytes)| match raft::payload(bytes) {
-            Payload::Configuration(change) => Some(change),
-            Payload::Nothing | Payload::Command(_) => None,
-        }));
-    }
-    Ok(changes)
-}
-
-/// Builds the new store next to the current one, and commits to it with a checkpoint record.
-async fn force_single_voter(folder: &DataFolder, found: Recovery, options: &NodeOptions, own: u64) -> Result<Position> {
-    let Recovery { store, wal, recovered } = found;
-    let hard_state = recovered.hard_state.as_deref();
-    let term = raft::term_of(hard_state).map_err(|detail| corrupt(&store, detail))?.max(recovered.last.1) + 1;
-    let mut chunks = store.snapshot().export();
-    let incoming = Store::restore(&folder.incoming(), options.store.clone(), &mut chunks)?;
-    drop(chunks);
-    apply_log(&incoming, &wal, recovered.last.0, options)?;
-    let configuration = raft::configuration_of(vec![own]);
-    let position = remove_other_members(&incoming, options, Survivor { own, term, configuration: &configuration })?;
-    incoming.persist()?;
-    let closed = [store.closed(), incoming.closed()];
-    drop((store, incoming));
-    for store in closed {
-        store.await;
-    }
-    write_checkpoint_record(wal, position, configuration, hard_state).await?;
-    Ok(position)
-}
-
-/// What is wrong with a survivor's log.
-struct LogDamage {
-    reason: String,
-    lost: Option<u64>,
-}
-
-impl LogDamage {
-    fn report(self, identity: &Identity, salvageable: &SalvageAssessment, forced: bool) -> RecoveryReport {
-        RecoveryReport {
-            cluster: identity.cluster.to_string(),
-            node: identity.node,
-            voters: salvageable.voters.clone(),
-            others: salvageable.others.iter().copied().collect(),
-            applied_index: salvageable.position.index,
-            last_index: salvageable.last,
-            last_term: salvageable.last_term(),
-            version: salvageable.position.version,
-            forced,
-            damage: Some(self.reason),
-            entries_lost: self.lost,
-        }
-    }
 }
 
 /// Durably restarts the log at `position`, and closes it.
@@ -274,56 +154,95 @@ pub(super) async fn write_checkpoint_record(
     Ok(())
 }
 
-/// Applies the entries that the store lacks, except configuration changes, which would bring the other nodes back.
-fn apply_log(store: &Store, wal: &Wal, last: u64, options: &NodeOptions) -> Result<()> {
-    let mut machine = StateMachine::new(store.clone()).with_parts(Arc::new(PrepareLog::open(wal.clone())?));
-    let mut next = store.position().index + 1;
-    while next <= last {
-        let entries = wal.entries(GROUP, next..last + 1, READ_BYTES_MAX)?;
-        assert!(entries.first().is_some_and(|(index, ..)| *index == next), "the log holds what the store lacks");
-        next += entries.len() as u64;
-        let entries = entries.into_iter().map(|(index, term, bytes)| {
-            let payload = match raft::payload(bytes) {
-                Payload::Configuration(_) => Payload::Nothing,
-                // A planted bug: unapplied entries are treated as uncommitted.
-                Payload::Command(_) if mutant("forced-recovery-drops-log-tail") => Payload::Nothing,
-                payload => payload,
-            };
-            Entry::without_waiter(index, term, payload)
-        });
-        machine.apply(entries.collect())?;
-        if options.store.workers == 0 {
-            store.maintain()?;
-        }
+fn report(plan: &Plan<'_>, survivors: &[Survivor], forced: bool) -> RecoveryReport {
+    let (own, applied) = (&survivors[0], plan.history.furthest.position());
+    let (damage, entries_lost) = match &own.log {
+        Log::Intact { .. } => (None, Some(0)),
+        Log::Damaged { reason, salvage } => (Some(reason.clone()), salvage.lost),
+    };
+    RecoveryReport {
+        cluster: own.identity.cluster.to_string(),
+        node: own.identity.node,
+        voters: plan.voters.clone(),
+        others: plan.nodes.iter().copied().filter(|node| *node != own.identity.node).collect(),
+        applied_index: applied.index,
+        last_index: plan.end,
+        last_term: plan.history.term(plan.end).unwrap_or(applied.term),
+        version: applied.version,
+        forced,
+        damage,
+        entries_lost,
+        entries_dropped: plan.history.last_index() - plan.end,
+        replicas: plan.map.as_ref().filter(|map| map.replicas != Replicas::All).map(|map| map.replicas as u8),
+        survivors: survivors.iter().map(Survivor::report).collect(),
     }
-    Ok(())
 }
 
-/// The survivor's id, new term and new configuration.
-struct Survivor<'a> {
-    own: u64,
-    term: u64,
-    configuration: &'a [u8],
+/// Builds the new store next to that of the first survivor. Two synthetic entries end it: one marks all other members
+/// removed, one makes this node the sole voter.
+fn build_incoming(plan: &Plan<'_>, survivors: &[Survivor], options: &NodeOptions) -> Result<Store> {
+    let (folder, own) = (&survivors[0].folder, survivors[0].identity.node);
+    let term = survivors.iter().try_fold(0, |term, each| each.term_max().map(|seen| seen.max(term)))? + 1;
+    // A folder with a damaged log may still have the store of an earlier attempt.
+    folder.discard()?;
+    let store = plan.build(&folder.incoming(), options)?;
+    let mut writes = MemberTable::read(&store.snapshot())?.keep_only(own);
+    writes.extend(rewrite_shard_map(&store, own)?);
+    let (_, command) = recovery_commit(store.position().version, writes, &options.runtime);
+    // Empty entries take the place of those that are not kept, so that the checkpoint is beyond the node's own log.
+    let empty = (plan.end..survivors[0].last_index()).map(|_| Payload::Nothing);
+    let configuration = Payload::Configuration(raft::configuration_of(vec![own]));
+    let payloads = empty.chain([Payload::Command(command.into()), configuration]);
+    let entries = payloads.zip(plan.end + 1..).map(|(payload, index)| Entry::without_waiter(index, term, payload));
+    StateMachine::new(store.clone()).apply(entries.collect())?;
+    store.persist()?;
+    Ok(store)
 }
 
-/// Applies two synthetic entries: one marks all other members removed, one makes this node the sole voter.
-fn remove_other_members(store: &Store, options: &NodeOptions, alone: Survivor<'_>) -> Result<Position> {
-    let Position { index, version, .. } = store.position();
-    let Survivor { own, term, configuration } = alone;
-    let mut writes = MemberTable::read(&store.snapshot())?.remove_others(own);
-    writes.extend(delete_shard_map(store)?);
-    let (_, command) = recovery_commit(version, writes, &options.runtime);
-    let entries = vec![
-        Entry::without_waiter(index + 1, term, Payload::Command(command.into())),
-        Entry::without_waiter(index + 2, term, Payload::Configuration(configuration.to_vec())),
-    ];
-    StateMachine::new(store.clone()).apply(entries)?;
-    Ok(store.position())
+/// The write that gives all shards to `own`, and keeps the settings for the nodes that will join.
+fn rewrite_shard_map(store: &Store, own: u64) -> Result<Option<Mutation>> {
+    // A planted bug: the number of replicas is forgotten.
+    let is_kept = |map: &ShardMap| map.replicas != Replicas::All && !mutant("recovery-forgets-replicas");
+    let Some(before) = ShardMap::read(&store.snapshot())?.filter(is_kept) else { return delete_shard_map(store) };
+    let mut map = ShardMap::fully_replicated([own]);
+    (map.replicas, map.is_paused) = (before.replicas, before.is_paused);
+    map.members.entry(own).or_default().zone = before.members.get(&own).map(|it| it.zone.clone()).unwrap_or_default();
+    Ok(Some(Mutation { space: Space::Meta, key: ShardMap::KEY.into(), value: Some(map.encode().into()) }))
 }
 
-fn corrupt(store: &Store, detail: String) -> Error {
-    StorageError::Corrupt { what: "configuration", path: store.dir().into(), detail }.into()
+/// Commits to the incoming store with a checkpoint record, and installs it.
+async fn install(own: Survivor, incoming: Store, epoch: Epoch, options: &NodeOptions) -> Result<Position> {
+    let Survivor { folder, identity, store, log } = own;
+    let (position, closed) = (incoming.position(), [store.closed(), incoming.closed()]);
+    drop((store, incoming));
+    for store in closed {
+        store.await;
+    }
+    let wal = match log {
+        Log::Intact { wal, .. } => wal,
+        Log::Damaged { salvage, .. } => {
+            recovery::install_salvaged_log(&folder, options, &salvage)?;
+            Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?
+        }
+    };
+    // Before the record: too late, a node that is being removed might be accepted. But no earlier, so that a failed
+    // attempt leaves a member of the old cluster.
+    if !mutant("forced-recovery-keeps-epoch") {
+        folder.raise_epoch(epoch)?;
+    }
+    let (configuration, hard_state) = (raft::configuration_of(vec![identity.node]), wal.recovered(GROUP).hard_state);
+    write_checkpoint_record(wal, position, configuration, hard_state.as_deref()).await?;
+    // Ordinary startup recovery installs the new store.
+    let recovered = recovery::open_log_and_store(&folder, options)?;
+    assert!(recovered.store.position() == position, "the recovered store is installed");
+    recovered.wal.close();
+    // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
+    folder.cancel_replacement()?;
+    Ok(position)
 }
 
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod merge_tests;
 #[cfg(test)]
 mod tests;

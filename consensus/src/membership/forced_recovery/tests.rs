@@ -2,12 +2,13 @@
 //! restore the other members.
 
 use super::*;
+use crate::recovery::Recovery;
 use crate::state_machine::{EncodedCommit, Write};
 use crate::{Consistency, Node, Role};
 use std::time::Duration;
 use tempfile::TempDir;
 use vivarium_storage::runtime::{Runtime, now};
-use vivarium_storage::{Key, Space, StoreOptions, WalOptions};
+use vivarium_storage::{DataFolder, Key, Space, StoreOptions, WalOptions};
 
 fn options(dir: &TempDir) -> NodeOptions {
     NodeOptions {
@@ -83,13 +84,9 @@ async fn a_crash_before_the_checkpoint_record_changes_nothing() {
     survivor(&options).await;
     let told = recover(&options, false).await.unwrap();
     // Simulates a crash just before the checkpoint record: the new store exists, and the log does not refer to it.
-    let folder = DataFolder::open(&options.dir).unwrap();
-    let found = recovery::recover(&folder, &options).unwrap();
-    let made = Store::restore(&folder.incoming(), options.store.clone(), &mut found.store.snapshot().export()).unwrap();
-    apply_log(&made, &found.wal, told.last_index, &options).unwrap();
-    made.persist().unwrap();
-    found.wal.close();
-    drop((made, found, folder));
+    let survivors = [Survivor::open(&options.dir, &options).unwrap()];
+    drop(build_incoming(&Plan::of(&survivors).unwrap(), &survivors, &options).unwrap());
+    drop(survivors);
     assert_eq!(recover(&options, false).await.unwrap(), told);
     assert!(recover(&options, true).await.unwrap().forced);
 }

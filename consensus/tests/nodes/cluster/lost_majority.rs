@@ -1,7 +1,7 @@
 //! After a forced recovery, former members that kept their data are refused with an explanation.
 
-use super::fixture::{Cluster, read, until, write};
-use vivarium_consensus::{MemberState, Node, recover};
+use super::fixture::{Cluster, read, soon, until, write};
+use vivarium_consensus::{LostMajority, MemberState, Node, confirm_membership, recover};
 use vivarium_storage::Version;
 
 async fn trouble_with(node: &Node, other: u64) -> Option<String> {
@@ -47,4 +47,36 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     assert_eq!(voters, [1, 4]);
     assert!(read(&outcast, "after").await.is_err(), "it hears of nothing, and decides nothing");
     outcast.close().await.unwrap();
+    drop(outcast);
+    assert!(confirm(&cluster, 2).await.unwrap_err().contains("node 2, which belongs to the cluster before its"));
+}
+
+/// Asks the first running node about the folder of another.
+async fn confirm(cluster: &Cluster, number: u64) -> Result<bool, String> {
+    let (options, member) = (cluster.options(number), cluster.address());
+    let peer = options.cluster.as_ref().unwrap();
+    let confirmed = confirm_membership(&options.dir, peer, &cluster.token, &member, &options.runtime).await;
+    confirmed.map_err(|error| error.to_string())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_member_and_a_lost_majority_are_named() {
+    let mut cluster = Cluster::of(2).await;
+    let (node, third) = (cluster.nodes[&1].clone(), cluster.admit().await);
+    assert_eq!((confirm(&cluster, third).await, node.lost_majority()), (Ok(true), None));
+    node.remove_member(third, soon()).await.unwrap();
+    assert!(confirm(&cluster, third).await.unwrap_err().contains("node 3, which was removed"));
+    cluster.close(2).await;
+    let lost = Some(LostMajority { voters: 2, unreachable: vec![2] });
+    until("it notices", || async { node.lost_majority() == lost }).await;
+    assert!(confirm(&cluster, third).await.is_err(), "that needs no leader");
+    cluster.open(2).await;
+    until("it has its majority again", || async { node.lost_majority().is_none() }).await;
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn planted_bugs_are_detected() {
+    let test = "cluster::lost_majority::a_removed_member_and_a_lost_majority_are_named";
+    vivarium_storage::runtime::mutation_testing::assert_killed("former-member-joins-again", test);
 }
