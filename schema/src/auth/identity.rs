@@ -97,6 +97,11 @@ pub fn invalid_token() -> ApiError {
     ApiError::new(Code::Unauthenticated, "This token is not valid: sign in again.")
 }
 
+/// The error for a backup key anywhere but at a backup.
+pub fn backup_only() -> ApiError {
+    ApiError::new(Code::Forbidden, "This key has the role backup, and can do nothing but `vivarium backup`.")
+}
+
 /// The error for both an unknown login and a wrong password.
 pub fn wrong_password() -> ApiError {
     ApiError::new(Code::Unauthenticated, "The address or password is incorrect.")

@@ -5,12 +5,12 @@ use super::compiled_schema::CompiledSchema;
 use super::transact::{self, OpenTransaction};
 
 use crate::auth::user::Directory;
-use crate::auth::{Identity, Refusal};
+use crate::auth::{Identity, Refusal, backup_only};
 use crate::{Catalog, Session, TransactionError};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::{Consistency, Error, Transaction};
-use vivarium_storage::runtime::{self, BoxFuture, Instant};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, mutant};
 
 /// The pause while the local store is behind the cached catalog, as it is during a rebuild.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
@@ -21,8 +21,24 @@ impl Database {
     ///
     /// # Errors
     /// `UNAUTHENTICATED` for a credential that is not valid in this snapshot; `FORBIDDEN` or `NOT_FOUND` for a refused
-    /// impersonation; `NOT_FOUND` in a dropped database; transaction errors.
+    /// impersonation; `FORBIDDEN` for a backup key, which runs no operation; `NOT_FOUND` in a dropped database;
+    /// transaction errors.
     pub async fn authenticate(
+        &self,
+        session: &Session,
+        catalog: &Catalog,
+        transaction: &mut Transaction,
+    ) -> Result<Identity, Refusal> {
+        let identity = self.recognise(session, catalog, transaction).await?;
+        // A planted bug: a backup key is a caller like any other.
+        if identity.principal.only_backs_up() && !mutant("backup-key-runs-operations") {
+            return Err(TransactionError::from(backup_only()).into());
+        }
+        Ok(identity)
+    }
+
+    /// As [`Database::authenticate`], but also for a backup key.
+    async fn recognise(
         &self,
         session: &Session,
         catalog: &Catalog,
@@ -33,7 +49,7 @@ impl Database {
     }
 
     /// The caller as of a snapshot of the given consistency. A refusal is confirmed at the newest version, because the
-    /// credential may have just been issued by another node.
+    /// credential may have just been issued by another node. It also identifies a backup key.
     ///
     /// # Errors
     /// As [`Database::authenticate`].
@@ -102,6 +118,6 @@ impl Database {
     ) -> Result<(Result<Identity, Refusal>, bool), Error> {
         let (mut transaction, schema) = self.begin_with_schema(consistency, self.default_deadline()).await?;
         transaction.read_only();
-        Ok((self.authenticate(session, &schema.catalog, &mut transaction).await, transaction.is_newest()))
+        Ok((self.recognise(session, &schema.catalog, &mut transaction).await, transaction.is_newest()))
     }
 }

@@ -8,7 +8,7 @@ use super::{Backend, Guard, Port, scram, shutting_down};
 use crate::session::sqlstate::{of_abort, of_failure};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
-use vivarium_schema::auth::Secret;
+use vivarium_schema::auth::{Secret, backup_only};
 use vivarium_schema::database::MAIN_NAME;
 use vivarium_schema::{Code, Database, Session};
 use vivarium_sql_engine::{Error, SqlState};
@@ -162,6 +162,9 @@ impl SignIn<'_> {
                 None => return Err(of_abort(refusal.abort).into()),
             },
         };
+        if identity.principal.only_backs_up() {
+            return Err(of_failure(backup_only()).into());
+        }
         match found {
             Some(database) => {
                 let session = self.guard.sign_in((&startup.database, &database), session, &identity);

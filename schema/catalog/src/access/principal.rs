@@ -8,6 +8,11 @@ use vivarium_storage::DocumentId;
 pub const ADMIN: &str = "admin";
 /// The role that may read status and metrics. Only API keys grant it.
 pub const MONITOR: &str = "monitor";
+/// The role that may take backups, and nothing else. Only API keys grant it. No key of an earlier release has it,
+/// because `@` is otherwise not allowed in a key's roles.
+pub const BACKUP: &str = "@backup";
+/// Stands for [`BACKUP`] when a key is created, unless the schema's rules have a role of this name.
+pub const BACKUP_ALIAS: &str = "backup";
 /// The role of every caller.
 pub const PUBLIC: &str = "public";
 /// The role of every caller with a user's session or a JWT.
@@ -34,5 +39,10 @@ impl Principal {
     /// Whether the caller bypasses all rules.
     pub fn is_admin(&self) -> bool {
         self.roles.contains(ADMIN)
+    }
+
+    /// Whether the caller may take backups, and nothing else.
+    pub fn only_backs_up(&self) -> bool {
+        self.roles.contains(BACKUP)
     }
 }

@@ -5,7 +5,7 @@ use crate::{ApiError, Code, Session};
 use vivarium_storage::runtime::BoxFuture;
 
 impl Database {
-    /// Checks that a session is still an admin, between the parts of an import, export or backup. It reads the local
+    /// Checks that a session is still an admin, between the parts of an import or export. It reads the local
     /// store, so that an election does not abort a transfer that the leader authorized at its start.
     ///
     /// # Errors
@@ -17,6 +17,19 @@ impl Database {
                 return Ok(());
             }
             Err(ApiError::new(Code::Forbidden, "The caller is no longer an admin. Start again with an admin key."))
+        })
+    }
+
+    /// As [`Database::recheck_admin`], for a backup, which a backup key may take too.
+    ///
+    /// # Errors
+    /// As [`Database::recheck_admin`].
+    pub fn recheck_backup<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(), ApiError>> {
+        Box::pin(async move {
+            match self.identify_local(session).await {
+                Ok(identity) if identity.principal.only_backs_up() => Ok(()),
+                _ => self.recheck_admin(session).await,
+            }
         })
     }
 }

@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 use vivarium_schema::access::{MONITOR, Principal};
+use vivarium_schema::auth::backup_only;
 use vivarium_schema::{ApiError, Code, Database, Session};
 
 /// What a route or a field of the control plane requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Privilege {
-    /// A valid credential, or none. The schema's rules decide the rest.
+    /// A valid credential other than a backup key, or none. The schema's rules decide the rest.
     Any,
     /// An admin or a monitor, of any scope.
     Operator,
     /// A monitor or an admin of the cluster.
     Monitor,
+    /// An admin or a backup key, of the selected database or of the cluster.
+    Backup,
     /// An admin of the selected database or of the cluster.
     Admin,
     /// An admin of the cluster.
@@ -41,7 +44,8 @@ impl Caller {
     pub fn has(&self, privilege: Privilege) -> bool {
         let is_operator = || self.principal.is_admin() || self.principal.roles.contains(MONITOR);
         match privilege {
-            Privilege::Any => true,
+            Privilege::Any => !self.principal.only_backs_up(),
+            Privilege::Backup => self.principal.is_admin() || self.principal.only_backs_up(),
             Privilege::Operator => is_operator(),
             Privilege::Monitor => self.cluster_wide && is_operator(),
             Privilege::Admin => self.principal.is_admin(),
@@ -54,11 +58,17 @@ impl Caller {
     /// # Errors
     /// `FORBIDDEN` without it; `UNAVAILABLE` for an admin's privilege that the leader has not confirmed.
     pub fn require(&self, privilege: Privilege) -> Result<(), ApiError> {
+        if !self.has(privilege) && self.principal.only_backs_up() {
+            return Err(backup_only());
+        }
         if !self.has(privilege) {
             return Err(ApiError::new(Code::Forbidden, format!("This needs {}.", privilege.credential())));
         }
         if !self.confirmed && privilege.needs_leader() {
-            let message = "No leader is reachable. Check `vivarium cluster status` and try again.";
+            let mut message = "No leader is reachable. Check `vivarium cluster status` and try again.".to_owned();
+            if let Some(database) = &self.database {
+                database.explain_outage(Code::Unavailable, &mut message);
+            }
             return Err(ApiError::new(Code::Unavailable, message));
         }
         Ok(())
@@ -68,7 +78,7 @@ impl Caller {
 impl Privilege {
     /// Whether it is granted only after a check at the newest version.
     pub fn needs_leader(self) -> bool {
-        matches!(self, Privilege::Admin | Privilege::ClusterAdmin)
+        matches!(self, Privilege::Backup | Privilege::Admin | Privilege::ClusterAdmin)
     }
 
     /// The credential that grants it, for messages.
@@ -77,6 +87,7 @@ impl Privilege {
             Privilege::Any => "a valid token",
             Privilege::Operator => "a key with the role admin or monitor",
             Privilege::Monitor => "a cluster key with the role admin or monitor",
+            Privilege::Backup => "a key with the role admin or backup",
             Privilege::Admin => "a key with the role admin",
             Privilege::ClusterAdmin => "a cluster key with the role admin",
         }

@@ -35,8 +35,8 @@ const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/admin/import/read", Privilege::Admin, Handler::ImportPreview),
     ("/admin/import/run", Privilege::Admin, Handler::ImportRun),
     ("/admin/export", Privilege::Admin, Handler::Export),
-    ("/admin/backup", Privilege::Admin, Handler::Backup),
-    ("/admin/backup/log", Privilege::Admin, Handler::BackupLog),
+    ("/admin/backup", Privilege::Backup, Handler::Backup),
+    ("/admin/backup/log", Privilege::Backup, Handler::BackupLog),
     ("/metrics", Privilege::Monitor, Handler::Metrics),
 ];
 
