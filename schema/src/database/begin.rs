@@ -46,7 +46,7 @@ pub(super) async fn begin(
             Err(TransactionError::Consensus(Error::Conflict | Error::Reopened)) if changes < CHANGES_MAX => {
                 changes += 1
             }
-            Err(abort) => return Err(response::refused(request, false, vec![response::failure(abort)])),
+            Err(abort) => return Err(response::refused(request, false, vec![database.failure_to_begin(abort)])),
         }
     }
 }

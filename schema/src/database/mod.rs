@@ -21,6 +21,7 @@ mod live;
 mod mutate;
 mod operation;
 mod operation_kind;
+mod outage;
 mod past;
 mod prepared_operation;
 mod quota;

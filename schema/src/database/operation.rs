@@ -70,7 +70,7 @@ async fn run(database: &Database, request: &Request, session: &Session) -> Respo
             Err(refused) => {
                 return match Box::pin(mutate::remembered(database, request, session, deadline)).await {
                     Ok(earlier) => earlier.unwrap_or(refused),
-                    Err(abort) => response::refused(request, true, vec![response::failure(abort)]),
+                    Err(abort) => response::refused(request, true, vec![database.failure_to_begin(abort)]),
                 };
             }
         };

@@ -70,6 +70,9 @@ impl AppState {
         if let Some(disk) = status.disk.stalled() {
             return Some(format!("the disk of the {disk} is stalled"));
         }
+        if let Some(lost) = self.node.lost_majority() {
+            return Some(format!("no leader is known: {lost}"));
+        }
         if status.leader.is_none() {
             return Some("no leader is known yet".to_owned());
         }

@@ -28,6 +28,7 @@ mod schema_progress;
 mod serve;
 mod server_args;
 mod status;
+mod survivors;
 mod user;
 mod watch;
 

@@ -40,11 +40,12 @@ impl LogRequest {
         )
     }
 
-    /// The next commits of the database `only`, or else of all.
+    /// The next commits of the database `only`, or else of all; and the time up to which the backup has stored every
+    /// commit, as this request shows.
     ///
     /// # Errors
     /// [`BackupRefusal`].
-    pub(crate) async fn answer(self, node: &Node, only: Option<DatabaseId>) -> Result<Frame, BackupRefusal> {
+    pub(crate) async fn answer(self, node: &Node, only: Option<DatabaseId>) -> Result<(Frame, Version), BackupRefusal> {
         if self.cluster != node.status().cluster || self.database.map(DatabaseId) != only {
             return Err(BackupRefusal::OtherSource);
         }
@@ -60,7 +61,8 @@ impl LogRequest {
                 })?;
                 let through = if page.has_more { page.end.version } else { page.end.version.max(asked_at) };
                 let header = FrameHeader { after: after.index, end: page.end, through, has_more: page.has_more };
-                Ok(Frame { header, body: frame::pack(&page.commits) })
+                let covered = page.commits.first().map_or(through, |missing| missing.version()).min(asked_at);
+                Ok((Frame { header, body: frame::pack(&page.commits) }, covered))
             }),
         )
         .await

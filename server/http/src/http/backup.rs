@@ -3,19 +3,20 @@
 use super::accept::ResponseMediaType;
 use super::response::{HttpError, respond, retry_after};
 use super::service::HttpService;
-use crate::auth::{Caller, Privilege};
+use crate::auth::Caller;
 use crate::backup::{self, BackupRefusal, LogRequest};
 use bytes::Bytes;
-use futures_util::{Stream, TryStreamExt};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use poem::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Body, Request, Response};
 use serde::Deserialize;
 use std::io;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use vivarium_consensus::LogHolder;
 use vivarium_schema::Code;
-use vivarium_storage::DatabaseId;
+use vivarium_storage::{DatabaseId, Version};
 
 const MEDIA: &str = "application/vnd.vivarium.backup";
 /// Browsers report a request's origin in this header; other clients omit it.
@@ -51,10 +52,16 @@ pub async fn snapshot(
             return Err("the server is stopping".to_owned());
         }
         hold().map_err(|error| error.to_string())?;
-        runtime.block_on(database.recheck_admin(&session)).map_err(|failure| failure.message)
+        runtime.block_on(database.recheck_backup(&session)).map_err(|failure| failure.message)
     };
-    let stream = backup::send(service.state().node(), only, may_continue).await.map_err(|error| refusal(&error))?;
-    Ok(attachment(fallible_body(stream), request_id))
+    let (metrics, began) = (service.metrics(), Version(service.state().node().runtime().now_micros()));
+    let pieces = backup::send(service.state().node(), only, may_continue).await.map_err(|error| refusal(&error))?;
+    // The body is aborted at an error, so only a whole backup gets here.
+    let end = stream::poll_fn(move |_| {
+        metrics.backups.snapshot_sent(only, began);
+        Poll::Ready(None)
+    });
+    Ok(attachment(fallible_body(pieces.chain(end)), request_id))
 }
 
 /// Answers with the next frame of a continuous backup.
@@ -67,7 +74,8 @@ pub async fn log(
     let only = scope(service, caller, request)?;
     let asked: LogRequest = request.params().map_err(bad_parameters)?;
     let _slot = service.admission().admit().await?;
-    let frame = asked.answer(service.state().node(), only).await.map_err(|error| refusal(&error))?;
+    let (frame, covered) = asked.answer(service.state().node(), only).await.map_err(|error| refusal(&error))?;
+    service.metrics().backups.followed(only, covered);
     Ok(attachment(frame.encode().into(), request_id))
 }
 
@@ -83,7 +91,7 @@ fn scope(service: &HttpService, caller: &Caller, request: &Request) -> Result<Op
             "Cross-site requests for a backup are not allowed.",
         ));
     }
-    let is_full = caller.has(Privilege::ClusterAdmin) && !request.uri().path().starts_with("/db/");
+    let is_full = caller.cluster_wide && !request.uri().path().starts_with("/db/");
     Ok((!is_full).then_some(database))
 }
 

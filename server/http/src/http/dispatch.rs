@@ -121,7 +121,10 @@ async fn respond(context: &RequestContext<'_>, request: &mut Request) -> Respons
     response
 }
 
-fn refuse(context: &RequestContext<'_>, refusal: HttpError, media: ResponseMediaType) -> Response {
+fn refuse(context: &RequestContext<'_>, mut refusal: HttpError, media: ResponseMediaType) -> Response {
+    if refusal.is_outage() {
+        context.service.state().databases().main().explain_outage(refusal.code, refusal.message.to_mut());
+    }
     let request_id = context.request_id;
     context.service.counters().refused(refusal.code);
     tracing::debug!(request_id, code = ?refusal.code, status = refusal.status.as_u16(), "request refused");

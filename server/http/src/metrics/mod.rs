@@ -3,6 +3,7 @@
 
 mod databases;
 mod disk;
+mod backups;
 mod live;
 mod process;
 mod shards;
@@ -10,6 +11,7 @@ mod shards;
 use crate::query_stats::QueryStats;
 use crate::running::RunningOperations;
 use disk::DiskGauges;
+use backups::BackupGauges;
 use live::LiveGauges;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::{encode, encode_registry};
@@ -47,6 +49,8 @@ pub struct Metrics {
     pub expiry_lag_seconds: Gauge,
     /// Subscriptions.
     pub live: LiveGauges,
+    /// Backups.
+    pub backups: BackupGauges,
     /// The SQL port.
     pub sql: SqlMetrics,
     node: NodeGauges,
@@ -169,6 +173,8 @@ impl Default for Metrics {
         registry.register("expiry_lag_seconds", help, expiry_lag_seconds.clone());
         let live = LiveGauges::default();
         live.register(&mut registry);
+        let backups = BackupGauges::default();
+        backups.register(&mut registry);
         let node = NodeGauges::default();
         node.register(registry.sub_registry_with_prefix("node"));
         let raft = RaftGauges::default();
@@ -185,6 +191,7 @@ impl Default for Metrics {
             running: Arc::default(),
             expiry_lag_seconds,
             live,
+            backups,
             node,
             raft,
             shards,
@@ -195,6 +202,7 @@ impl Default for Metrics {
 impl Metrics {
     /// Samples the node and encodes all metrics.
     pub fn encode(&self, node: &Node) -> String {
+        self.backups.sample(vivarium_storage::Version(node.runtime().now_micros()));
         self.node.sample(node);
         self.disk.sample(node);
         self.raft.sample(node);

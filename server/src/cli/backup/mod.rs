@@ -3,21 +3,24 @@
 mod coverage;
 mod follow;
 pub(super) mod recovery_point;
+mod series;
 
 use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
+use super::survivors::{self, Survivors};
 use crate::backup::{BackupWriter, Contents, Identities, Recipients};
 use crate::serve::folder_failure;
 use crate::terminal::{CliError, Exit, output};
 use clap::{Args, Subcommand};
 use coverage::Coverage;
 use follow::Follow;
+use series::Series;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tempfile::TempDir;
-use vivarium_consensus::{Error, Node, recover};
+use vivarium_consensus::{Error, Node, recover_with};
 use vivarium_http::backup::{BackupSource, BackupStream, DecodeError, Decoder};
 use vivarium_http::config::{ServeFlags, Settings};
 use vivarium_import::decompress;
@@ -34,10 +37,10 @@ pub struct Backup {
     command: Option<Command>,
     #[command(flatten)]
     server: ServerArgs,
-    /// Back up this data folder instead of a running server
+    /// Back up this data folder instead of a running server; may be repeated for nodes that together hold all shards
     #[arg(long, value_name = "DIR")]
-    data: Option<PathBuf>,
-    /// The output file (with --follow, a folder); `-` for standard output
+    data: Vec<PathBuf>,
+    /// The output file (with --follow or --keep, a folder); `-` for standard output
     /// [default: standard output, unless it is a terminal]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -47,6 +50,9 @@ pub struct Backup {
     /// Encrypt the backup to the age public keys in this file, one per line; may be repeated
     #[arg(long, value_name = "FILE")]
     recipients_file: Vec<PathBuf>,
+    /// Add a dated file to the folder --out, verify it, and delete all but this many of the newest
+    #[arg(long, value_name = "COUNT", requires = "out", conflicts_with = "follow", value_parser = series::count)]
+    keep: Option<usize>,
     /// Back up continuously to the folder --out; resumes a backup that is already there
     #[arg(long, requires = "out", conflicts_with = "data")]
     follow: bool,
@@ -113,10 +119,14 @@ impl Backup {
             let snapshot_interval = self.snapshot_every.and_then(|Limit(seconds)| seconds).map(Duration::from_secs);
             return Follow { dir, clients, recipients, snapshot_interval, quiet: self.quiet }.run();
         }
-        let writer = BackupWriter::open(self.out.as_deref(), &recipients)?;
-        let (_, made) = match &self.data {
-            Some(folder) => back_up_folder(folder, self.server.database.as_deref(), writer)?,
-            None => {
+        let series = match self.out.as_deref().zip(self.keep) {
+            Some((dir, keep)) => Some(Series::open(dir, keep, self.database()?.as_deref(), &recipients)?),
+            None => None,
+        };
+        let writer = BackupWriter::open(series.as_ref().map(Series::next).or(self.out.as_deref()), &recipients)?;
+        let (_, mut made) = match self.data.is_empty() {
+            false => back_up_folders(&self.data, self.server.database.as_deref(), writer)?,
+            true => {
                 let client = self.server.client()?;
                 let copy = client.download("/admin/backup").map_err(suggest_offline_backup)?;
                 save(copy, writer, |fault, failure_note| {
@@ -128,10 +138,21 @@ impl Backup {
                 })?
             }
         };
+        if let Some(series) = series {
+            made += &series.finish()?;
+        }
         if !self.quiet {
             output::print_info(&made);
         }
         Ok(())
+    }
+
+    /// The database that the options select; a URL may do so too.
+    fn database(&self) -> Result<Option<String>, CliError> {
+        if self.data.is_empty() {
+            return Ok(self.server.client()?.database().map(str::to_owned));
+        }
+        Ok(self.server.database.clone())
     }
 }
 
@@ -142,8 +163,14 @@ fn suggest_offline_backup(mut failure: CliError) -> CliError {
     failure
 }
 
-/// Opens a folder as a server would, and copies it.
-fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -> Result<(Contents, String), CliError> {
+/// Opens a folder as a server would, and copies it. Several folders are first merged, as by a recovery.
+fn back_up_folders(
+    dirs: &[PathBuf],
+    database: Option<&str>,
+    writer: BackupWriter,
+) -> Result<(Contents, String), CliError> {
+    let folders = Survivors::of(dirs)?;
+    let folder = folders.first;
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
     if looked.is_none() && !DataFolder::has_lost_format(folder) {
         // Opening would create one.
@@ -152,7 +179,8 @@ fn back_up_folder(folder: &Path, database: Option<&str>, writer: BackupWriter) -
     let awaits_replacement = looked.map_or(Ok(false), |looked| looked.awaits_replacement());
     let awaits_replacement = awaits_replacement.map_err(|error| folder_failure(folder, &error.into()))?;
     let runtime = runtime()?;
-    let shadow = awaits_replacement.then(|| runtime.block_on(recover_shadow(folder))).transpose()?;
+    let needs_shadow = awaits_replacement || dirs.len() > 1;
+    let shadow = needs_shadow.then(|| runtime.block_on(recover_shadow(dirs, &folders))).transpose()?;
     let settings = offline_settings(shadow.as_ref().map_or(folder, |(copy, _)| copy.path()))?;
     runtime.block_on(async {
         let opened = Node::open(settings.node()).await;
@@ -195,7 +223,8 @@ async fn back_up_node(
     if !missing.is_empty() {
         let message = format!(
             "{} has only part of its cluster's data: it lacks {missing}. No backup was made. Omit --data and \
-             specify any running node with --url.",
+             specify any running node with --url. If the cluster has lost its majority, stop all survivors, and repeat \
+             --data for each of their folders.",
             folder.display()
         );
         return Err(CliError::new(Exit::Refused, message));
@@ -212,18 +241,38 @@ async fn back_up_node(
     })
 }
 
-/// Recovers a shadow copy of a folder that waits for its replacement, and so cannot be opened itself. Also returns the
-/// locked original, whose files the copy links to.
-async fn recover_shadow(dir: &Path) -> Result<(TempDir, DataFolder), CliError> {
+/// Recovers a shadow copy of the first folder, which lacks shards or waits for its replacement. Also returns the locked
+/// original, whose files the copy links to.
+async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(TempDir, DataFolder), CliError> {
+    let dir = folders.first;
     let folder = DataFolder::open(dir).map_err(|error| folder_failure(dir, &error.into()))?;
     let copy = tempfile::tempdir().map_err(|error| CliError::file("write to", &std::env::temp_dir(), &error))?;
     folder.shadow(copy.path()).map_err(|error| folder_failure(dir, &error.into()))?;
-    let recovered = recover(&offline_settings(copy.path())?.node(), true).await;
-    let report = recovered.map_err(|error| folder_failure(dir, &error))?;
+    let recovered = recover_with(&offline_settings(copy.path())?.node(), folders.others, true).await;
+    let report = recovered.map_err(|error| {
+        // Messages name the copy where they concern the first folder.
+        let mut failure = folders.failure(&error);
+        match error {
+            Error::Storage(Storage::Io { path, .. }) if path.starts_with(copy.path()) => {
+                failure.message += " The merged store is built in TMPDIR, which needs room for all data.";
+            }
+            _ => failure.message = failure.message.replace(&*copy.path().to_string_lossy(), &dir.to_string_lossy()),
+        }
+        failure
+    })?;
+    let (end, dropped) = (report.last_index, survivors::describe_dropped(&report));
+    if dirs.len() > 1 {
+        let table = survivors::describe(dirs, &report);
+        output::print_info(&format!(
+            "{table}\nThe backup ends at entry {end}; other nodes may have later writes.{dropped}"
+        ));
+        return Ok((copy, folder));
+    }
     let log = if report.damage.is_some() { ", and its log cannot be used (is a disk not mounted?)" } else { "" };
     output::print_info(&format!(
-        "Warning: node {} is awaiting replacement{log}. The backup ends at entry {}; other nodes may have later writes.",
-        report.node, report.last_index
+        "Warning: node {} is awaiting replacement{log}. The backup ends at entry {end}; other nodes may have later \
+         writes.{dropped}",
+        report.node
     ));
     Ok((copy, folder))
 }

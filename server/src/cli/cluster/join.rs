@@ -6,7 +6,7 @@ use crate::terminal::{CliError, Exit, output};
 use clap::Args;
 use std::path::PathBuf;
 use std::time::Duration;
-use vivarium_consensus::{VOTERS_MAX, join};
+use vivarium_consensus::{VOTERS_MAX, confirm_membership, join};
 use vivarium_http::config;
 use vivarium_storage::DataFolder;
 use vivarium_storage::runtime::{Runtime, now};
@@ -39,7 +39,8 @@ impl Join {
     /// Prints the assigned node number; idempotent.
     ///
     /// # Errors
-    /// When the token is wrong, the member is unreachable or refuses, or the folder is not empty.
+    /// When the token is wrong, the member is unreachable or refuses, or the folder holds another node or a
+    /// former member.
     pub fn run(self) -> Result<(), CliError> {
         let token = self.token.read()?.ok_or_else(|| {
             let message = "Pass the join token with --token, --token-file or VIVARIUM_TOKEN. `vivarium cluster token` prints it \
@@ -55,8 +56,16 @@ impl Join {
             .build()
             .map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))?;
         let system = Runtime::system();
+        let has_joined = vivarium_consensus::token(&self.data).is_ok_and(|token| token.is_some());
         let joining = async { join(&self.data, &options, &token, &self.member, &system, now() + JOIN_TIME_MAX).await };
         let node = runtime.block_on(joining).map_err(|error| failure(&self.data, &error))?;
+        let confirming = confirm_membership(&self.data, &options, &token, &self.member, &system);
+        if has_joined && !runtime.block_on(confirming).map_err(|error| failure(&self.data, &error))? {
+            output::print_info(&format!(
+                "Warning: the folder has joined before, and {} did not confirm that it is still a member.\n",
+                self.member
+            ));
+        }
         let commands = NodeCommands {
             data: &self.data,
             cluster_listen: &self.cluster_listen,

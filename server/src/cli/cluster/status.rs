@@ -7,7 +7,7 @@ use clap::Args;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use vivarium_consensus::VOTERS_MAX;
+use vivarium_consensus::{LostMajority, VOTERS_MAX};
 
 /// Show the nodes of a server's cluster.
 #[derive(Args)]
@@ -105,7 +105,7 @@ fn summary(cluster: &Cluster) -> String {
         Some(leader) => format!(
             "Connected to node {node} (follower of node {leader}, term {term}). Only the leader reports replication progress."
         ),
-        None => format!("Connected to node {node} (no known leader, term {term})."),
+        None => format!("Connected to node {node} (no known leader, term {term}).{}", lost_majority(cluster)),
     };
     let replaced = cluster.members.iter().filter_map(|member| {
         let old = member.replaces.as_ref()?;
@@ -117,6 +117,14 @@ fn summary(cluster: &Cluster) -> String {
         false => String::new(),
     };
     format!("Cluster {id}. {leader}{learners}{}", replaced.collect::<String>())
+}
+
+/// A sentence after a space, if too few voters are reachable.
+fn lost_majority(cluster: &Cluster) -> String {
+    let voters = || cluster.members.iter().filter(|member| member.part == "VOTER");
+    let unreachable = voters().filter(|member| member.reachable == Some(false));
+    let lost = LostMajority::among(voters().count(), unreachable.filter_map(|it| it.node.parse().ok()).collect());
+    lost.map(|lost| format!(" {}", terminal::sentence(&lost.to_string()))).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -160,5 +168,7 @@ mod tests {
             summary(&cluster),
             "Cluster c. Connected to node 1 (no known leader, term 4). Node 10 replaced node 3, whose log was damaged."
         );
+        cluster.members[1].reachable = Some(false);
+        assert!(summary(&cluster).contains("reaches 1 of 3 voters, which is no majority. Start or reconnect node 2"));
     }
 }

@@ -2,7 +2,9 @@
 
 mod continuous;
 mod revocation;
+mod scheduled;
 mod shards;
+mod survivors;
 
 use crate::harness::cluster::{Cluster, Load, free_address, until};
 use crate::harness::disk::SmallDisk;

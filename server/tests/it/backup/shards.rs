@@ -12,14 +12,14 @@ const STATE: &str =
   tags { nodes { id notes { totalCount } } } }";
 
 /// All that a database has, or the errors.
-fn state(server: &Server, database: &str) -> (Value, Value) {
+pub fn state(server: &Server, database: &str) -> (Value, Value) {
     let records = server.post(&format!("/db/{database}/graphql"), None, &json!({ "query": STATE })).json();
     assert!(records.get("errors").is_none(), "{records}");
     (records["data"].clone(), server.get(&format!("/db/{database}/kv/b"), None).json())
 }
 
 /// Writes linked records and key-value pairs, enough to reach most shards.
-fn fill(server: &Server, database: &str) {
+pub fn fill(server: &Server, database: &str) {
     let run = |query: &str, variables: Value| {
         let body = json!({ "query": query, "variables": variables });
         let reply = server.post(&format!("/db/{database}/graphql"), None, &body).json();

@@ -1,7 +1,7 @@
 //! Subscriptions over every transport, `/kv` and `vivarium watch`, against real servers.
 
 mod bad_input;
-mod clients;
+pub mod clients;
 mod commands;
 mod fixture;
 mod kv;

@@ -1,0 +1,111 @@
+//! `vivarium backup --keep`: a folder of dated backups, of which the newest are kept.
+//!
+//! Invariant: a backup is deleted only after a new one is complete, and only if this series could have named it.
+
+use super::{open, read, unusable};
+use crate::backup::{Identities, Recipients};
+use crate::terminal::{CliError, Exit};
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use vivarium_schema::counted;
+use vivarium_storage::runtime::Runtime;
+
+/// UTC, in a form that sorts by time.
+const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
+const PLAIN: &str = ".backup";
+const ENCRYPTED: &str = ".backup.age";
+const UNFINISHED: &str = ".unfinished";
+
+/// The backups of one database, or of all, in a folder.
+pub(super) struct Series {
+    dir: PathBuf,
+    keep: usize,
+    /// What precedes the time in a name.
+    prefix: String,
+    next: PathBuf,
+}
+
+/// Parses the value of `--keep`.
+pub(super) fn count(text: &str) -> Result<usize, String> {
+    text.parse().ok().filter(|count| *count > 0).ok_or_else(|| "expected a number of backups, at least 1".to_owned())
+}
+
+impl Series {
+    /// Creates the folder if necessary, and deletes what killed commands have left in it.
+    ///
+    /// # Errors
+    /// The folder cannot be used.
+    pub fn open(dir: &Path, keep: usize, database: Option<&str>, recipients: &Recipients) -> Result<Series, CliError> {
+        if dir == Path::new("-") || dir.is_file() {
+            return Err(CliError::new(Exit::Usage, "With --keep, --out names a folder."));
+        }
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+        created.map_err(|error| CliError::file("create", dir, &error))?;
+        let prefix = database.map_or_else(|| "vivarium-".to_owned(), |name| format!("vivarium-{name}-"));
+        let now = i64::try_from(Runtime::system().now_micros()).unwrap_or(i64::MAX);
+        let time = Timestamp::from_microsecond(now).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT).to_string();
+        let suffix = if recipients.digest().is_none() { PLAIN } else { ENCRYPTED };
+        let series = Series { dir: dir.into(), keep, next: dir.join(format!("{prefix}{time}{suffix}")), prefix };
+        for path in series.list(UNFINISHED)? {
+            // A running command holds the lock.
+            if File::open(&path).is_ok_and(|file| file.try_lock().is_ok()) {
+                delete(&path)?;
+            }
+        }
+        Ok(series)
+    }
+
+    /// The file to write.
+    pub fn next(&self) -> &Path {
+        &self.next
+    }
+
+    /// Verifies the new file, and deletes the oldest. Returns sentences for the summary.
+    ///
+    /// # Errors
+    /// The new file is damaged, and was deleted in their place; an old one cannot be deleted.
+    pub fn finish(self) -> Result<String, CliError> {
+        // An encrypted backup was verified as it arrived; there is no key here to read it back.
+        if self.next.to_string_lossy().ends_with(PLAIN) {
+            let file = open(&self.next, &Identities::load(&[])?)?;
+            if let Err(failure) = read(file, |_| Ok(()), |fault| unusable(&self.next, &fault)) {
+                delete(&self.next)?;
+                return Err(failure);
+            }
+        }
+        // The new one stays even if the clock went back.
+        let mut older = self.list("")?;
+        older.retain(|path| *path != self.next);
+        let surplus = &older[..older.len().saturating_sub(self.keep - 1)];
+        surplus.iter().try_for_each(|path| delete(path))?;
+        let kept = counted(older.len() + 1 - surplus.len(), "backup");
+        Ok(format!(" Kept {kept}, and deleted {}.", surplus.len()))
+    }
+
+    /// The files of the series whose names end in `ending`, oldest first.
+    fn list(&self, ending: &str) -> Result<Vec<PathBuf>, CliError> {
+        let failed = |error: std::io::Error| CliError::file("list", &self.dir, &error);
+        let mut paths = Vec::new();
+        for entry in std::fs::read_dir(&self.dir).map_err(failed)? {
+            let name = entry.map_err(failed)?.file_name();
+            if name.to_str().and_then(|name| name.strip_suffix(ending)).is_some_and(|name| self.has(name)) {
+                paths.push(self.dir.join(name));
+            }
+        }
+        paths.sort();
+        Ok(paths)
+    }
+
+    fn has(&self, name: &str) -> bool {
+        let stem = name.strip_suffix(PLAIN).or_else(|| name.strip_suffix(ENCRYPTED));
+        let time = stem.and_then(|stem| stem.strip_prefix(&self.prefix));
+        time.is_some_and(|time| DateTime::strptime(TIME_FORMAT, time).is_ok())
+    }
+}
+
+fn delete(path: &Path) -> Result<(), CliError> {
+    std::fs::remove_file(path).map_err(|error| CliError::file("delete", path, &error))
+}
