@@ -18,7 +18,7 @@ missing() { # missing COMMAND:PACKAGE...: prints the packages whose commands are
     for pair in "$@"; do command -v "${pair%:*}" > /dev/null || echo "${pair#*:}"; done
 }
 mapfile -t packages < <(missing ip:iproute2 systemd-analyze:systemd dpkg-shlibdeps:dpkg-dev strip:binutils xz:xz-utils \
-    busybox:busybox pgrep:procps python3:python3-venv "$POSTGRES_BIN/initdb:postgresql-15")
+    pgrep:procps python3:python3-venv "$POSTGRES_BIN/initdb:postgresql-15")
 if [ ${#packages[@]} != 0 ]; then
     apt-get update -qq
     apt-get install -y -qq --no-install-recommends "${packages[@]}" > /dev/null

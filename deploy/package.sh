@@ -30,6 +30,8 @@ gzip -9n "$prefix"/share/man/man1/*.1
 "$binary" completion fish > "$prefix/share/fish/vendor_completions.d/vivarium.fish"
 install -Dm644 "$deploy/systemd/vivarium.service" "$prefix/lib/systemd/system/vivarium.service"
 install -Dm644 "$deploy/systemd/vivarium.default" "$prefix/share/doc/vivarium/vivarium.default"
+install -m644 "$deploy"/systemd/vivarium-backup.{service,timer} "$prefix/lib/systemd/system"
+install -m644 "$deploy/systemd/vivarium-backup.default" "$prefix/share/doc/vivarium"
 install -m644 "$deploy/../LICENSE" "$prefix/share/doc/vivarium/copyright"
 "$deploy/notices.py" "$prefix/share/doc/vivarium"
 tar --create --xz --file "$out/$name.tar.xz" --directory "$work" \
@@ -40,7 +42,8 @@ mkdir -p "$root"/{DEBIAN,etc/default} "$work/debian"
 mv "$prefix" "$root/usr"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 mv "$root/usr/share/doc/vivarium/vivarium.default" "$root/etc/default/vivarium"
-echo /etc/default/vivarium > "$root/DEBIAN/conffiles"
+mv "$root/usr/share/doc/vivarium/vivarium-backup.default" "$root/etc/default/vivarium-backup"
+printf '%s\n' /etc/default/vivarium{,-backup} > "$root/DEBIAN/conffiles"
 install -m755 "$deploy"/debian/{postinst,prerm} "$root/DEBIAN"
 (cd "$root" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum > DEBIAN/md5sums)
 # dpkg-shlibdeps insists on a source package.

@@ -8,7 +8,8 @@ spec:
     requests:
       storage: 50Gi
 ---
-# The containers run in order, so old backups are deleted only after a new one has been verified.
+# Old backups are deleted only after a new one has been verified. The key has the role backup: see
+# docs/operating/deployment.md.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -36,48 +37,16 @@ spec:
             fsGroupChangePolicy: OnRootMismatch
             seccompProfile:
               type: RuntimeDefault
-          initContainers:
+          containers:
             - name: backup
               image: vivarium
-              args: [backup, --url, "http://vivarium:4000", --out, /backups/$(POD_NAME).backup]
+              args: [backup, --url, "http://vivarium:4000", --out, /backups, --keep, "14"]
               env:
-                - name: POD_NAME
-                  valueFrom:
-                    fieldRef:
-                      fieldPath: metadata.name
                 - name: VIVARIUM_KEY
                   valueFrom:
                     secretKeyRef:
-                      name: vivarium
-                      key: admin-key
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities:
-                  drop: [ALL]
-              volumeMounts:
-                - name: backups
-                  mountPath: /backups
-            - name: verify
-              image: vivarium
-              args: [backup, verify, /backups/$(POD_NAME).backup]
-              env:
-                - name: POD_NAME
-                  valueFrom:
-                    fieldRef:
-                      fieldPath: metadata.name
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities:
-                  drop: [ALL]
-              volumeMounts:
-                - name: backups
-                  mountPath: /backups
-          containers:
-            - name: prune
-              image: busybox:1.37
-              command: [find, /backups, -maxdepth, "1", -name, "vivarium-backup-*", -mtime, "+14", -print, -exec, rm, "{}", +]
+                      name: vivarium-backup
+                      key: key
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

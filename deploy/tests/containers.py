@@ -127,16 +127,6 @@ def vivarium_image() -> Image:
     return image
 
 
-@cache
-def busybox_image() -> Image:
-    image, busybox = Image(folder(), {"PATH": "/bin"}), Path(shutil.which("busybox") or "busybox")
-    for applet in ["find", "rm"]:
-        image.add(busybox, f"/bin/{applet}")
-    if subprocess.run(["ldd", busybox], capture_output=True, check=False).returncode == 0:
-        image.add_libraries(busybox)
-    return image
-
-
 def new_volume() -> Path:
     """An empty volume for /data, which takes its owner from the image."""
     return folder((vivarium_image().root / "data").stat().st_uid)

@@ -7,7 +7,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 import unittest
 from pathlib import Path
 from typing import Any
@@ -20,7 +19,6 @@ from containers import (
     Container,
     Host,
     Network,
-    busybox_image,
     check_notices,
     folder,
     new_volume,
@@ -237,9 +235,9 @@ class KubernetesTest(ContainerTest):
                     mounts[mount["mountPath"]] = self.claims[claim]
                 case _:
                     mounts[mount["mountPath"]] = self.claims[f"{mount['name']}-{name}"]
-        image = {image_name(): vivarium_image, "busybox:1.37": busybox_image}[spec["image"]]()
+        self.assertEqual(spec["image"], image_name())
         arguments = [expand(argument) for argument in spec.get("command", []) + spec.get("args", [])]
-        return Container(image, host, environment, mounts, user), arguments
+        return Container(vivarium_image(), host, environment, mounts, user), arguments
 
     def provision(self, claim: str, pod: Any) -> Path:
         """A formatted disk that belongs to root and the pod's fsGroup."""
@@ -301,21 +299,24 @@ class KubernetesTest(ContainerTest):
             start(name)
             await_ready(name)
             self.assertEqual(client.notes(hosts[name].name()), 1)
+        key = client.run("vivarium", "key", "create", "nightly", "--role", "backup", "--expires", "never")
+        self.secrets["vivarium-backup"] = folder()
+        (self.secrets["vivarium-backup"] / "key").write_text(key)
         self.back_up()
 
     def back_up(self) -> None:
         pod = self.objects["CronJob", "vivarium-backup"]["jobTemplate"]["spec"]["template"]["spec"]
         (claim,) = [name for kind, name in self.objects if kind == "PersistentVolumeClaim"]
         backups, host = self.provision(claim, pod), self.network.add_host()
-        for name, age_days in [("vivarium-backup-1-old.backup", 16), ("vivarium-backup-2-kept.backup", 13)]:
-            (backups / name).touch()
-            os.utime(backups / name, (0, time.time() - age_days * 86_400))
-        for spec in pod["initContainers"] + pod["containers"]:
-            container, arguments = self.container("vivarium-backup-3-new", host, pod, spec)
-            container.run(*arguments)
-        left = sorted(path.name for path in backups.glob("*.backup"))
-        self.assertEqual(left, ["vivarium-backup-2-kept.backup", "vivarium-backup-3-new.backup"])
-        self.assertIn("Note", run(BINARY, "backup", "verify", "--json", backups / left[1]))
+        old = [backups / f"vivarium-202001{day:02}T030000Z.backup" for day in range(1, 15)]
+        for path in old:
+            path.touch()
+        (spec,) = pod["containers"]
+        container, arguments = self.container("vivarium-backup-1", host, pod, spec)
+        container.run(*arguments)
+        *kept, new = sorted(backups.glob("*.backup"))
+        self.assertEqual(kept, old[1:])
+        self.assertIn("Note", run(BINARY, "backup", "verify", "--json", new))
 
 
 class KubernetesIpv6Test(KubernetesTest):

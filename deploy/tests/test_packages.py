@@ -34,6 +34,9 @@ class PackageTest(unittest.TestCase):
         self.assertIn("Start the server", run("zcat", prefix / "share/man/man1/vivarium-serve.1.gz"))
         self.assertIn("Apache License", (prefix / "share/doc/vivarium/copyright").read_text())
         check_notices(prefix)
+        for unit in ["vivarium-backup.service", "vivarium-backup.timer"]:
+            installed = prefix / "lib/systemd/system" / unit
+            self.assertEqual(installed.read_text(), (DEPLOY / "systemd" / unit).read_text())
         completion = prefix / "share/bash-completion/completions/vivarium"
         self.assertIn("vivarium", run("bash", "-c", 'source "$0" && complete -p vivarium', completion))
         self.assertEqual(len([*prefix.glob("share/zsh/*/_vivarium"), *prefix.glob("share/fish/*/vivarium.fish")]), 2)
