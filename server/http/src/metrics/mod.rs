@@ -1,17 +1,17 @@
 //! Prometheus metrics, plus the per-operation statistics. Recording a request for Prometheus takes no lock shared
 //! between queries and mutations.
 
+mod backups;
 mod databases;
 mod disk;
-mod backups;
 mod live;
 mod process;
 mod shards;
 
 use crate::query_stats::QueryStats;
 use crate::running::RunningOperations;
-use disk::DiskGauges;
 use backups::BackupGauges;
+use disk::DiskGauges;
 use live::LiveGauges;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::{encode, encode_registry};
