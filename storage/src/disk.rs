@@ -4,7 +4,7 @@ use crate::runtime::mutant;
 use crate::{Error, Result};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// The maximum number of names that [`set_aside`] tries.
@@ -61,6 +61,35 @@ pub(crate) fn set_aside(dir: &Path) -> Result<PathBuf> {
     std::fs::rename(dir, &aside).map_err(io("rename", dir))?;
     sync_parent(dir)?;
     Ok(aside)
+}
+
+/// The disk space of a file without its holes, or of all files in a folder. What cannot be read counts as nothing.
+pub(crate) fn allocated_bytes(path: &Path) -> u64 {
+    match path.symlink_metadata() {
+        Ok(found) if found.is_dir() => {
+            std::fs::read_dir(path).into_iter().flatten().flatten().map(|entry| allocated_bytes(&entry.path())).sum()
+        }
+        Ok(found) => found.len().min(found.blocks() * 512),
+        Err(_) => 0,
+    }
+}
+
+/// The free bytes of the disk that holds `dir`; unlimited if they are unknown.
+pub(crate) fn available_bytes(dir: &Path) -> u64 {
+    #[cfg(test)]
+    if let Some(bytes) = AVAILABLE_BYTES.get() {
+        return bytes;
+    }
+    if cfg!(madsim) {
+        return u64::MAX;
+    }
+    rustix::fs::statvfs(dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+#[cfg(test)]
+thread_local! {
+    /// What [`available_bytes`] reports to this thread.
+    pub(crate) static AVAILABLE_BYTES: std::cell::Cell<Option<u64>> = const { std::cell::Cell::new(None) };
 }
 
 /// A temporary folder, on tmpfs where available: tests sync a lot.

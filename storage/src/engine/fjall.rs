@@ -1,16 +1,21 @@
-//! The only file that calls fjall: seven keyspaces, batches, snapshots, flushes. `journal_repair` and `keyspaces` parse
-//! its private file formats, which is why its version is pinned.
+//! The only module that calls fjall: seven keyspaces, batches, snapshots, flushes. Its parts, `journal_repair` and
+//! `keyspaces` rely on fjall's private file formats and internals, which is why its version is pinned.
 //!
 //! A batch is atomic but not durable until [`Tables::persist`]; a table is never flushed ahead of the journal.
+
+mod compaction;
+mod journal;
+pub(super) mod options;
 
 use super::corruption::CorruptionFlag;
 use super::retention::Retained;
 use super::{journal_repair, keyspaces};
 use crate::runtime::{buggify, mutant, sometimes};
 use crate::{DiskActivity, Error, Result, Version};
+use compaction::{Traffic, TrafficCounters};
 use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
-use fjall::config::HashRatioPolicy;
-use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, OwnedWriteBatch, PersistMode, Readable};
+use fjall::{AbstractTree, Database, Keyspace, OwnedWriteBatch, PersistMode, Readable};
+use journal::JournalState;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,14 +23,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Rotations that fjall can queue without workers before it blocks; see [`Tables::maintain`].
 const ROTATIONS_MAX: u64 = 900;
-/// Bounds the journal replay at startup to about a second.
+/// Bounds the sealed journals, which a start after a crash replays.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
 /// The minimum number of open files that fjall requires.
 const FILES_MIN: usize = 10;
-/// How much history, in memtables, accumulates before a sweep is worthwhile.
-const SWEEP_MEMTABLES_MIN: u64 = 8;
-/// How far the watermark may move before a history table is swept, regardless of its size: one day.
-const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
 /// The number of first-level runs that triggers a full merge when there are no workers.
 const RUNS_MAX: usize = 4;
 
@@ -168,22 +169,15 @@ pub(super) struct Tables {
     options: TableOptions,
     rotations: AtomicU64,
     droppable: Arc<Mutex<Droppable>>,
-    sweeps: Mutex<Vec<Sweep>>,
-}
-
-/// A history table's size and watermark at its last major compaction.
-struct Sweep {
-    table: Table,
-    bytes: u64,
-    /// Until the first compaction, the watermark at the first check.
-    version: Option<u64>,
+    traffic: [TrafficCounters; Table::ALL.len()],
+    journal: Mutex<JournalState>,
 }
 
 /// A consistent view of all tables.
 pub(super) struct View(fjall::Snapshot);
 
 /// Writes that become visible together.
-pub(super) struct Batch(OwnedWriteBatch);
+pub(super) struct Batch(OwnedWriteBatch, [Traffic; Table::ALL.len()]);
 
 /// A double-ended iterator over the rows of a range.
 pub(super) struct Rows {
@@ -203,6 +197,9 @@ impl Tables {
             journal_repair::repair(dir)?
         };
         keyspaces::check(&keyspaces)?;
+        options::upgrade(dir)?;
+        let journal_state = JournalState::before_opening(dir)?;
+        let kept = journal.last_sequence.or(journal_state.emptied_at(dir)?);
         let droppable = Arc::new(Mutex::new(Droppable::default()));
         let shared = droppable.clone();
         let database = Database::builder(dir)
@@ -217,9 +214,7 @@ impl Tables {
             .open()
             .map_err(|error| translate(error, dir))?;
         let open = |table: &Table| {
-            database
-                .keyspace(table.name(), || keyspace_options(*table, &options))
-                .map_err(|error| translate(error, dir))
+            database.keyspace(table.name(), || options::of(*table, &options)).map_err(|error| translate(error, dir))
         };
         let is_upgraded = !keyspaces.is_empty() && !database.keyspace_exists(Table::Past.name());
         let keyspaces = Table::ALL.iter().map(open).collect::<Result<Vec<_>>>()?;
@@ -227,11 +222,6 @@ impl Tables {
         if is_upgraded {
             keyspaces::sync_folders(dir)?;
         }
-        let sweeps = [Table::DocumentHistory, Table::IndexHistory, Table::Past].map(|table| Sweep {
-            table,
-            bytes: 0,
-            version: None,
-        });
         let tables = Tables {
             corruption: CorruptionFlag::none(),
             activity: Arc::default(),
@@ -241,15 +231,16 @@ impl Tables {
             options,
             rotations: AtomicU64::new(0),
             droppable,
-            sweeps: Mutex::new(sweeps.into()),
+            traffic: Default::default(),
+            journal: Mutex::new(journal_state),
         };
-        let flushed = tables.keyspaces.iter().filter_map(|keyspace| keyspace.tree.get_highest_persisted_seqno()).max();
-        if let (Some(flushed), Some(kept)) = (flushed, journal.last_sequence)
+        if let (Some(flushed), Some(kept)) = (tables.flushed_sequence(), kept)
             && flushed > kept
         {
             let detail = format!("batches up to {flushed} are in tables, but the journal ends at {kept}");
             return Err(Error::Corrupt { what: "journal", path: dir.into(), detail });
         }
+        tables.estimate_traffic();
         Ok(tables)
     }
     fn keyspace(&self, table: Table) -> &Keyspace {
@@ -288,21 +279,29 @@ impl Tables {
         error
     }
     pub fn batch(&self) -> Batch {
-        Batch(self.database.batch().durability(Some(PersistMode::Buffer)))
+        Batch(self.database.batch().durability(Some(PersistMode::Buffer)), Default::default())
     }
     pub fn put(&self, batch: &mut Batch, table: Table, key: &[u8], value: &[u8]) {
+        batch.1[table as usize].add_row(key.len() + value.len());
         batch.0.insert(self.keyspace(table), key, value);
     }
     /// Writes a value of [`Bytes::with_prefix`], prefix included, without copying it.
     pub fn put_prefixed(&self, batch: &mut Batch, table: Table, key: &[u8], value: &Bytes) {
+        batch.1[table as usize].add_row(key.len() + value.len());
         batch.0.insert(self.keyspace(table), key, value.slice.clone());
     }
     pub fn remove(&self, batch: &mut Batch, table: Table, key: &[u8]) {
+        batch.1[table as usize].add_row(key.len());
+        batch.supersede(table, key.len());
         batch.0.remove(self.keyspace(table), key);
     }
     /// Makes a batch visible. It is durable after the next [`Tables::persist`].
     pub fn commit(&self, batch: Batch) -> Result<()> {
+        self.fill_journal()?;
         batch.0.commit().map_err(|error| self.translate(error))?;
+        for (counters, traffic) in self.traffic.iter().zip(batch.1).filter(|(_, traffic)| traffic.bytes > 0) {
+            counters.add(traffic);
+        }
         self.rotate_full_memtables()
     }
     /// Rotates memtables at the configured size. fjall's own limit is fixed when a keyspace is created.
@@ -323,22 +322,6 @@ impl Tables {
     /// Allows history below `watermark` to be dropped, unless it is `retained`. The caller has made both durable.
     pub fn allow_dropping(&self, watermark: Version, retained: Arc<Retained>) {
         *self.droppable.lock().unwrap_or_else(PoisonError::into_inner) = Droppable { watermark, retained };
-    }
-    /// Runs a major compaction on history tables that have doubled since the last one, and once a day. Regular
-    /// compactions drop expired history only where new rows overlap it.
-    pub fn sweep(&self) -> Result<()> {
-        let droppable = Droppable::current(&self.droppable).watermark.0;
-        for sweep in self.sweeps.lock().expect("nothing panics while it sweeps").iter_mut() {
-            let keyspace = self.keyspace(sweep.table);
-            let due = 2 * sweep.bytes + SWEEP_MEMTABLES_MIN * self.options.memtable_bytes;
-            let moved = droppable.saturating_sub(*sweep.version.get_or_insert(droppable));
-            if moved > 0 && keyspace.disk_space() > if moved < SWEEP_MICROS_MAX { due } else { 0 } {
-                keyspace.major_compact().map_err(|error| self.translate(error))?;
-                sweep.bytes = keyspace.disk_space();
-                sweep.version = Some(droppable);
-            }
-        }
-        Ok(())
     }
     /// Runs due flushes and compactions on the caller's thread. Only for tables without workers.
     pub fn maintain(&self) -> Result<()> {
@@ -364,7 +347,7 @@ impl Tables {
                 keyspace.major_compact().map_err(|error| self.translate(error))?;
             }
         }
-        self.sweep()
+        Ok(())
     }
     /// Ingests rows with ascending keys, all greater than the existing ones. They become visible and durable
     /// atomically.
@@ -376,14 +359,23 @@ impl Tables {
         }
         ingestion.finish().map_err(translate)
     }
-    pub fn disk_bytes(&self) -> u64 {
-        self.database.disk_space().unwrap_or(0)
+    /// The size of the current files, without the journals.
+    pub fn file_bytes(&self) -> u64 {
+        self.keyspaces.iter().map(Keyspace::disk_space).sum()
     }
-    pub fn journal_bytes(&self) -> u64 {
-        self.database.journal_disk_space().unwrap_or(0)
+    /// The size at which a memtable is flushed.
+    pub fn memtable_bytes(&self) -> u64 {
+        self.options.memtable_bytes
     }
     pub fn approximate_rows(&self, table: Table) -> u64 {
         self.keyspace(table).approximate_len() as u64
+    }
+}
+
+impl Batch {
+    /// Counts a row of `bytes` as dead once the batch is committed.
+    pub fn supersede(&mut self, table: Table, bytes: usize) {
+        self.1[table as usize].add_dead_row(bytes);
     }
 }
 
@@ -391,11 +383,6 @@ impl Rows {
     fn read(&self, guard: fjall::Guard) -> Result<(Bytes, Bytes)> {
         let (key, value) = guard.into_inner().map_err(|error| self.translate(error))?;
         Ok((key.into(), value.into()))
-    }
-    /// The key of the next row, without reading its value.
-    pub fn next_key(&mut self) -> Option<Result<Bytes>> {
-        let key = self.rows.next()?.key();
-        Some(key.map(Bytes::from).map_err(|error| self.translate(error)))
     }
     fn translate(&self, error: fjall::Error) -> Error {
         let error = translate(error, &self.dir);
@@ -437,6 +424,13 @@ impl Droppable {
     fn current(shared: &Mutex<Droppable>) -> Droppable {
         shared.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
+    /// Whether a row of a history table may be dropped.
+    fn allows(&self, table: Table, key: &[u8]) -> bool {
+        match table {
+            Table::Past => self.retained.is_expired(key, self.watermark),
+            _ => super::cell::history_end(key).is_some_and(|end| end <= self.watermark),
+        }
+    }
 }
 
 impl Factory for ExpiredHistory {
@@ -456,26 +450,7 @@ impl CompactionFilter for ExpiredHistoryFilter {
         item: ItemAccessor<'_>,
         _: &Context,
     ) -> fjall::compaction::filter::CompactionFilterResult {
-        let ExpiredHistoryFilter(table, Droppable { watermark, retained }) = self;
-        let is_expired = match table {
-            Table::Past => retained.is_expired(item.key(), *watermark),
-            _ => super::cell::history_end(item.key()).is_some_and(|end| end <= *watermark),
-        };
-        Ok(if is_expired { Verdict::Destroy } else { Verdict::Keep })
-    }
-}
-
-fn keyspace_options(table: Table, options: &TableOptions) -> KeyspaceCreateOptions {
-    // This release rotates memtables itself, at the configured size. This limit bounds them if an earlier release opens
-    // the folder.
-    let memtable_bytes = if options.workers == 0 { u64::MAX } else { options.memtable_bytes.max(JOURNAL_BYTES_MAX) };
-    let keyspace = KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes);
-    match table {
-        // Mostly point reads: a hash index within blocks avoids the binary search.
-        Table::Document | Table::KeyValue | Table::Meta => {
-            keyspace.data_block_hash_ratio_policy(HashRatioPolicy::all(0.75))
-        }
-        Table::Index | Table::DocumentHistory | Table::IndexHistory | Table::Past => keyspace,
+        Ok(if self.1.allows(self.0, item.key()) { Verdict::Destroy } else { Verdict::Keep })
     }
 }
 

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// The read size. Preallocated space after the last batch is zero-filled, so an all-zero chunk ends the journal.
 const CHUNK: usize = 1 << 20;
-const TRAILER: &[u8; 4] = b"FJL\x03";
+pub(super) const TRAILER: &[u8; 4] = b"FJL\x03";
 
 /// The result of repairing the journals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,7 +36,8 @@ pub(super) fn repair(dir: &Path) -> Result<Journal> {
         let found = scan(&bytes);
         report.last_sequence = found.last_sequence.or(report.last_sequence);
         let newest = nth + 1 == journals.len();
-        if newest && found.data_end > 0 {
+        // Also an empty one: the fsync after emptying it may have failed.
+        if newest {
             rewrite(path, &bytes, &found)?;
         }
         if found.end == found.data_end {
@@ -54,7 +55,7 @@ pub(super) fn repair(dir: &Path) -> Result<Journal> {
 }
 
 /// All journals, oldest first.
-fn journals(dir: &Path) -> Result<Vec<PathBuf>> {
+pub(super) fn journals(dir: &Path) -> Result<Vec<PathBuf>> {
     if !dir.exists() {
         return Ok(Vec::new());
     }

@@ -12,10 +12,12 @@ mod counts;
 mod earlier;
 mod fjall;
 mod foreign_files;
+mod gaps;
 mod header;
 mod journal_repair;
 mod keyspaces;
 mod link_changes;
+mod live_rows;
 mod lost;
 mod pending;
 mod ranges;
@@ -45,7 +47,7 @@ pub use shards::{
     ShardChunk, ShardReader, ShardRefusal, ShardSet,
 };
 pub use snapshot::{ScanRows, Snapshot};
-pub use store::Store;
+pub use store::{Compaction, Shrunk, Store};
 pub use verify::{TableVerification, Verification};
 
 /// The first caller key of [`Space::Meta`]; lower keys are internal to the store.
@@ -147,7 +149,7 @@ impl Default for StoreOptions {
 pub struct StoreUsage {
     /// Bytes on disk.
     pub disk_bytes: u64,
-    /// The part of `disk_bytes` in fjall's journals, which opening the store replays.
+    /// The part of `disk_bytes` in fjall's journals, which a start after a crash replays.
     pub journal_bytes: u64,
     /// The approximate number of stored documents.
     pub documents: u64,

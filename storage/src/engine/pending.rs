@@ -101,6 +101,9 @@ impl<'a> PendingWrites<'a> {
             }
             Space::Index | Space::KeyValue => {}
         }
+        if let Some(old) = &old {
+            self.batch.supersede(space.newest(), key.len() + old.value.len());
+        }
         if old.is_some() || new.is_some() {
             *slot.or_default() = new;
         }

@@ -2,7 +2,8 @@
 //!
 //! Creating an iterator costs as much as about 20 rows, so short gaps between ranges are skipped row by row.
 
-use super::fjall::{Bytes, Rows};
+use super::fjall::Bytes;
+use super::live_rows::LiveRows;
 use super::snapshot::Snapshot;
 use super::{Cell, Scan, Space};
 use crate::{KeyRange, Result, Version};
@@ -65,7 +66,7 @@ struct RangeCursor<'a> {
     reverse: bool,
     /// The range that comes last.
     edge: &'a KeyRange,
-    rows: Option<Rows>,
+    rows: Option<LiveRows<'a>>,
     /// A row that was read ahead and belongs to no range yet.
     lookahead: Option<(Bytes, Bytes)>,
     /// No rows remain before the end of the last range.
@@ -109,10 +110,10 @@ impl RangeCursor<'_> {
         if self.finished {
             return Ok(None);
         }
-        let (snapshot, table) = (self.snapshot, self.space.newest());
+        let (snapshot, space, reverse) = (self.snapshot, self.space, self.reverse);
         let (start, end) = if self.reverse { (&self.edge.start, &range.end) } else { (&range.start, &self.edge.end) };
-        let rows = self.rows.get_or_insert_with(|| snapshot.engine.tables.range(&snapshot.view, table, start, end));
-        let row = if self.reverse { rows.next_back() } else { rows.next() }.transpose()?;
+        let rows = self.rows.get_or_insert_with(|| LiveRows::new(snapshot, space, (start, end), reverse));
+        let row = rows.next().transpose()?;
         self.finished = row.is_none();
         Ok(row)
     }

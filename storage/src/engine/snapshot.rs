@@ -5,7 +5,9 @@ use super::cell::{Cell, history_key, past_key};
 use super::counts::{BaseCounts, CountDeltas};
 use super::earlier::{HistoryRows, Merged};
 use super::fjall::{Bytes, Rows, Table, Tables, View};
+use super::gaps::Gaps;
 use super::header::Header;
+use super::live_rows::{LiveRows, ScanSamples};
 use super::retention::{KeyGroup, Retained, key_group, tombstone_group};
 use super::shards::{Holdings, PairHistory, Shard};
 use super::{META_INTERNAL_END, Position, Scan, Space};
@@ -23,6 +25,7 @@ pub(super) struct Engine {
     pub unique_entries: CellCache,
     pub base_counts: BaseCounts,
     pub pair_history: PairHistory,
+    pub scan_samples: ScanSamples,
     /// Declared last, so that it drops after the tables close: see [`super::Store::closed`].
     pub closed: watch::Sender<()>,
 }
@@ -39,6 +42,7 @@ pub struct Snapshot {
     pub(super) catalogs: Arc<BTreeMap<DatabaseId, Version>>,
     pub(super) count_deltas: CountDeltas,
     pub(super) holdings: Arc<Holdings>,
+    pub(super) gaps: Gaps,
     /// The number of the apply that published it.
     pub(super) apply: u64,
 }
@@ -114,6 +118,10 @@ impl Snapshot {
             None => Ok(Box::new(newest.take(scan.limit))),
             Some(_) => {
                 let newest = newest.map(move |row| row.map(|(key, cell)| (key, (cell.version <= at).then_some(cell))));
+                let (start, end) = self.gaps.trim(space, (&range.start, &range.end), at);
+                if (start, end) != (&*range.start, &*range.end) {
+                    range = KeyRange { start: start.into(), end: end.into() };
+                }
                 let earlier = HistoryRows::new(self, space, range, scan.reverse, at);
                 Ok(Box::new(Merged::new(newest, earlier, scan.reverse).take(scan.limit)))
             }
@@ -144,9 +152,9 @@ impl Snapshot {
             return Ok(last.filter(|_| visited == scan.limit));
         }
         self.check_range(space, &scan.range, at)?;
-        let mut rows = self.engine.tables.range(&self.view, space.newest(), &scan.range.start, &scan.range.end);
+        let mut rows = LiveRows::new(self, space, (&scan.range.start, &scan.range.end), false);
         while visited < scan.limit {
-            let Some(key) = rows.next_key().transpose()? else { return Ok(None) };
+            let Some((key, _)) = rows.next().transpose()? else { return Ok(None) };
             visit(&key);
             visited += 1;
             if visited == scan.limit {
@@ -238,9 +246,8 @@ impl Snapshot {
         }
         Ok((cell.version <= at).then_some(cell))
     }
-    fn newest_rows(&self, space: Space, range: &KeyRange, reverse: bool) -> NewestRows {
-        let rows = self.engine.tables.range(&self.view, space.newest(), &range.start, &range.end);
-        NewestRows { rows: DirectedIter { rows, reverse } }
+    fn newest_rows(&self, space: Space, range: &KeyRange, reverse: bool) -> NewestRows<'_> {
+        NewestRows { rows: LiveRows::new(self, space, (&range.start, &range.end), reverse) }
     }
 }
 
@@ -258,11 +265,11 @@ impl Iterator for DirectedIter {
 }
 
 /// The newest cells of a range.
-struct NewestRows {
-    rows: DirectedIter,
+struct NewestRows<'a> {
+    rows: LiveRows<'a>,
 }
 
-impl Iterator for NewestRows {
+impl Iterator for NewestRows<'_> {
     type Item = Result<(Bytes, Cell)>;
     fn next(&mut self) -> Option<Self::Item> {
         let row = self.rows.next()?;

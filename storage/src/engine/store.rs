@@ -1,11 +1,18 @@
 //! The store's write path: applies committed entries, publishes snapshots and tracks the exact log position.
 
+mod compactor;
+mod upkeep;
+
+pub use upkeep::{Compaction, Shrunk};
+
 use super::cache::CellCache;
 use super::cell::Cell;
 use super::corruption;
 use super::counts::{BaseCounts, CountDeltas};
 use super::fjall::{Table, TableOptions, Tables, View};
+use super::gaps::{Committed, GapFinder, Gaps};
 use super::header::{Header, put_position, write_format};
+use super::live_rows::ScanSamples;
 use super::pending::PendingWrites;
 use super::retention::Retained;
 use super::shards::{Holdings, PairHistory, Rewrite, SkippedWrites};
@@ -17,14 +24,15 @@ use crate::{DatabaseId, DiskActivity, Error, Result, Version};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-#[cfg(not(madsim))]
-use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::watch;
+use upkeep::{Upkeep, UpkeepThread};
 
 /// The store of one node. Cheap to clone.
 #[derive(Clone)]
 pub struct Store {
+    /// Declared first, so that it has ended when the last handle closes the tables.
+    thread: Option<Arc<UpkeepThread>>,
     inner: Arc<Inner>,
 }
 
@@ -35,8 +43,7 @@ struct Inner {
     published: Mutex<Arc<Snapshot>>,
     size: Mutex<Size>,
     written_rows: AtomicU64,
-    #[cfg(not(madsim))]
-    history_gc: Option<HistoryGc>,
+    upkeep: Upkeep,
 }
 
 /// Cached sizes: measuring may wait for an fsync.
@@ -47,18 +54,12 @@ struct Size {
     documents: u64,
 }
 
-/// The thread that drops old history, in a store with workers.
-#[cfg(not(madsim))]
-struct HistoryGc {
-    wake: Option<SyncSender<()>>,
-    thread: Option<std::thread::JoinHandle<()>>,
-}
-
 /// The write path's state; its lock serializes applies.
 struct ApplyState {
     /// The watermark that the next apply writes.
     watermark_next: Version,
     skipped: SkippedWrites,
+    gap_finder: GapFinder,
     stopped: Option<String>,
 }
 
@@ -90,23 +91,33 @@ impl Store {
             unique_entries,
             base_counts: BaseCounts::default(),
             pair_history: PairHistory::new(header.position.version),
+            scan_samples: ScanSamples::default(),
             closed: watch::Sender::new(()),
         });
-        let (catalogs, count_deltas) = (Arc::new(catalogs), CountDeltas::default());
-        let snapshot =
-            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, apply: 0 };
-        Ok(Store {
-            inner: Arc::new(Inner {
-                dir: dir.into(),
-                #[cfg(not(madsim))]
-                history_gc: (options.workers > 0).then(|| HistoryGc::start(engine.clone())),
-                engine,
-                applier: Mutex::new(ApplyState { watermark_next: header.watermark, skipped, stopped: None }),
-                published: Mutex::new(Arc::new(snapshot)),
-                size: Mutex::new(size),
-                written_rows: AtomicU64::new(0),
-            }),
-        })
+        let snapshot = Snapshot {
+            engine: engine.clone(),
+            view,
+            header,
+            catalogs: Arc::new(catalogs),
+            retained,
+            count_deltas: CountDeltas::default(),
+            holdings,
+            gaps: Gaps::default(),
+            apply: 0,
+        };
+        let applier =
+            ApplyState { watermark_next: header.watermark, skipped, gap_finder: GapFinder::default(), stopped: None };
+        let inner = Arc::new(Inner {
+            dir: dir.into(),
+            engine,
+            applier: Mutex::new(applier),
+            published: Mutex::new(Arc::new(snapshot)),
+            size: Mutex::new(size),
+            written_rows: AtomicU64::new(0),
+            upkeep: Upkeep::default(),
+        });
+        let store = Store { thread: None, inner };
+        Ok(Store { thread: if options.workers > 0 { UpkeepThread::start(store.clone()) } else { None }, ..store })
     }
     /// Renames a store that cannot be opened to a sibling and returns the new path.
     ///
@@ -152,12 +163,12 @@ impl Store {
         let fresh: Vec<_> = entries.iter().filter(|entry| entry.position.index > before.position().index).collect();
         let Some(last) = fresh.last() else { return Ok(()) };
         applier.skipped.record(&before.holdings, &fresh);
-        let outcome = self.apply_fresh(&applier, &before, &fresh, last.position);
+        let outcome = self.apply_fresh(&mut applier, &before, &fresh, last.position);
         outcome.inspect_err(|error| applier.stopped = Some(error.to_string()))
     }
     fn apply_fresh(
         &self,
-        applier: &ApplyState,
+        applier: &mut ApplyState,
         before: &Snapshot,
         entries: &[&Apply<'_>],
         position: Position,
@@ -188,6 +199,9 @@ impl Store {
         }
         let rows = newest.keys().filter(|(space, _)| *space != Space::Meta).count();
         self.inner.written_rows.fetch_add(rows as u64, Ordering::Relaxed);
+        let view = engine.tables.view();
+        let committed = Committed { tables: &engine.tables, view: &view, version: position.version };
+        let gaps = applier.gap_finder.update(&before.gaps, &newest, committed);
         for ((space, key), cell) in newest {
             match space {
                 Space::Document => engine.documents.replace(key, cell),
@@ -195,9 +209,9 @@ impl Store {
                 Space::Meta | Space::KeyValue => {}
             }
         }
-        let (view, holdings) = (engine.tables.view(), before.holdings.clone());
+        let holdings = before.holdings.clone();
         let snapshot =
-            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, apply };
+            Snapshot { engine: engine.clone(), view, header, catalogs, retained, count_deltas, holdings, gaps, apply };
         *self.published() = Arc::new(snapshot);
         Ok(())
     }
@@ -234,6 +248,13 @@ impl Store {
     /// # Errors
     /// Only fatal errors.
     pub fn persist(&self) -> Result<Position> {
+        let position = self.sync()?;
+        if self.thread.is_some() {
+            self.sweep_history();
+        }
+        Ok(position)
+    }
+    fn sync(&self) -> Result<Position> {
         let (header, retained) = {
             let applier = self.applier();
             if let Some(reason) = &applier.stopped {
@@ -246,10 +267,6 @@ impl Store {
         engine.tables.persist().inspect_err(|error| self.applier().stopped = Some(error.to_string()))?;
         // Only after the sync: a crash must not restore a watermark that allows reads of dropped history.
         engine.tables.allow_dropping(header.watermark, retained);
-        #[cfg(not(madsim))]
-        if let Some(history_gc) = &self.inner.history_gc {
-            history_gc.wake();
-        }
         Ok(header.position)
     }
     /// With 0 workers: runs due flushes and compactions, deterministically.
@@ -257,8 +274,9 @@ impl Store {
     /// # Errors
     /// Only fatal errors.
     pub fn maintain(&self) -> Result<()> {
-        let mut applier = self.applier();
-        self.inner.engine.tables.maintain().inspect_err(|error| applier.stopped = Some(error.to_string()))
+        self.exclusively(|| self.inner.engine.tables.maintain())?;
+        self.sweep_history();
+        self.exclusively(|| Ok(()))
     }
     /// Allows versions that ended at or before `version` to be dropped, and refuses reads below it. Called by the
     /// applier for a replicated watermark entry; takes effect, and becomes durable, with the next apply. Lowering the
@@ -268,7 +286,7 @@ impl Store {
         applier.watermark_next = applier.watermark_next.max(version);
     }
     /// Refreshes the sizes of [`Store::usage`]. May block on an fsync.
-    pub fn measure(&self) {
+    fn measure(&self) {
         let size = Size::of(&self.inner.engine.tables);
         *self.size() = size;
     }
@@ -312,42 +330,11 @@ impl Store {
 
 impl Size {
     fn of(tables: &Tables) -> Size {
+        let journal_bytes = tables.journal_bytes();
         Size {
-            disk_bytes: tables.disk_bytes(),
-            journal_bytes: tables.journal_bytes(),
+            disk_bytes: tables.file_bytes() + journal_bytes,
+            journal_bytes,
             documents: tables.approximate_rows(Table::Document),
-        }
-    }
-}
-
-#[cfg(not(madsim))]
-impl HistoryGc {
-    fn start(engine: Arc<Engine>) -> HistoryGc {
-        let (wake, woken) = std::sync::mpsc::sync_channel(1);
-        let thread = crate::runtime::thread("history", move || {
-            while woken.recv().is_ok() {
-                if let Err(error) = engine.tables.sweep() {
-                    // This only wastes space. If a write failed, fjall refuses the next apply.
-                    tracing::error!(%error, "old history could not be dropped");
-                }
-            }
-        });
-        HistoryGc { wake: Some(wake), thread: Some(thread) }
-    }
-    fn wake(&self) {
-        if let Some(wake) = &self.wake {
-            // One pending wake-up is enough.
-            let _ = wake.try_send(());
-        }
-    }
-}
-
-#[cfg(not(madsim))]
-impl Drop for HistoryGc {
-    fn drop(&mut self) {
-        self.wake = None;
-        if let Some(thread) = self.thread.take().filter(|thread| thread.thread().id() != std::thread::current().id()) {
-            let _ = thread.join();
         }
     }
 }

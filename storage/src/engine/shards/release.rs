@@ -31,6 +31,7 @@ impl Store {
                     Some(kept) if kept.len() == value_bytes => {}
                     Some(kept) => tables.put(&mut rewrite.batch, table, &key, &kept),
                     None => {
+                        rewrite.batch.supersede(table, key.len() + value_bytes);
                         tables.remove(&mut rewrite.batch, table, &key);
                         if Space::of_newest(table) == Some(Space::Document) {
                             rewrite.count_deltas.record(&key, true, false);

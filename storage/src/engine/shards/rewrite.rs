@@ -3,6 +3,7 @@
 use super::{Holdings, SkippedWrites};
 use crate::engine::counts::CountDeltas;
 use crate::engine::fjall::{Batch, Bytes};
+use crate::engine::gaps::Gaps;
 use crate::engine::header::Header;
 use crate::runtime::mutant;
 use crate::{Result, Snapshot, Space};
@@ -57,6 +58,8 @@ impl Rewrite {
         }
         let (view, holdings) = (engine.tables.view(), Arc::new(holdings));
         let (catalogs, retained) = (before.catalogs.clone(), before.retained.clone());
-        Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, apply })
+        // Copied rows may lie in any gap.
+        let gaps = Gaps::default();
+        Ok(Snapshot { engine, view, header, catalogs, retained, count_deltas, holdings, gaps, apply })
     }
 }

@@ -2,6 +2,7 @@
 
 mod compatibility;
 mod history;
+mod upkeep;
 
 use super::*;
 use crate::disk::scratch;

@@ -1,0 +1,338 @@
+//! Decides when to flush and to merge beyond what fjall does, which goes by the volume of writes alone:
+//! docs/decisions/0051. It counts ticks and rows, never time, so it is deterministic without workers.
+//!
+//! Invariant: a merge is paid for, by the dead bytes that it frees or by the dead rows that scans have already passed.
+
+use super::Store;
+use super::upkeep::{Compaction, JOURNAL_BYTES_MIN, closed};
+use crate::disk::allocated_bytes;
+use crate::engine::fjall::{Table, Tables};
+use crate::engine::live_rows::Sample;
+use crate::runtime::{buggify, mutant, sometimes};
+use crate::{Result, Version};
+use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
+
+/// The ticks between two looks at disk space.
+const ROUND_TICKS: u64 = 10;
+/// A store that was written less in a round is quiet.
+const QUIET_BYTES_MAX: u64 = 64 << 10;
+/// The least garbage for which a quiet store is merged. A busy one waits for a memtable's worth.
+const GARBAGE_BYTES_MIN: u64 = 128 << 10;
+/// The fixed cost of a flush or a merge, mostly fsyncs, in steps of an iterator.
+const FIXED_STEPS: u64 = 50_000;
+/// The bytes that cost a merge as much as one row.
+const STEP_BYTES: u64 = 256;
+/// What a flush adds at most to fjall's later compactions: a quarter of its first level, in steps.
+const FLUSH_DEBT_STEPS_MAX: u64 = 250_000;
+/// The stored rows that are counted for one sample.
+const COUNTED_ROWS_MAX: usize = 32_768;
+/// A scan that passes fewer dead rows costs no more than opening it.
+const WASTED_ROWS_MIN: u64 = 16;
+/// A merge keeps fjall from compacting that table, and writes halt after 30 flushes. So a large table is merged only
+/// if, at this many bytes in a round, it receives at most that many memtables meanwhile.
+const MERGED_BYTES_PER_ROUND: u64 = 200 << 20;
+const MEMTABLES_DURING_MERGE_MAX: u64 = 4;
+/// More journals than this are stuck: fjall flushes what holds the oldest of three.
+const JOURNALS_MAX: usize = 4;
+/// The ticks before a table is tried again, if it found no room or could not be read.
+const PAUSE_TICKS: u64 = 60;
+/// The versions at which the size of a history table is remembered.
+const MARKS_MAX: usize = 128;
+/// How far the watermark may move before a history table is merged, whatever was written to it: one day.
+const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
+/// The free space that a merge leaves: three quarters of it, or this much if that is less.
+const ROOM_BYTES_KEPT: u64 = 1 << 30;
+
+/// The state of the decisions.
+#[derive(Default)]
+pub(super) struct Compactor {
+    ticks: u64,
+    is_quiet: bool,
+    /// The sequence number of the views at the last tick.
+    recent_view: u64,
+    tables: [TableState; Table::ALL.len()],
+}
+
+#[derive(Default)]
+struct TableState {
+    /// The bytes written until the last round, and in it.
+    written_bytes: u64,
+    round_bytes: u64,
+    /// The dead rows that scans have passed in the memtable since the last flush, and anywhere since the last merge.
+    wasted_in_memtable: u64,
+    wasted: u64,
+    /// The sequence number after the last merge. Its input stays on disk while there are older views.
+    merged_view: u64,
+    /// The last merge had to keep versions for an old view.
+    is_unfinished: bool,
+    paused_until: u64,
+    history: History,
+}
+
+/// How much of a history table has ended.
+#[derive(Default)]
+struct History {
+    /// Versions, each with the bytes that were written up to it; ascending.
+    marks: VecDeque<(Version, u64)>,
+    /// The bytes that were written up to the watermark, and up to that of the last merge.
+    ended_bytes: u64,
+    dropped_bytes: u64,
+    /// The watermark of the last merge, or of the first look.
+    swept: Option<Version>,
+}
+
+impl Compactor {
+    /// Does the work that is due after one more second. True if the store has become smaller.
+    pub fn tick(&mut self, store: &Store) -> Result<bool> {
+        if buggify("buggify: the whole store is compacted") {
+            return self.compact_all(store).map(|_| true);
+        }
+        self.ticks += 1;
+        store.refresh_view();
+        for table in Table::ALL.into_iter().filter(|table| !table.holds_history()) {
+            self.remove_waste(store, table)?;
+        }
+        let is_smaller = self.ticks.is_multiple_of(ROUND_TICKS) && self.reclaim(store)?;
+        self.recent_view = tables(store).newest_view();
+        Ok(is_smaller)
+    }
+
+    /// Merges the history tables in which enough has ended. True if there was one.
+    pub fn sweep_history(&mut self, store: &Store) -> Result<bool> {
+        let (tables, mut is_smaller) = (tables(store), false);
+        let watermark = tables.durable_watermark();
+        for table in Table::ALL.into_iter().filter(|table| table.holds_history()) {
+            let history = &mut self.tables[table as usize].history;
+            // In this order, and between two applies: none of the bytes is newer than the version.
+            let (bytes, version) = store.exclusively(|| Ok((tables.traffic(table).bytes, store.position().version)))?;
+            history.record(version, bytes, watermark);
+            let moved = watermark.0.saturating_sub(history.swept.get_or_insert(watermark).0);
+            let (ended, size) = (history.ended_bytes - history.dropped_bytes, tables.extent(table).bytes);
+            if self.is_worth_merging(tables, ended, size) || moved >= SWEEP_MICROS_MAX && size > 0 {
+                is_smaller |= self.merge_if_possible(store, table)?;
+            }
+        }
+        Ok(is_smaller)
+    }
+
+    /// Empties the journal and merges every table that has room.
+    pub fn compact_all(&mut self, store: &Store) -> Result<Compaction> {
+        let (tables, bytes_before) = (tables(store), allocated_bytes(store.dir()));
+        store.sync()?;
+        let mut is_complete = empty_journal(store)?;
+        // Each merge makes room for the next. Those with the least to write are not known, so failures get a second try.
+        let mut left = Table::ALL.to_vec();
+        for _attempt in 0..2 {
+            for table in std::mem::take(&mut left) {
+                if !self.merge(store, table)? {
+                    left.push(table);
+                }
+            }
+        }
+        is_complete &= left.is_empty();
+        // Running queries still read the old files.
+        tables.wait_until(&mut || release(store).map(|()| !tables.has_unreleased()))?;
+        Ok(Compaction { bytes_before, bytes_after: allocated_bytes(store.dir()), is_complete })
+    }
+
+    /// Flushes or merges a table once its scans have wasted as many steps as that takes.
+    fn remove_waste(&mut self, store: &Store, table: Table) -> Result<()> {
+        let (tables, state) = (tables(store), &mut self.tables[table as usize]);
+        let (scans, samples) = store.inner.engine.scan_samples.take(table);
+        if samples.is_empty() || mutant("old-versions-walked-for-ever") {
+            return Ok(());
+        }
+        let weight = (scans / samples.len() as u64).max(1);
+        for sample in &samples {
+            let (in_memtable, anywhere) = wasted_rows(tables, table, sample)?;
+            state.wasted_in_memtable = state.wasted_in_memtable.saturating_add(weight.saturating_mul(in_memtable));
+            state.wasted = state.wasted.saturating_add(weight.saturating_mul(anywhere));
+        }
+        let extent = tables.extent(table);
+        let merge_steps = FIXED_STEPS + extent.rows + extent.bytes / STEP_BYTES;
+        let flush_steps = FIXED_STEPS + extent.memtable_rows + (merge_steps / 4).min(FLUSH_DEBT_STEPS_MAX);
+        let (is_merge_due, is_flush_due) = (state.wasted >= merge_steps, state.wasted_in_memtable >= flush_steps);
+        let is_merged = is_merge_due && self.keeps_up(tables, table) && self.merge_if_possible(store, table)?;
+        if is_flush_due && !is_merged && extent.memtable_bytes <= store.room() {
+            sometimes("a memtable is flushed for its dead rows");
+            release(store)?;
+            flush(store, table)?;
+            release(store)?;
+            // Only what a flush does not remove counts towards a merge.
+            let state = &mut self.tables[table as usize];
+            state.wasted = state.wasted.saturating_sub(std::mem::take(&mut state.wasted_in_memtable));
+        }
+        Ok(())
+    }
+
+    /// Gives back the space of dead rows, of ended history and of the journal. True if there was enough.
+    fn reclaim(&mut self, store: &Store) -> Result<bool> {
+        let tables = tables(store);
+        for (table, state) in Table::ALL.into_iter().zip(&mut self.tables) {
+            let bytes = tables.traffic(table).bytes;
+            state.round_bytes = bytes - std::mem::replace(&mut state.written_bytes, bytes);
+        }
+        self.is_quiet = self.tables.iter().map(|state| state.round_bytes).sum::<u64>() <= QUIET_BYTES_MAX;
+        if tables.has_unreleased() {
+            release(store)?;
+        }
+        if store.snapshot().watermark() > tables.durable_watermark() {
+            store.sync()?;
+        }
+        let size = || Table::ALL.into_iter().map(|table| tables.extent(table).bytes).sum::<u64>();
+        let bytes_before = size();
+        let mut is_smaller = self.sweep_history(store)?;
+        for table in Table::ALL.into_iter().filter(|table| !table.holds_history()) {
+            let (traffic, extent) = (tables.traffic(table), tables.extent(table));
+            // The sizes of rows that died before the store was opened are unknown.
+            let by_rows = extent.bytes / extent.rows.max(1) * traffic.dead_rows.min(extent.rows);
+            let is_due = self.is_worth_merging(tables, traffic.dead_bytes.max(by_rows), extent.bytes)
+                || tables.has_oversized_blocks(table);
+            if is_due && self.keeps_up(tables, table) {
+                is_smaller |= self.merge_if_possible(store, table)?;
+            }
+        }
+        let (bytes, journal_bytes) = (size(), tables.journal_bytes());
+        let has_halved = bytes_before.saturating_sub(bytes) >= bytes.max(tables.memtable_bytes());
+        let is_long = journal_bytes >= JOURNAL_BYTES_MIN.max(bytes / 8);
+        if is_long && (self.is_quiet || has_halved) || tables.journal_count() > JOURNALS_MAX {
+            is_smaller |= empty_journal(store)?;
+            release(store)?;
+        }
+        Ok(is_smaller)
+    }
+
+    /// A busy table may be half garbage, and a quiet one a quarter.
+    fn is_worth_merging(&self, tables: &Tables, garbage_bytes: u64, bytes: u64) -> bool {
+        let bytes_min = if self.is_quiet { bytes / 4 } else { (bytes / 2).max(tables.memtable_bytes()) };
+        garbage_bytes >= bytes_min.max(GARBAGE_BYTES_MIN) && !mutant("garbage-waits-for-writes")
+    }
+
+    /// Whether a merge would end before the writes to its table have to wait for it.
+    fn keeps_up(&self, tables: &Tables, table: Table) -> bool {
+        let rounds = tables.extent(table).bytes / MERGED_BYTES_PER_ROUND;
+        rounds.saturating_mul(self.tables[table as usize].round_bytes)
+            <= MEMTABLES_DURING_MERGE_MAX.saturating_mul(tables.memtable_bytes())
+    }
+
+    /// As [`Compactor::merge`], unless it failed lately, or a backup still holds the input of the last one.
+    fn merge_if_possible(&mut self, store: &Store, table: Table) -> Result<bool> {
+        let (tables, state) = (tables(store), &self.tables[table as usize]);
+        if self.ticks < state.paused_until {
+            return Ok(false);
+        }
+        if tables.oldest_view() < state.merged_view {
+            release(store)?;
+        }
+        if tables.oldest_view() < state.merged_view {
+            return Ok(false);
+        }
+        let merged = self.merge(store, table);
+        if !matches!(merged, Ok(true)) {
+            self.tables[table as usize].paused_until = self.ticks + PAUSE_TICKS;
+        }
+        merged
+    }
+
+    /// Rewrites a table without its garbage. False if the disk has no room for that.
+    fn merge(&mut self, store: &Store, table: Table) -> Result<bool> {
+        if store.inner.upkeep.is_closing.load(Ordering::Relaxed) {
+            return Err(closed());
+        }
+        let (tables, state) = (tables(store), &mut self.tables[table as usize]);
+        let (traffic, extent, watermark) = (tables.traffic(table), tables.extent(table), tables.durable_watermark());
+        release(store)?;
+        let is_held = tables.oldest_view() < self.recent_view;
+        // Versions that an old view holds are copied too, so the live rows are no bound then.
+        let fits = match store.room().checked_sub(extent.memtable_bytes) {
+            Some(room) if extent.bytes <= room => true,
+            Some(room) if !is_held => tables.live_rows_fit(&store.snapshot().view, table, room)?,
+            _ => false,
+        };
+        if !fits && !mutant("compaction-ignores-free-space") {
+            tracing::warn!(table = table.name(), bytes = extent.bytes, "the disk has no room to compact a table");
+            return Ok(false);
+        }
+        sometimes("a table is merged for its dead rows");
+        flush(store, table)?;
+        tables.merge(table)?;
+        state.merged_view = tables.newest_view();
+        release(store)?;
+        // A second merge, after that view, finishes the work. It forgets the rows even if there is another old view.
+        state.is_unfinished = is_held && !state.is_unfinished;
+        if !state.is_unfinished {
+            tables.forget_dead_rows(table, traffic);
+        }
+        (state.wasted, state.wasted_in_memtable) = (0, 0);
+        (state.history.dropped_bytes, state.history.swept) = (state.history.ended_bytes, Some(watermark));
+        Ok(true)
+    }
+}
+
+impl History {
+    fn record(&mut self, version: Version, written_bytes: u64, watermark: Version) {
+        if written_bytes > self.marks.back().map_or(self.ended_bytes, |(_, bytes)| *bytes) {
+            if self.marks.len() == MARKS_MAX {
+                self.marks = self.marks.iter().copied().skip(1).step_by(2).collect();
+            }
+            self.marks.push_back((version, written_bytes));
+        }
+        while let Some(&(_, bytes)) = self.marks.front().filter(|(version, _)| *version <= watermark) {
+            self.ended_bytes = bytes;
+            self.marks.pop_front();
+        }
+    }
+}
+
+impl Store {
+    /// Whether all memtables may be written to files.
+    pub(super) fn has_room_to_flush(&self) -> bool {
+        Table::ALL.into_iter().map(|table| tables(self).extent(table).memtable_bytes).sum::<u64>() <= self.room()
+    }
+
+    /// The bytes that a flush or a merge may write.
+    fn room(&self) -> u64 {
+        let available = crate::disk::available_bytes(self.dir());
+        (available / 4).max(available.saturating_sub(ROOM_BYTES_KEPT))
+    }
+}
+
+fn tables(store: &Store) -> &Tables {
+    &store.inner.engine.tables
+}
+
+/// The dead rows that a scan like this one passes: in the memtable, and in all. None if they are less than half as many
+/// as its live rows.
+fn wasted_rows(tables: &Tables, table: Table, sample: &Sample) -> Result<(u64, u64)> {
+    let stored = tables.stored_rows(table, &sample.range, false, COUNTED_ROWS_MAX)?;
+    let [in_memtable, anywhere] =
+        [stored.in_memtable, stored.total()].map(|rows| (rows as u64).saturating_sub(sample.rows));
+    if anywhere < WASTED_ROWS_MIN + sample.rows / 2 {
+        return Ok((0, 0));
+    }
+    let scale = sample.returned.max(1) / sample.rows.max(1);
+    Ok((in_memtable * scale, anywhere * scale))
+}
+
+fn flush(store: &Store, table: Table) -> Result<()> {
+    store.exclusively(|| tables(store).seal(table))?;
+    tables(store).flush(table)
+}
+
+/// Moves readers to the newest files, and deletes those that nobody reads.
+fn release(store: &Store) -> Result<()> {
+    store.refresh_view();
+    tables(store).release()
+}
+
+/// False if the journal stays.
+fn empty_journal(store: &Store) -> Result<bool> {
+    if !store.has_room_to_flush() {
+        return Ok(false);
+    }
+    release(store)?;
+    // Commits then wait only for the flush of what they write meanwhile.
+    Table::ALL.into_iter().try_for_each(|table| flush(store, table))?;
+    store.exclusively(|| tables(store).empty_journal())
+}

@@ -1,0 +1,217 @@
+//! The store's background work: its public calls, and the thread that does it. Without workers the caller does it.
+
+use super::Store;
+use super::compactor::Compactor;
+use crate::engine::Snapshot;
+use crate::runtime::{BoxFuture, buggify, mutant};
+use crate::{Error, Result};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::oneshot;
+
+/// A shorter journal is replayed in less time than a flush takes.
+pub(super) const JOURNAL_BYTES_MIN: u64 = 256 << 10;
+
+/// The result of [`Store::compact`].
+#[derive(Clone, Copy, Debug)]
+pub struct Compaction {
+    /// The disk space of the store's folder before.
+    pub bytes_before: u64,
+    /// Its disk space afterwards, with the files that old snapshots still read.
+    pub bytes_after: u64,
+    /// False if a part was left as it is, because the disk has no room for its new copy.
+    pub is_complete: bool,
+}
+
+/// Why the store has become smaller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Shrunk {
+    /// It found enough dead rows.
+    ByItself,
+    /// By [`Store::compact`].
+    OnRequest,
+}
+
+/// The state of the background work.
+#[derive(Default)]
+pub(super) struct Upkeep {
+    requests: Mutex<Requests>,
+    compactor: Mutex<Compactor>,
+    /// No compaction begins any more.
+    pub is_closing: AtomicBool,
+}
+
+#[derive(Default)]
+struct Requests {
+    tick: bool,
+    sweep: bool,
+    compactions: VecDeque<oneshot::Sender<Result<Compaction>>>,
+    /// What has happened since the last [`Store::tick`].
+    shrunk: Option<Shrunk>,
+}
+
+/// The thread of a store with workers. It ends with the last handle of the store.
+#[cfg_attr(madsim, allow(dead_code))]
+pub(super) struct UpkeepThread {
+    wake: Option<SyncSender<()>>,
+    thread: Option<std::thread::JoinHandle<()>>,
+}
+
+impl Store {
+    /// Call this once a second. Refreshes the sizes of [`Store::usage`], which may block on an fsync, and begins due
+    /// compactions. Returns whether the store has become smaller since the last call.
+    ///
+    /// # Errors
+    /// Only fatal errors, also those of an earlier compaction.
+    pub fn tick(&self) -> Result<Option<Shrunk>> {
+        self.requests().tick = true;
+        self.wake();
+        self.measure();
+        self.exclusively(|| Ok(self.requests().shrunk.take()))
+    }
+    /// Removes all dead rows and ended history, and empties the journal. Reads and writes go on meanwhile. The future
+    /// does not keep the store open.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`]; [`Error::Stopped`] if the store closes first; otherwise only fatal errors.
+    pub fn compact(&self) -> BoxFuture<'static, Result<Compaction>> {
+        let (done, result) = oneshot::channel();
+        let mut requests = self.requests();
+        requests.compactions.retain(|done| !done.is_closed());
+        requests.compactions.push_back(done);
+        drop(requests);
+        self.wake();
+        Box::pin(async move { result.await.unwrap_or_else(|_| Err(closed())) })
+    }
+    /// Makes applied entries durable in a way that leaves nothing for the next start to replay, if the disk has room.
+    ///
+    /// # Errors
+    /// Only fatal errors.
+    pub fn close(&self) -> Result<()> {
+        self.inner.upkeep.is_closing.store(true, Ordering::Relaxed);
+        self.sync()?;
+        let tables = &self.inner.engine.tables;
+        let is_long = tables.journal_bytes() >= JOURNAL_BYTES_MIN || buggify("buggify: a short journal is emptied");
+        if is_long && self.has_room_to_flush() && !mutant("clean-stop-leaves-journal") {
+            self.exclusively(|| tables.empty_journal())?;
+        }
+        Ok(())
+    }
+    /// Asks for the compaction of history tables in which enough has ended.
+    pub(super) fn sweep_history(&self) {
+        self.requests().sweep = true;
+        self.wake();
+    }
+    /// Runs `act` between two applies. Its failure stops the store.
+    pub(super) fn exclusively<T>(&self, act: impl FnOnce() -> Result<T>) -> Result<T> {
+        let mut applier = self.applier();
+        if let Some(reason) = &applier.stopped {
+            return Err(Error::Stopped(reason.clone()));
+        }
+        act().inspect_err(|error| applier.stopped = Some(error.to_string()))
+    }
+    /// Publishes the same state on the newest files and memtables. Without writes, readers would keep the old ones.
+    pub(super) fn refresh_view(&self) {
+        let applier = self.applier();
+        let (before, tables) = (self.snapshot(), &self.inner.engine.tables);
+        // After a failed commit the tables may hold a batch that was never published.
+        let is_sound = applier.stopped.is_none();
+        if is_sound && before.view.sequence() < tables.newest_view() && !mutant("quiet-store-keeps-old-files") {
+            *self.published() = Arc::new(Snapshot {
+                engine: before.engine.clone(),
+                view: tables.view(),
+                header: before.header,
+                retained: before.retained.clone(),
+                catalogs: before.catalogs.clone(),
+                count_deltas: before.count_deltas.clone(),
+                holdings: before.holdings.clone(),
+                gaps: before.gaps.clone(),
+                apply: before.apply,
+            });
+        }
+    }
+    fn wake(&self) {
+        match self.thread.as_ref().and_then(|thread| thread.wake.as_ref()) {
+            // One pending wake-up is enough.
+            Some(wake) => wake.try_send(()).unwrap_or_default(),
+            None => self.serve_requests(),
+        }
+    }
+    fn serve_requests(&self) {
+        let mut compactor = self.inner.upkeep.compactor.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut requests = self.requests();
+        let (tick, sweep) = (std::mem::take(&mut requests.tick), std::mem::take(&mut requests.sweep));
+        let mut compactions = std::mem::take(&mut requests.compactions);
+        drop(requests);
+        let (mut shrunk, mut answers) = (None, Vec::new());
+        while let Some(done) = compactions.pop_front() {
+            answers.push((done, compactor.compact_all(self).inspect_err(|error| self.report(error))));
+            shrunk = Some(Shrunk::OnRequest);
+        }
+        let done = match (tick, sweep) {
+            (true, _) => compactor.tick(self),
+            (false, true) => compactor.sweep_history(self),
+            (false, false) => Ok(false),
+        };
+        if done.inspect_err(|error| self.report(error)).is_ok_and(|is_smaller| is_smaller) {
+            shrunk = shrunk.or(Some(Shrunk::ByItself));
+        }
+        if shrunk.is_some() {
+            self.measure();
+            let mut requests = self.requests();
+            requests.shrunk = requests.shrunk.max(shrunk);
+        }
+        for (done, answer) in answers {
+            // The caller may have left.
+            let _ = done.send(answer);
+        }
+    }
+    /// Stops the store after a failed write, when the list of files on disk is unknown. A corrupt file was only read,
+    /// and is treated like one that a query finds.
+    fn report(&self, error: &Error) {
+        if !matches!(error, Error::Stopped(_)) {
+            tracing::error!(%error, "a compaction failed");
+        }
+        if !matches!(error, Error::Corrupt { .. } | Error::Stopped(_)) {
+            self.applier().stopped.get_or_insert_with(|| error.to_string());
+        }
+    }
+    fn requests(&self) -> MutexGuard<'_, Requests> {
+        self.inner.upkeep.requests.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The error of a compaction that closing has ended.
+pub(super) fn closed() -> Error {
+    Error::Stopped("the store was closed during the compaction".to_owned())
+}
+
+impl UpkeepThread {
+    /// Starts the thread. `store` is a handle without one.
+    #[cfg(not(madsim))]
+    pub fn start(store: Store) -> Option<Arc<UpkeepThread>> {
+        let (wake, woken) = std::sync::mpsc::sync_channel(1);
+        let thread = crate::runtime::thread("compactor", move || {
+            while woken.recv().is_ok() {
+                store.serve_requests();
+            }
+        });
+        Some(Arc::new(UpkeepThread { wake: Some(wake), thread: Some(thread) }))
+    }
+    /// Simulation has no threads.
+    #[cfg(madsim)]
+    pub fn start(_store: Store) -> Option<Arc<UpkeepThread>> {
+        None
+    }
+}
+
+impl Drop for UpkeepThread {
+    fn drop(&mut self) {
+        self.wake = None;
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
+    }
+}
