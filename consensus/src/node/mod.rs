@@ -2,6 +2,7 @@
 
 mod announcer;
 mod backup_log;
+mod compaction;
 mod disks;
 mod export;
 mod lifecycle;
@@ -12,6 +13,7 @@ mod shards;
 mod tests;
 
 pub use backup_log::{LogGap, LogPage};
+pub use compaction::NodeCompaction;
 pub use export::ClusterExport;
 pub use shards::Moves;
 

@@ -15,6 +15,7 @@ use crate::{Error, Result};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
+use vivarium_storage::engine::Shrunk;
 use vivarium_storage::runtime::{DiskWriter, Instant, buggify, disk_latency, mutant, now, sleep, timeout};
 use vivarium_storage::{Store, Wal};
 
@@ -24,8 +25,8 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 const LOG_SEGMENTS_MAX: u64 = 4;
 /// The delay of a simulated slow applier: a few heartbeats.
 const SLOW_APPLY: Duration = Duration::from_millis(200);
-/// How often the reported store size is refreshed.
-const MEASURE_EVERY: Duration = Duration::from_secs(1);
+/// The interval of [`Store::tick`].
+const TICK_EVERY: Duration = Duration::from_secs(1);
 
 /// A committed entry queued for the applier.
 pub(crate) struct ApplyTask {
@@ -68,8 +69,8 @@ pub(crate) struct Applier {
     config: ApplierConfig,
     state_machine: StateMachine,
     bytes_since_checkpoint: u64,
-    /// When to measure the store's size next.
-    measure_at: Instant,
+    /// When to call [`Store::tick`] next.
+    tick_at: Instant,
 }
 
 impl Applier {
@@ -77,7 +78,7 @@ impl Applier {
     pub fn new(config: ApplierConfig) -> Applier {
         let state_machine = StateMachine::new(config.store.clone()).with_parts(config.shards.parts.clone());
         // Check after the first batch whether the log is already too long.
-        Applier { config, state_machine, bytes_since_checkpoint: u64::MAX, measure_at: now() + MEASURE_EVERY }
+        Applier { config, state_machine, bytes_since_checkpoint: u64::MAX, tick_at: now() + TICK_EVERY }
     }
 
     /// Runs until the driver has ended and the queue is drained, or until an apply fails.
@@ -110,30 +111,46 @@ impl Applier {
                 false => Box::pin(self.apply_with_parts(batch, bytes, &decisions)).await,
             };
             if let Err(error) = applied {
-                // The entries stay in the log, and the next start fetches their parts.
-                let is_interrupted = matches!(error, Error::Stopped(_)) && self.config.progress.check().is_err();
-                if !is_interrupted && !self.config.store_repair.repair_if_corrupt(&self.config.store) {
-                    self.config.progress.stop(error.to_string());
-                    self.config.progress.wake_driver();
-                }
+                self.stop(&error);
                 break;
             }
         }
         panic_guard.disarm();
     }
 
-    /// Waits for the next entries, measuring the store meanwhile; `None` once the driver has exited.
+    fn stop(&self, error: &Error) {
+        // The entries stay in the log, and the next start fetches their parts.
+        let is_interrupted = matches!(error, Error::Stopped(_)) && self.config.progress.check().is_err();
+        if !is_interrupted && !self.config.store_repair.repair_if_corrupt(&self.config.store) {
+            self.config.progress.stop(error.to_string());
+            self.config.progress.wake_driver();
+        }
+    }
+
+    /// Waits for the next entries, ticking the store meanwhile; `None` once the driver has exited or the store has failed.
     async fn next(&mut self) -> Option<Vec<ApplyTask>> {
         loop {
-            let left = self.measure_at.saturating_duration_since(now());
+            let left = self.tick_at.saturating_duration_since(now());
             if left.is_zero() {
                 let _work = self.config.store.activity().begin();
-                self.config.store.measure();
-                self.measure_at = now() + MEASURE_EVERY;
+                self.tick().inspect_err(|error| self.stop(error)).ok()?;
+                self.tick_at = now() + TICK_EVERY;
             } else if let Ok(next) = timeout(left, self.config.queue.recv()).await {
                 return next;
             }
         }
+    }
+
+    /// Drives the store's compactions. After one, the log is purged too if it dwarfs the store, or if it was requested.
+    /// Otherwise it stays as long as usual, since a complete log can rebuild a damaged store.
+    fn tick(&mut self) -> Result<()> {
+        let Some(shrunk) = self.config.store.tick()? else { return Ok(()) };
+        let kept_bytes = u64::from(self.config.segments_kept.max(1)) * self.config.segment_bytes;
+        let bytes_max = match shrunk {
+            Shrunk::ByItself => kept_bytes.max(2 * self.config.store.usage().disk_bytes),
+            Shrunk::OnRequest => kept_bytes,
+        };
+        if self.config.wal.disk_bytes() > bytes_max { self.checkpoint() } else { Ok(()) }
     }
 
     /// Applies a batch once this node has the parts of its decisions, for the shards that it has at that moment.
@@ -195,6 +212,10 @@ impl Applier {
         if !is_due && !buggify("buggify: the store is made durable early") {
             return Ok(());
         }
+        self.checkpoint()
+    }
+
+    fn checkpoint(&mut self) -> Result<()> {
         let durable = if mutant("log-purged-before-store-sync") {
             self.config.store.position()
         } else {

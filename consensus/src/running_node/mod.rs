@@ -313,7 +313,7 @@ impl RunningNode {
             return Err(Error::Stopped(reason));
         }
         let _work = self.store.activity().begin();
-        self.store.persist()?;
+        self.store.close()?;
         self.wal.close();
         Ok(self.wal.check()?)
     }

@@ -6,6 +6,7 @@ mod audit;
 mod big_int;
 mod cluster;
 mod collections;
+mod compaction;
 mod context;
 mod cost;
 mod databases;

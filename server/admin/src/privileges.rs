@@ -28,6 +28,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
             Privilege::Admin
         }
         ("Query", "databases")
+        | ("Mutation", "compact")
         | ("Mutation", "createDatabase" | "setQuotas" | "dropDatabase" | "undropDatabase" | "purgeDatabase")
         | ("Mutation", "setReplicas" | "pauseShardMoves" | "resumeShardMoves" | "cancelRemoval")
         | ("Mutation", "removeMember" | "transferLeadership") => Privilege::ClusterAdmin,

@@ -37,6 +37,7 @@ pub struct Mutation(
     RunningMutation,
     expiry::ExpiryMutation,
     shards::ShardMutation,
+    crate::compaction::CompactionMutation,
 );
 
 /// The executable control plane.

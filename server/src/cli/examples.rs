@@ -91,6 +91,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Check the data folder of a stopped server", "check --data ./vivarium-data"),
         ("Print the report as JSON", "check --data ./vivarium-data --json"),
     ]),
+    ("compact", [
+        ("Compact the local server", "compact"),
+        ("Compact one node, and print the sizes as JSON", "compact --url http://127.0.0.1:4000 --json"),
+    ]),
     ("explain", [
         ("Explain the operation in a file", r#"explain products.graphql --variables '{"first": 3}'"#),
         ("Explain an operation from standard input", "explain - <<< '{ products { totalCount } }'"),

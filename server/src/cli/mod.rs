@@ -5,6 +5,7 @@ mod audit;
 mod backup;
 mod check;
 mod cluster;
+mod compact;
 mod convert;
 mod database;
 mod demo;
@@ -101,6 +102,8 @@ enum Command {
     Restore(restore::Restore),
     /// Verify every checksum and index in a stopped server's data folder
     Check(check::Check),
+    /// Free the disk space of deleted data on a running node
+    Compact(compact::Compact),
     /// Show how an operation would be executed
     Explain(explain::Explain),
     /// List and cancel the running operations of a node
@@ -150,6 +153,7 @@ pub fn run() -> ExitCode {
         Command::Backup(backup) => backup.run(),
         Command::Restore(restore) => restore.run(),
         Command::Check(check) => check.run(),
+        Command::Compact(compact) => compact.run(),
         Command::Explain(explain) => explain.run(),
         Command::Operation(operation) => operation.run(),
         Command::Status(status) => status.run(),

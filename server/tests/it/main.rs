@@ -11,6 +11,7 @@ mod auth;
 mod backup;
 mod cli;
 mod cluster;
+mod compaction;
 mod crash;
 mod folders;
 mod founding;

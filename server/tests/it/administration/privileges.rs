@@ -58,6 +58,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "undropDatabase(name: 'x') { name }",
             "purgeDatabase(name: 'x') { name }",
             "setReplicas(replicas: 3) { __typename }",
+            "compact { complete }",
             "pauseShardMoves { __typename }",
             "resumeShardMoves { __typename }",
             "cancelRemoval(node: 9) { __typename }",

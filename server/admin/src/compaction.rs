@@ -1,0 +1,43 @@
+//! Compaction of the node that receives the request.
+
+use super::big_int::BigInt;
+use super::error::unexpected_of_node;
+use async_graphql::{Context, Object, Result, SimpleObject};
+use vivarium_consensus::NodeCompaction;
+use vivarium_http::AppState;
+
+/// The disk space of a node before and after a compaction.
+#[derive(SimpleObject)]
+pub struct Compaction {
+    /// The size of the store before.
+    store_bytes_before: BigInt,
+    /// The size of the store afterwards, with the files that running backups and queries still read.
+    store_bytes_after: BigInt,
+    /// The size of the log before.
+    log_bytes_before: BigInt,
+    /// The size of the log afterwards.
+    log_bytes_after: BigInt,
+    /// False if a part of the store was left as it is, because the disk has no room for its new copy.
+    complete: bool,
+}
+
+#[derive(Default)]
+pub struct CompactionMutation;
+
+#[Object]
+impl CompactionMutation {
+    /// Frees the disk space of deleted data and ended history on this node, and answers when that is done.
+    async fn compact(&self, context: &Context<'_>) -> Result<Compaction> {
+        let compacted = context.data::<AppState>()?.node().compact().await;
+        let NodeCompaction { store, log_bytes_before, log_bytes_after } =
+            compacted.map_err(|error| unexpected_of_node(&error))?;
+        tracing::info!(bytes_before = store.bytes_before, bytes_after = store.bytes_after, "compacted the store");
+        Ok(Compaction {
+            store_bytes_before: store.bytes_before.into(),
+            store_bytes_after: store.bytes_after.into(),
+            log_bytes_before: log_bytes_before.into(),
+            log_bytes_after: log_bytes_after.into(),
+            complete: store.is_complete,
+        })
+    }
+}

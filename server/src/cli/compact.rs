@@ -1,0 +1,62 @@
+//! `vivarium compact`: frees the disk space of deleted data on a running node.
+
+use super::server_args::ServerArgs;
+use crate::terminal::{CliError, Exit, output, table};
+use clap::Args;
+use indicatif::HumanBytes;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+const COMPACT: &str = "mutation { compact { storeBytesBefore storeBytesAfter logBytesBefore logBytesAfter complete } }";
+
+/// Free the disk space of deleted data on a running node.
+#[derive(Args)]
+pub struct Compact {
+    #[command(flatten)]
+    server: ServerArgs,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    compact: Compaction,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Compaction {
+    store_bytes_before: String,
+    store_bytes_after: String,
+    log_bytes_before: String,
+    log_bytes_after: String,
+    complete: bool,
+}
+
+impl Compact {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// When the server is unreachable or refuses, or its disk has no room for a part of the work.
+    pub fn run(self) -> Result<(), CliError> {
+        let advice = "The compaction may still be running. It is safe to run the command again.";
+        let Answer { compact } = self.server.client()?.change(COMPACT, &json!({}), advice)?;
+        if self.json { output::json(&compact) } else { output::data(&compact.describe()) }?;
+        if compact.complete {
+            return Ok(());
+        }
+        let message = "A part of the store was not compacted: the disk has no room for its new copy. Delete more data \
+                       or enlarge the disk, and run the command again.";
+        Err(CliError::new(Exit::Refused, message))
+    }
+}
+
+impl Compaction {
+    fn describe(&self) -> String {
+        let size = |bytes: &str| bytes.parse().map_or_else(|_| bytes.to_owned(), |bytes| HumanBytes(bytes).to_string());
+        let row = |part: &str, before: &str, after: &str| [part.to_owned(), size(before), size(after)];
+        let store = row("store", &self.store_bytes_before, &self.store_bytes_after);
+        table(["part", "before", "after"], [store, row("log", &self.log_bytes_before, &self.log_bytes_after)])
+    }
+}
