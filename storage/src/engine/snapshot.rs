@@ -171,7 +171,7 @@ impl Snapshot {
         let oldest = self.oldest_readable(space, key);
         if at < oldest { Err(Error::HistoryGone { version: at, watermark: oldest }) } else { Ok(()) }
     }
-    fn check_range(&self, space: Space, range: &KeyRange, at: Version) -> Result<()> {
+    pub(super) fn check_range(&self, space: Space, range: &KeyRange, at: Version) -> Result<()> {
         // Retention is per collection or index, so a wider range has none.
         let is_narrow = || range.start.get(..8).is_some_and(|group| range.end <= KeyRange::prefix(group).end);
         self.check(space, if at < self.watermark() && is_narrow() { &range.start } else { &[] }, at)

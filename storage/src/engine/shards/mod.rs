@@ -13,6 +13,7 @@ mod rewrite;
 mod row;
 mod set;
 mod skipped;
+mod stretch;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;

@@ -4,10 +4,16 @@
 
 use super::pair_history::EarlierPairs;
 use super::set::{Shard, ShardSet};
+use super::stretch::{Reach, Stretch};
 use crate::engine::{Bytes, Cell, ChangePage, CommitChanges, Scan};
 use crate::runtime::mutant;
 use crate::{CollectionId, DatabaseId, Key, KeyRange, Result, Snapshot, Space, Version, key};
 use serde::{Deserialize, Serialize};
+
+/// What passing a stored row counts towards the size of a page.
+const PASSED_ROW_BYTES: usize = 64;
+/// The stored rows of a scan's first stretch: few, because they are read ahead of a scan that may need only one.
+const FIRST_STRETCH_ROWS: usize = 32;
 
 /// Why a store cannot serve a read of some shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,7 +37,7 @@ pub struct ShardReader<'a> {
 pub struct ScanPage {
     /// In scan order. May be empty even if more rows follow.
     pub rows: Vec<(Bytes, Cell)>,
-    /// Bytes that were read for it, those of other shards included.
+    /// Bytes that were read for it, those of other shards and of skipped rows included.
     pub bytes_read: usize,
     /// The scan for the remaining rows; `None` at the end of the range or at the limit.
     pub rest: Option<Scan>,
@@ -82,38 +88,48 @@ impl ShardReader<'_> {
     }
 
     /// The first rows of a scan that belong to the reader's shards; only those count towards its limit. Reads about
-    /// `bytes_max` bytes of rows, those of other shards included, and at least one row.
+    /// `bytes_max` bytes of rows, and at least one row. Rows of other shards, deleted rows and history count too.
     ///
     /// # Errors
     /// As [`Snapshot::scan`].
     pub fn scan(&self, space: Space, scan: &Scan, bytes_max: usize) -> Result<ScanPage> {
         // A planted bug: rows of other shards count towards the limit.
         let limit = if scan.limit == 0 || mutant("other-shards-count-toward-limit") { scan.limit } else { usize::MAX };
-        let (mut rows, mut bytes) = (Vec::new(), 0);
-        let (widened, pairs) = (Scan { limit, ..scan.clone() }, self.earlier_pairs(space)?);
-        let stored = match &pairs {
-            Some(pairs) => pairs.scan(self.snapshot, &widened)?,
-            None => self.snapshot.scan(space, &widened, self.at)?,
-        };
-        for row in stored {
-            let (key, cell) = row?;
-            if bytes >= bytes_max.max(1) {
-                let range = match scan.reverse {
-                    false => KeyRange { start: (*key).into(), end: scan.range.end.clone() },
-                    true => KeyRange { start: scan.range.start.clone(), end: key::successor(&key) },
-                };
-                let rest = Scan { range, reverse: scan.reverse, limit: scan.limit - rows.len() };
-                return Ok(ScanPage { rows, bytes_read: bytes, rest: Some(rest) });
-            }
-            bytes += key.len() + cell.value.len();
-            if self.has(space, &key) {
-                rows.push((key, cell));
-                if rows.len() == scan.limit {
+        let (mut rows, mut bytes, bytes_max) = (Vec::new(), 0, bytes_max.max(1));
+        let (mut left, pairs) = (Scan { limit, ..scan.clone() }, self.earlier_pairs(space)?);
+        self.snapshot.check_range(space, &scan.range, self.at)?;
+        let (page_rows, mut stretch_rows) = (bytes_max.div_ceil(PASSED_ROW_BYTES), FIRST_STRETCH_ROWS);
+        while rows.len() < scan.limit && !left.range.is_empty() && bytes < bytes_max {
+            let affordable = (bytes_max - bytes).div_ceil(PASSED_ROW_BYTES);
+            let reach = Reach { rows: stretch_rows.min(affordable), dead_rows_min: page_rows };
+            let mut stretch = Stretch::first(self.snapshot, space, &left, self.at, reach)?;
+            let stored = match &pairs {
+                Some(pairs) => pairs.scan(self.snapshot, &stretch.scan)?,
+                None => stretch.rows(self.snapshot, space, self.at)?,
+            };
+            for row in stored {
+                let (key, cell) = row?;
+                if bytes >= bytes_max {
+                    stretch.rest = match scan.reverse {
+                        false => KeyRange { start: (*key).into(), end: scan.range.end.clone() },
+                        true => KeyRange { start: scan.range.start.clone(), end: key::successor(&key) },
+                    };
                     break;
                 }
+                bytes += key.len() + cell.value.len();
+                if self.has(space, &key) {
+                    rows.push((key, cell));
+                    if rows.len() == scan.limit {
+                        break;
+                    }
+                }
             }
+            // A planted bug: only the rows that are returned end a page.
+            bytes += if mutant("skipped-rows-do-not-end-a-page") { 0 } else { stretch.passed * PASSED_ROW_BYTES };
+            (left.range, stretch_rows) = (stretch.rest, stretch_rows.saturating_mul(4));
         }
-        Ok(ScanPage { rows, bytes_read: bytes, rest: None })
+        let rest = Scan { limit: scan.limit - rows.len(), ..left };
+        Ok(ScanPage { rows, bytes_read: bytes, rest: (rest.limit > 0 && !rest.range.is_empty()).then_some(rest) })
     }
 
     /// As [`Snapshot::changes`], up to the reader's version. Changes of other shards count towards `limit`.

@@ -96,6 +96,35 @@ fn a_scan_of_the_past_finds_its_row_in_a_long_history() {
 }
 
 #[test]
+fn a_page_ends_among_deleted_rows_and_among_history() {
+    const KEYS: i64 = 1_000;
+    let (replica, name) = (Replica::new(), |number| entry(UNIQUE, &[Value::Int(number)], None));
+    let commit = |version: u64, numbers: &mut dyn Iterator<Item = i64>, value: Option<&[u8]>| {
+        let write = |number| Mutation { space: Space::Index, key: name(number), value: value.map(Into::into) };
+        let position = Position { index: version, term: 1, version: Version(version) };
+        replica.store.apply(&[Apply { position, mutations: &numbers.map(write).collect::<Vec<_>>() }]).unwrap();
+    };
+    commit(1, &mut (0..KEYS).step_by(100), Some(b"old"));
+    commit(2, &mut (0..KEYS).filter(|number| number % 100 != 0), Some(b"new"));
+    commit(3, &mut (0..KEYS).filter(|number| number % 100 != 0), None);
+    let snapshot = replica.store.snapshot();
+    // At the newest version there are only tombstones to skip; at the first there is history too.
+    for (at, reverse) in [(1, false), (1, true), (3, false), (3, true)] {
+        let all = Scan { reverse, ..everything(KeyRange::prefix(&key::index(DATABASE, UNIQUE))) };
+        let reader = snapshot.read_shards(ShardSet::ALL, Version(at)).unwrap();
+        let (mut rest, mut rows, mut pages) = (Some(all.clone()), Vec::new(), 0);
+        while let Some(scan) = rest {
+            let page = reader.scan(Space::Index, &scan, 6_400).unwrap();
+            rows.extend(page.rows);
+            (rest, pages) = (page.rest, pages + 1);
+        }
+        let expected = snapshot.scan(Space::Index, &all, Version(at)).unwrap().map(Result::unwrap);
+        assert_eq!((rows.len(), &rows), (10, &expected.collect::<Vec<_>>()));
+        assert!((8..=40).contains(&pages), "{pages} pages at {at}, reverse: {reverse}");
+    }
+}
+
+#[test]
 fn a_set_of_shards_reads_as_ranges() {
     let texts = [0, 0b1000, 0b1011_0111, u64::MAX].map(|bits| ShardSet(bits).to_string());
     assert_eq!(texts, ["no shard", "shard 3", "shards 0-2, 4-5, 7", "shards 0-63"]);
@@ -106,4 +135,6 @@ fn a_set_of_shards_reads_as_ranges() {
 fn planted_bugs_are_detected() {
     let test = "engine::shards::tests::past::pairs_are_read_as_of_an_earlier_version_until_the_store_reopens";
     crate::runtime::mutation_testing::assert_killed("replica-returns-newest-pairs", test);
+    let test = "engine::shards::tests::past::a_page_ends_among_deleted_rows_and_among_history";
+    crate::runtime::mutation_testing::assert_killed("skipped-rows-do-not-end-a-page", test);
 }
