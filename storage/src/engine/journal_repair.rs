@@ -8,11 +8,14 @@ use crate::runtime::sometimes;
 use crate::zeros::{data_len, is_zero};
 use crate::{Error, Result};
 use std::fs::File;
-use std::io::{ErrorKind, Read, Write};
+use std::io::{ErrorKind, Read};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// The read size. Preallocated space after the last batch is zero-filled, so an all-zero chunk ends the journal.
 const CHUNK: usize = 1 << 20;
+/// The unit in which file systems allocate space.
+const BLOCK: usize = 4096;
 pub(super) const TRAILER: &[u8; 4] = b"FJL\x03";
 
 /// The result of repairing the journals.
@@ -116,8 +119,8 @@ fn rewrite(path: &Path, bytes: &[u8], found: &JournalScan) -> Result<()> {
     let fresh = path.with_extension("new");
     // fjall appends into preallocated space after the last batch. A truncated journal keeps none.
     let len = if found.end == found.data_end { len } else { found.end as u64 };
-    let mut file = File::create(&fresh).map_err(io("create", &fresh))?;
-    match file.write_all(&bytes[..found.end]) {
+    let file = File::create(&fresh).map_err(io("create", &fresh))?;
+    match write_sparsely(&file, &bytes[..found.end]) {
         Err(error) if error.kind() == ErrorKind::StorageFull => {
             drop(file);
             std::fs::remove_file(&fresh).map_err(io("delete", &fresh))?;
@@ -133,10 +136,24 @@ fn rewrite(path: &Path, bytes: &[u8], found: &JournalScan) -> Result<()> {
 
 /// As [`rewrite`], on a disk without room for a copy: writes the same bytes over themselves, so that they are synced.
 fn overwrite(path: &Path, batches: &[u8], len: u64) -> Result<()> {
-    let mut file = File::options().write(true).open(path).map_err(io("open", path))?;
-    file.write_all(batches).map_err(io("write", path))?;
+    let file = File::options().write(true).open(path).map_err(io("open", path))?;
+    write_sparsely(&file, batches).map_err(io("write", path))?;
     file.set_len(len).map_err(io("truncate", path))?;
     file.sync_all().map_err(io("fsync", path))
+}
+
+/// Writes from the start of a file, and skips blocks of zeros: the filler of an emptied journal must take no space.
+fn write_sparsely(file: &File, bytes: &[u8]) -> std::io::Result<()> {
+    let blocks: Vec<_> = bytes.chunks(BLOCK).map(is_zero).collect();
+    let mut start = 0;
+    for run in blocks.chunk_by(|one, next| one == next) {
+        let end = bytes.len().min(start + run.len() * BLOCK);
+        if !run[0] {
+            file.write_all_at(&bytes[start..end], start as u64)?;
+        }
+        start = end;
+    }
+    Ok(())
 }
 
 /// The end offset and sequence number of the batch at `start`, if it is complete: `[1][items u32][sequence u64] ([2]...

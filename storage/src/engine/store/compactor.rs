@@ -41,6 +41,8 @@ const PAUSE_TICKS: u64 = 60;
 const MARKS_MAX: usize = 128;
 /// How far the watermark may move before a history table is merged, whatever was written to it: one day.
 const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
+/// What a flush writes beyond its rows: an index, a filter and a list of files.
+const FLUSH_BYTES: u64 = 8 << 10;
 /// The free space that a merge leaves: three quarters of it, or this much if that is less.
 const ROOM_BYTES_KEPT: u64 = 1 << 30;
 
@@ -154,7 +156,7 @@ impl Compactor {
         let flush_steps = FIXED_STEPS + extent.memtable_rows + (merge_steps / 4).min(FLUSH_DEBT_STEPS_MAX);
         let (is_merge_due, is_flush_due) = (state.wasted >= merge_steps, state.wasted_in_memtable >= flush_steps);
         let is_merged = is_merge_due && self.keeps_up(tables, table) && self.merge_if_possible(store, table)?;
-        if is_flush_due && !is_merged && extent.memtable_bytes <= store.room() {
+        if is_flush_due && !is_merged && extent.memtable_bytes + FLUSH_BYTES <= store.room() {
             sometimes("a memtable is flushed for its dead rows");
             release(store)?;
             flush(store, table)?;
@@ -245,7 +247,7 @@ impl Compactor {
         release(store)?;
         let is_held = tables.oldest_view() < self.recent_view;
         // Versions that an old view holds are copied too, so the live rows are no bound then.
-        let fits = match store.room().checked_sub(extent.memtable_bytes) {
+        let fits = match store.room().checked_sub(extent.memtable_bytes + FLUSH_BYTES) {
             Some(room) if extent.bytes <= room => true,
             Some(room) if !is_held => tables.live_rows_fit(&store.snapshot().view, table, room)?,
             _ => false,
@@ -288,7 +290,8 @@ impl History {
 impl Store {
     /// Whether all memtables may be written to files.
     pub(super) fn has_room_to_flush(&self) -> bool {
-        Table::ALL.into_iter().map(|table| tables(self).extent(table).memtable_bytes).sum::<u64>() <= self.room()
+        Table::ALL.into_iter().map(|table| tables(self).extent(table).memtable_bytes + FLUSH_BYTES).sum::<u64>()
+            <= self.room()
     }
 
     /// The bytes that a flush or a merge may write.

@@ -254,6 +254,7 @@ fn a_journal_that_fjall_has_created_is_emptied_and_written_again() {
     drop(tables);
     let tables = new_tables(dir.path(), 1 << 20);
     assert_eq!(tables.all(&tables.view(), Table::Index).map(Result::unwrap).count(), 710);
+    assert!(tables.journal_bytes() < 100_000, "the repair has kept the holes: {}", tables.journal_bytes());
 }
 
 #[tokio::test]
