@@ -1,0 +1,135 @@
+# Alert rules for Prometheus. A job is one cluster. docs/operating/runbooks.md says what to do about each alert.
+groups:
+  - name: vivarium
+    rules:
+      - alert: VivariumNodeDown
+        expr: up{job=~"vivarium.*"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumnodedown
+
+      - alert: VivariumNoLeader
+        expr: max by (job) (vivarium_raft_leader_known) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No node of {{ $labels.job }} knows a leader: writes and strong reads fail"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumnoleader
+
+      - alert: VivariumPeerUnreachable
+        expr: max by (job) (vivarium_raft_peers - vivarium_raft_peers_connected) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some nodes of {{ $labels.job }} cannot reach each other"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumpeerunreachable
+
+      - alert: VivariumShardsUnavailable
+        expr: min by (job) (vivarium_shards_unavailable) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} shards of {{ $labels.job }} have no reachable replica"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumshardsunavailable
+
+      - alert: VivariumShardsUnderReplicated
+        expr: min by (job) (vivarium_shards_under_replicated) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} shards of {{ $labels.job }} lack replicas"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumshardsunderreplicated
+
+      - alert: VivariumDiskStalled
+        # Over a range, because the node exits after a minute.
+        expr: max_over_time(vivarium_disk_stalled[5m]) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "The {{ $labels.disk }} of {{ $labels.instance }} has stalled"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskstalled
+
+      - alert: VivariumDiskSlow
+        expr: |
+          rate(vivarium_disk_sync_seconds_sum{disk="log"}[5m])
+            / rate(vivarium_disk_sync_seconds_count{disk="log"}[5m]) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A sync of the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskslow
+
+      - alert: VivariumDiskFilling
+        expr: vivarium_disk_free_bytes < 2 * vivarium_disk_reserve_bytes
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free, less than twice its reserve"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskfilling
+
+      - alert: VivariumDiskFull
+        expr: max by (job) (vivarium_disk_full_nodes) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} refuses writes that add data, because a disk is below its reserve"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumdiskfull
+
+      - alert: VivariumExpiryLagging
+        expr: max by (job) (vivarium_expiry_lag_seconds) > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Expired data of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for its deletion"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumexpirylagging
+
+      - alert: VivariumBackupOld
+        expr: |
+          time() - max by (job) (max_over_time(vivarium_backup_last_success_timestamp_seconds[2d])) > 26 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has had no backup of all databases for more than a day"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumbackupold
+
+      - alert: VivariumContinuousBackupBehind
+        expr: min by (job) (vivarium_backup_follow_lag_seconds) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The continuous backup of {{ $labels.job }} is {{ $value | humanizeDuration }} behind"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumcontinuousbackupbehind
+
+      - alert: VivariumRequestsFailing
+        expr: |
+          sum by (job) (
+            rate(vivarium_request_errors_total{code=~"UNAVAILABLE|DEADLINE_EXCEEDED|INTERNAL_SERVER_ERROR"}[5m])
+            or rate(vivarium_sql_errors_total{sqlstate=~"57P03|08007|XX000"}[5m])
+          ) > 0.1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} fails {{ $value | humanize }} requests a second"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumrequestsfailing
+
+      - alert: VivariumOperationsSlow
+        expr: |
+          histogram_quantile(0.99, sum by (job, le) (rate(vivarium_request_duration_seconds_bucket[5m]))) > 1
+          or histogram_quantile(0.99, sum by (job, le) (rate(vivarium_sql_statement_duration_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The 99th percentile of {{ $labels.job }} is {{ $value | humanizeDuration }}"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumoperationsslow
+
+      - alert: VivariumManyConflicts
+        expr: |
+          sum by (job, database) (rate(vivarium_database_conflicts_total[5m])) > 1
+          and sum by (job, database) (rate(vivarium_database_conflicts_total[5m]))
+            / sum by (job, database) (rate(vivarium_database_operations_total[5m])) > 0.25
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database {{ $labels.database }} has {{ $value | humanize }} conflicts a second"
+          runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariummanyconflicts

@@ -1,0 +1,181 @@
+//! The alert rules and the dashboard of `deploy/monitoring`, against real nodes and a real Prometheus.
+
+use super::prometheus::{DASHBOARD, Process, Prometheus, RULES};
+use crate::harness::cluster::{Cluster, Deployment, post};
+use crate::harness::disk::SmallDisk;
+use crate::harness::slow::{FsyncDelay, SlowDisks};
+use crate::harness::{pause, succeed, vivarium};
+use crate::sql::client::Client;
+use crate::sql::fixture::{SqlServer, sql_address};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+const RUNBOOKS: &str = include_str!("../../../../docs/operating/runbooks.md");
+const SCHEMA: &str = r#"
+type Counter @collection { id: ID! name: String! @unique n: Int! }
+type Event @collection @ttl(field: "at", after: "PT10S") { id: ID! at: DateTime! @default(now: true) }
+"#;
+const CONFIG: &str = "[storage]\nsegment_bytes = 1048576\nreserve_bytes = 33554432\nstall_ms_max = 600000\n";
+const INCREMENT: &str = r#"mutation { updateCounter(by: { name: "a" }, increment: { n: 1 }) { __typename } }"#;
+const COUNT: &str = "{ events { totalCount } }";
+
+fn alerts() -> BTreeSet<&'static str> {
+    RULES.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect()
+}
+
+#[test]
+fn every_metric_that_is_named_is_served_and_every_alert_has_a_runbook() {
+    let server = SqlServer::start();
+    // Errors have a series only after the first.
+    server.ask("{", Value::Null);
+    server.session("SELECT 1").fails("SELECT 1 / 0", "22012");
+    let metrics = server.get("/metrics", None);
+    let served: BTreeSet<&str> = metrics.text().lines().filter_map(|line| line.split([' ', '{']).next()).collect();
+    for file in [RULES, DASHBOARD] {
+        let words = file.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+        let named = Vec::from_iter(words.filter(|word| word.starts_with("vivarium_")));
+        assert!(named.len() > 10);
+        for name in named.into_iter().filter(|name| cfg!(target_os = "linux") || !name.contains("_process_")) {
+            assert!(served.contains(name), "{name} is not served");
+        }
+    }
+    assert_eq!(alerts(), RUNBOOKS.lines().filter_map(|line| line.strip_prefix("## ")).collect());
+    for alert in alerts() {
+        assert!(RULES.contains(&format!("/runbooks.md#{}\n", alert.to_lowercase())), "{alert} has no link");
+    }
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
+    let mut deployment = Deployment::new(3, SCHEMA);
+    let config = deployment.test_dir.write("vivarium.toml", CONFIG);
+    deployment.arguments = ["--config", config.as_str(), "--sql-listen", "127.0.0.1:0"].map(str::to_owned).into();
+    deployment.slow_disks = Some(SlowDisks::new());
+    deployment.disks.push(SmallDisk::mount(&deployment.test_dir.path("node-3"), "256m"));
+    let cluster = Cluster::bootstrap(deployment);
+    let create = r#"mutation { createCounter(data: { name: "a", n: 0 }) { __typename } }"#;
+    cluster.with(1, |server| server.data(create, Value::Null));
+    let prometheus = Prometheus::start(&[1, 2, 3].map(|number| cluster.url(number)));
+
+    prometheus.expect("BackupOld");
+    succeed(&["backup", "--out", &cluster.deployment.test_dir.text("first.backup"), "--url", &cluster.url(1)]);
+    sending(&cluster, 1, INCREMENT, || {
+        prometheus.expect("");
+        prometheus.assert_stays_quiet();
+    });
+    with_heavy_operations(&cluster, &prometheus);
+    with_bad_disks(&cluster, &prometheus);
+    with_missing_nodes(&cluster, &prometheus);
+    with_a_stopped_backup(&cluster, &prometheus);
+
+    assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(alerts()));
+    prometheus.assert_dashboard_has_data();
+}
+
+fn with_heavy_operations(cluster: &Cluster, prometheus: &Prometheus) {
+    sending(cluster, 4, INCREMENT, || prometheus.expect("ManyConflicts"));
+    prometheus.expect("");
+    let address = cluster.with(1, sql_address);
+    let session = || Client::connect(&address).sign_in(&[("user", "someone"), ("database", "main")], "").unwrap();
+    repeating(1, &|| drop(session().run("SELECT pg_sleep(2)")), || prometheus.expect("OperationsSlow"));
+    session().fails("SELECT 1 / 0", "22012");
+    prometheus.expect("");
+}
+
+fn with_bad_disks(cluster: &Cluster, prometheus: &Prometheus) {
+    let delay = |nodes: &[usize], log_ms| {
+        nodes.iter().for_each(|number| cluster.delay_fsync(*number, FsyncDelay { log_ms, store_ms: 0 }));
+    };
+    let follower = if cluster.leader(&[1, 2, 3]) == 2 { 3 } else { 2 };
+    sending(cluster, 1, INCREMENT, || {
+        delay(&[follower], 400);
+        prometheus.expect("DiskSlow");
+        delay(&[1, 2, 3], 1500);
+        prometheus.expect("DiskSlow OperationsSlow");
+        delay(&[1, 2, 3], 0);
+        delay(&[follower], 600_000);
+        prometheus.expect("DiskStalled");
+        delay(&[follower], 0);
+        prometheus.expect("");
+    });
+    let disk = &cluster.deployment.disks[0];
+    for (left_bytes, alerts) in [(48 << 20, "DiskFilling"), (24 << 20, "DiskFilling DiskFull")] {
+        disk.fill_up_to(left_bytes);
+        prometheus.expect(alerts);
+        disk.empty();
+    }
+    prometheus.expect("");
+}
+
+/// Nodes are paused, not killed, so that they keep their ports.
+fn with_missing_nodes(cluster: &Cluster, prometheus: &Prometheus) {
+    let missing = "NodeDown PeerUnreachable ShardsUnderReplicated";
+    cluster.spread(3);
+    cluster.pause(3);
+    prometheus.expect(missing);
+    cluster.pause(2);
+    prometheus.expect(&format!("{missing} NoLeader"));
+    cluster.resume(2);
+    cluster.resume(3);
+    succeed(&["cluster", "shards", "--check", "--wait", "--timeout", "2m", "--url", &cluster.url(1)]);
+    prometheus.expect("");
+
+    cluster.spread(1);
+    cluster.with(1, |server| assert_eq!(server.post("/rest/events", None, &json!(vec![json!({}); 50])).status, 201));
+    cluster.pause(3);
+    let unavailable = format!("{missing} ShardsUnavailable ExpiryLagging");
+    prometheus.expect(&unavailable);
+    sending(cluster, 4, COUNT, || prometheus.expect(&format!("{unavailable} RequestsFailing OperationsSlow")));
+    cluster.resume(3);
+    prometheus.expect("");
+}
+
+fn with_a_stopped_backup(cluster: &Cluster, prometheus: &Prometheus) {
+    let folder = cluster.deployment.test_dir.text("backups");
+    let follow = || {
+        let arguments = ["backup", "--follow", "--out", &folder, "--url", &cluster.url(1)];
+        Process(vivarium().args(arguments).stdin(Stdio::null()).spawn().unwrap())
+    };
+    let follower = follow();
+    prometheus.await_series("vivarium_backup_follow_lag_seconds >= 0");
+    prometheus.assert_stays_quiet();
+    drop(follower);
+    prometheus.expect("ContinuousBackupBehind");
+    let _follower = follow();
+    prometheus.expect("");
+}
+
+/// Clients send an operation to the first node while `act` runs. It may fail: the faults are meant to cause that.
+fn sending(cluster: &Cluster, clients: usize, query: &str, act: impl FnOnce()) {
+    let (endpoint, body) = (cluster.endpoint(1).unwrap(), json!({ "query": query }));
+    let send = || {
+        post(&endpoint, "/graphql", &[], &body, Duration::from_secs(60)).unwrap();
+        if clients == 1 {
+            pause(Duration::from_millis(200));
+        }
+    };
+    repeating(clients, &send, act);
+}
+
+/// Calls `step` again and again on several threads while `act` runs.
+fn repeating(threads: usize, step: &(dyn Fn() + Sync), act: impl FnOnce()) {
+    let is_done = AtomicBool::new(false);
+    let acted = std::thread::scope(|scope| {
+        for _ in 0..threads {
+            scope.spawn(|| {
+                while !is_done.load(Ordering::Relaxed) {
+                    step();
+                }
+            });
+        }
+        // The threads must also end after a failure.
+        let acted = std::panic::catch_unwind(std::panic::AssertUnwindSafe(act));
+        is_done.store(true, Ordering::Relaxed);
+        acted
+    });
+    acted.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+}
