@@ -47,7 +47,7 @@ pub use options::{
     CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions,
 };
 pub use raft::{Follower, Role};
-pub use raft_loop::{QueueDepths, VOTERS_MAX};
+pub use raft_loop::{HISTORY, QueueDepths, VOTERS_MAX};
 pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;
 pub use running_node::{NodeStatus, Shortfall};

@@ -7,7 +7,7 @@ use vivarium_storage::Version;
 use vivarium_storage::runtime::{Instant, Runtime, mutant, sometimes};
 
 /// How long history stays readable, so that cursors and running queries keep their snapshot.
-const HISTORY: Duration = Duration::from_secs(15 * 60);
+pub const HISTORY: Duration = Duration::from_secs(15 * 60);
 /// How often the watermark moves. History is kept for at most two intervals longer than promised.
 const WATERMARK_EVERY: Duration = Duration::from_secs(60);
 /// The delay before a new leader first advances it, so that a node that restarts often does not keep history forever.

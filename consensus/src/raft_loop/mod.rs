@@ -16,6 +16,7 @@ mod snapshot_installer;
 mod status;
 
 pub(crate) use applier::{Applier, ApplierConfig};
+pub use leader_state::HISTORY;
 pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};

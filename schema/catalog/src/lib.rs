@@ -17,6 +17,7 @@ mod global_id;
 mod input;
 pub mod input_path;
 pub mod migrate;
+pub mod reinstate;
 pub mod scalar;
 pub mod sdl;
 pub mod suggest;

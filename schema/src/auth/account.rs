@@ -82,6 +82,15 @@ pub(crate) struct Account {
     pub state: AccountState,
 }
 
+/// What a user gets back when a restore brings back its record.
+#[derive(Clone, Copy)]
+pub(crate) struct Revival {
+    /// Whether a password that is still stored works again.
+    pub keeps_password: bool,
+    /// Whether the user was blocked in the state that it comes from.
+    pub is_blocked: bool,
+}
+
 /// The stored form of an account.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct AccountState {
@@ -156,6 +165,24 @@ impl Account {
         }
         account.state.created = Some(account.user.created()).filter(|created| *created != Transaction::OWN);
         Ok(account)
+    }
+
+    /// Resets the account of a record that returns with its creation version, which makes a leftover cell valid again.
+    /// A block stays, and no session or mailed token does.
+    pub(crate) fn revive(transaction: &mut Transaction, user: User, revival: Revival) -> Result<(), Error> {
+        let database = user.database;
+        let mut account = Account::of(transaction, user)?;
+        if (account.is_empty() && !revival.is_blocked) || mutant("restore-revives-sessions") {
+            return Ok(());
+        }
+        let AccountState { password, blocked, sessions, mails, .. } = &mut account.state;
+        *password = password.take().filter(|_| revival.keeps_password);
+        *blocked |= revival.is_blocked;
+        sessions.clear();
+        mails.clear();
+        account.save(transaction);
+        Marker::Revocation(database).touch(transaction);
+        Ok(())
     }
 
     pub(super) async fn by_id(

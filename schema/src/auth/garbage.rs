@@ -6,8 +6,10 @@ use super::api_key::{ApiKey, RevokedKey};
 use super::cells::CellKind;
 use super::time::DAY;
 use crate::meta::{self, CLUSTER};
+use crate::{Catalog, GlobalId};
 use vivarium_consensus::{Result, Transaction};
-use vivarium_storage::Space;
+use vivarium_storage::engine::catalog_key;
+use vivarium_storage::{DatabaseId, Space};
 
 /// How long an expired key stays listed, a revoked key's name is remembered, and a JWT subject's sign-out is kept.
 const RETENTION: u64 = 30 * DAY;
@@ -24,9 +26,13 @@ pub(crate) async fn is_obsolete(transaction: &mut Transaction, key: &[u8], value
         }
         // A key file may hold a cluster key for any length of time.
         CellKind::RevokedKey => owner != CLUSTER && meta::decode::<RevokedKey>(value)?.revoked_at < retained_since,
-        CellKind::Account => Account::by_id(transaction, owner, &String::from_utf8_lossy(id))
-            .await?
-            .is_none_or(|account| account.is_empty()),
+        CellKind::Account => {
+            let user = String::from_utf8_lossy(id);
+            match Account::by_id(transaction, owner, &user).await? {
+                Some(account) => account.is_empty(),
+                None => !may_be_undropped(transaction, owner, &user).await?,
+            }
+        }
         CellKind::SessionToken => match SessionToken::resolve(transaction, owner, digest).await? {
             Some((token, account)) => account.session_expiry(transaction, token.session)? <= now,
             None => true,
@@ -41,6 +47,18 @@ pub(crate) async fn is_obsolete(transaction: &mut Transaction, key: &[u8], value
         }
         CellKind::CursorKey => false,
     })
+}
+
+/// Whether a missing user was deleted by a drop of its collection whose history is retained. An undrop needs its
+/// password and its block.
+async fn may_be_undropped(transaction: &mut Transaction, database: DatabaseId, user: &str) -> Result<bool> {
+    let Some(GlobalId { collection, document }) = GlobalId::parse(user) else { return Ok(false) };
+    let newest = transaction.version();
+    if transaction.versions(database, collection, document, newest, 1).await?.is_empty() {
+        return Ok(false);
+    }
+    let catalog = meta::peek::<Catalog>(transaction, &catalog_key(database))?;
+    Ok(catalog.is_some_and(|catalog| catalog.collection(collection).is_none()))
 }
 
 /// Removes a cell if it is still obsolete.

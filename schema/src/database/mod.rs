@@ -26,6 +26,7 @@ mod past;
 mod prepared_operation;
 mod quota;
 mod registry;
+pub mod reinstate;
 mod request;
 mod response;
 mod schema_change;

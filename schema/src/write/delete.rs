@@ -406,7 +406,7 @@ pub(super) async fn clear_references(
     working_set.write(revision, place).await
 }
 
-pub(super) fn clear_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {
+pub(crate) fn clear_below(value: &mut Value, rest: &[FieldId], gone: &BTreeSet<DocumentId>) {
     match (value, rest) {
         (Value::List(items), _) => items.iter_mut().for_each(|item| clear_below(item, rest, gone)),
         (Value::Record(fields), [first, rest @ ..]) => {

@@ -23,6 +23,7 @@ mod relation;
 mod restore;
 mod restore_deleted;
 mod revision;
+mod revive;
 mod update;
 mod violation;
 mod working_set;
@@ -46,6 +47,7 @@ pub use delete::CASCADE_MAX;
 pub use edit::Edit;
 pub use entries::of_document;
 pub(crate) use expired::Dependents;
+pub(crate) use revive::{Rejection, Reviver};
 pub use working_set::NESTED_MAX;
 
 /// Where records come from.

@@ -23,7 +23,7 @@ pub(super) struct Revision<'c> {
     /// Entries that it no longer has.
     removed: Vec<(Key, &'c Index)>,
     /// The checks that it violates.
-    broken: Option<ApiError>,
+    pub(super) broken: Option<ApiError>,
 }
 
 /// Boxed, because setting one reference may clear another.
@@ -33,6 +33,13 @@ impl Revision<'_> {
     /// The cell that it will be read as within this transaction.
     pub(super) fn cell(&self) -> Cell {
         Cell { version: UNCOMMITTED, value: self.document.as_slice().into() }
+    }
+
+    /// The revision of a new record, as one that was created by an earlier commit.
+    pub(super) fn created_at(mut self, version: Version) -> Result<Self, TransactionError> {
+        let document = Document::trusted(&self.document);
+        self.document = DocumentBuilder::from_document(document).finish(document.schema(), Some(version))?;
+        Ok(self)
     }
 
     /// Keys that no other record may have.

@@ -25,6 +25,7 @@ mod root;
 mod running;
 mod shards;
 mod status;
+mod undrop;
 mod users;
 
 pub use handler::handler;

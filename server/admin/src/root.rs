@@ -1,7 +1,7 @@
 //! The root types of the schema, and its limits.
 
 use crate::running::{RunningMutation, RunningQuery};
-use crate::{MailWarning, audit, databases, expiry, grants, keys, mutation, privileges, query, shards, users};
+use crate::{MailWarning, audit, databases, expiry, grants, keys, mutation, privileges, query, shards, undrop, users};
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
 use vivarium_http::{AppState, Metrics};
@@ -24,6 +24,7 @@ pub struct Query(
     databases::DatabaseQuery,
     RunningQuery,
     expiry::ExpiryQuery,
+    undrop::UndropQuery,
     shards::ShardQuery,
 );
 
@@ -36,6 +37,7 @@ pub struct Mutation(
     databases::DatabaseMutation,
     RunningMutation,
     expiry::ExpiryMutation,
+    undrop::UndropMutation,
     shards::ShardMutation,
     crate::compaction::CompactionMutation,
 );

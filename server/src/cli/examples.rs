@@ -87,6 +87,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Restore a backup file", "restore shop.backup --data ./restored"),
         ("Restore the latest state of a continuous backup", "restore ./backups --data ./latest"),
     ]),
+    ("undrop", [
+        ("List the dropped collections and fields that can come back, and until when", "undrop"),
+        ("Print the list as JSON", "undrop --json"),
+    ]),
     ("check", [
         ("Check the data folder of a stopped server", "check --data ./vivarium-data"),
         ("Print the report as JSON", "check --data ./vivarium-data --json"),

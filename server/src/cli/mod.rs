@@ -24,12 +24,14 @@ mod progress;
 mod quantity;
 mod query;
 mod restore;
+mod restore_collections;
 mod schema;
 mod schema_progress;
 mod serve;
 mod server_args;
 mod status;
 mod survivors;
+mod undrop;
 mod user;
 mod watch;
 
@@ -98,8 +100,10 @@ enum Command {
     Export(export::Export),
     /// Back up a running server, or a stopped server's data folder, to one file
     Backup(backup::Backup),
-    /// Restore a backup into a new data folder
+    /// Restore a backup into a new data folder, or chosen collections into a running database
     Restore(restore::Restore),
+    /// Bring back a dropped collection or field; without a name, list those that can come back
+    Undrop(undrop::Undrop),
     /// Verify every checksum and index in a stopped server's data folder
     Check(check::Check),
     /// Free the disk space of deleted data on a running node
@@ -152,6 +156,7 @@ pub fn run() -> ExitCode {
         Command::Export(export) => export.run(),
         Command::Backup(backup) => backup.run(),
         Command::Restore(restore) => restore.run(),
+        Command::Undrop(undrop) => undrop.run(),
         Command::Check(check) => check.run(),
         Command::Compact(compact) => compact.run(),
         Command::Explain(explain) => explain.run(),

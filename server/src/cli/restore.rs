@@ -2,6 +2,7 @@
 
 use super::backup::recovery_point::{self, LATEST};
 use super::backup::{BackupInput, offline_settings, open, runtime, unusable};
+use super::restore_collections::{CollectionArgs, Verbosity};
 use crate::backup::archive::Commits;
 use crate::backup::{Contents, Identities};
 use crate::terminal::{CliError, Exit, output};
@@ -12,7 +13,7 @@ use vivarium_consensus::{Error, LoggedCommit, Node, restore_and_replay};
 use vivarium_http::backup::{DecodeError, Decoder, Header};
 use vivarium_storage::{Error as Storage, Result as StorageResult, Version};
 
-/// Restore a backup into a new data folder.
+/// Restore a backup into a new data folder, or chosen collections into a running database.
 #[derive(Args)]
 pub struct Restore {
     #[command(flatten)]
@@ -26,6 +27,8 @@ pub struct Restore {
     /// Print nothing on success
     #[arg(long)]
     quiet: bool,
+    #[command(flatten)]
+    collections: CollectionArgs,
 }
 
 impl Restore {
@@ -34,20 +37,10 @@ impl Restore {
     /// # Errors
     /// When the backup is incomplete, the folder is not empty, or the disk is full. No data folder is created then.
     pub fn run(self) -> Result<(), CliError> {
-        let (path, identities) = (&self.input.file, Identities::load(&self.input.identity)?);
-        if self.at.is_some() && !path.is_dir() {
-            let message =
-                format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
-            return Err(CliError::new(Exit::Usage, message));
+        if !self.collections.names.is_empty() {
+            return self.restore_collections();
         }
-        let contents = if path.is_dir() {
-            self.restore_continuous(&identities)?
-        } else {
-            if !self.quiet {
-                recovery_point::suggest_folder(path);
-            }
-            self.restore(path, &identities, |_| Ok(()), iter::empty())?
-        };
+        let contents = self.create_folder()?;
         if self.quiet {
             return Ok(());
         }
@@ -59,6 +52,36 @@ impl Restore {
         ));
         describe_access(&contents, &self.data);
         Ok(())
+    }
+
+    /// Restores the backup into a temporary folder, and sends the chosen collections from there.
+    fn restore_collections(mut self) -> Result<(), CliError> {
+        let client = self.collections.client()?;
+        let temporary = tempfile::Builder::new().prefix("vivarium-restore-").tempdir().map_err(|error| {
+            CliError::new(Exit::File, format!("Cannot create a folder: {error}. Set TMPDIR to use another place."))
+        })?;
+        self.data = temporary.path().join("data");
+        if !self.quiet {
+            output::print_info(&format!("Unpacking the backup into {}.", temporary.path().display()));
+        }
+        let report = self.collections.send(&client, &self.data, self.create_folder()?.version)?;
+        self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })
+    }
+
+    fn create_folder(&self) -> Result<Contents, CliError> {
+        let (path, identities) = (&self.input.file, Identities::load(&self.input.identity)?);
+        if self.at.is_some() && !path.is_dir() {
+            let message =
+                format!("--at needs the folder of `vivarium backup --follow`, and {} is not a folder.", path.display());
+            return Err(CliError::new(Exit::Usage, message));
+        }
+        if path.is_dir() {
+            return self.restore_continuous(&identities);
+        }
+        if !self.quiet {
+            recovery_point::suggest_folder(path);
+        }
+        self.restore(path, &identities, |_| Ok(()), iter::empty())
     }
 
     fn restore_continuous(&self, identities: &Identities) -> Result<Contents, CliError> {

@@ -2,6 +2,7 @@
 
 mod backup;
 mod credential;
+mod restore;
 mod subscription;
 mod target;
 
@@ -406,7 +407,8 @@ impl Client {
         CliError::new(exit, format!("Cannot reach {}: {error}. {advice}", self.target.base))
     }
 
-    fn not_vivarium(&self, status: u16) -> CliError {
+    /// The failure for a response that is not ours.
+    pub fn not_vivarium(&self, status: u16) -> CliError {
         let message =
             format!("{} returned status {status} and does not look like a Vivarium server.", self.target.base);
         CliError::new(Exit::Unreachable, message)

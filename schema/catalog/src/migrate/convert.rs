@@ -15,7 +15,7 @@ const MICROS_A_DAY: i64 = 86_400_000_000;
 ///
 /// # Errors
 /// A message that says why the value cannot be converted.
-pub(super) fn value(
+pub(crate) fn value(
     (previous, old): (&Catalog, &Field),
     (next, new): (&Catalog, &Field),
     value: ValueRef<'_>,

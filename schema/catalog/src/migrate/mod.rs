@@ -1,6 +1,6 @@
 //! Migrates documents from one catalog to another: for a backfill, and for reads of their old versions.
 
-mod convert;
+pub(crate) mod convert;
 mod document;
 mod upgrades;
 

@@ -25,6 +25,7 @@ mod lifetime;
 pub mod outline;
 mod plural;
 mod previous;
+pub mod redeclare;
 mod relation;
 mod report;
 mod shape;

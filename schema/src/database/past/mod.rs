@@ -102,8 +102,8 @@ impl Database {
         let replaced = self.timeline(today, transaction).await?.replaced_at(collection);
         let Some(replaced) = replaced.filter(|replaced| token < *replaced) else { return Ok(()) };
         let message = format!(
-            "The token is older than this collection: before {}, its name meant another one or another database. Query \
-             the data again, and stream from that query's version.",
+            "The token is older than this collection: before {}, it was dropped, or its name meant another one or \
+             another database. Query the data again, and stream from that query's version.",
             describe(replaced)
         );
         Err(too_old(message, replaced).into())

@@ -24,7 +24,7 @@ pub(super) struct Timeline {
     complete_since: BTreeMap<IndexId, Version>,
     /// Today's relation fields that were converted from another form, newest first. Links cannot be upgraded on read.
     converted_relations: Vec<(Version, String)>,
-    /// For each of today's collections, the last version from which its name no longer meant another collection.
+    /// For each of today's collections, the last version from which it was neither dropped nor another collection.
     replaced_at: BTreeMap<CollectionId, Version>,
 }
 
@@ -37,6 +37,8 @@ impl Timeline {
     ) -> Result<Timeline> {
         let (mut timeline, oldest) = (Timeline::default(), transaction.oldest_database_version(database));
         let (mut until, mut next_number) = (today.version, today.catalog.version);
+        // For each of today's collections, the commit after the newest catalog that lacked it.
+        let mut declared_at = BTreeMap::new();
         for _ in 0..CATALOGS_MAX {
             if until <= oldest {
                 break;
@@ -50,6 +52,11 @@ impl Timeline {
                 let namesake = catalog.collection_named(&collection.name);
                 if may_have_predecessor || namesake.is_some_and(|namesake| namesake.id != collection.id) {
                     timeline.replaced_at.entry(collection.id).or_insert(until);
+                }
+                if catalog.collection(collection.id).is_none() {
+                    declared_at.entry(collection.id).or_insert(until);
+                } else if let Some(undropped) = declared_at.get(&collection.id) {
+                    timeline.replaced_at.entry(collection.id).or_insert(*undropped);
                 }
             }
             let number = catalog.version;

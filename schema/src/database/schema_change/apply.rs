@@ -75,7 +75,11 @@ async fn try_apply(
     if let (Some(expected), None) = (gone, &unconfirmed) {
         return Err(Error::VersionMismatch { expected, found });
     }
-    let target = sdl::declare(sdl, stored.as_ref()).map_err(Error::Schema)?;
+    let target = match &options.dropped {
+        Some(dropped) => sdl::redeclare::declare_again(sdl, &previous, dropped),
+        None => sdl::declare(sdl, stored.as_ref()),
+    };
+    let target = target.map_err(Error::Schema)?;
     let differences = diff::between(&previous, &target);
     if differences.is_empty() {
         let changes = unconfirmed.take().unwrap_or_default();
@@ -164,9 +168,8 @@ async fn try_apply(
 async fn is_applied(node: &Node, database: DatabaseId, target: &Catalog) -> Result<bool, Error> {
     let mut transaction = transact::begin(node, Consistency::Strong, deadline()).await?;
     transaction.read_only();
-    Ok(catalog_store::applied_sdl(&mut transaction, database, target.version)
-        .await?
-        .is_some_and(|sdl| sdl == target.sdl))
+    let applied = catalog_store::schema_version(&mut transaction, database, target.version).await?;
+    Ok(applied.is_some_and(|applied| applied.sdl == target.sdl))
 }
 
 /// Refuses breaking changes that were not accepted.

@@ -204,14 +204,14 @@ pub(super) async fn carry_sequences(
     Ok(())
 }
 
-/// The SDL that was applied as a version, if one was.
-pub(super) async fn applied_sdl(
+/// The schema that was applied as a version, if one was.
+pub(in crate::database) async fn schema_version(
     transaction: &mut Transaction,
     database: DatabaseId,
     version: u32,
-) -> Result<Option<String>> {
+) -> Result<Option<SchemaVersion>> {
     let entry = read::<Entry>(transaction, history_key(database, version), "schema history").await?;
-    Ok(entry.map(|(entry, _)| entry.sdl))
+    Ok(entry.map(|(Entry { applied_micros, sdl }, _)| SchemaVersion { version, applied_micros, sdl }))
 }
 
 /// The schemas applied so far, newest first.

@@ -21,6 +21,7 @@ mod transition;
 mod validate;
 
 pub(super) use catalog_history::Archived;
+pub(super) use catalog_store::schema_version;
 pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
 pub(super) use transition::{index_ids, tightened};
 
@@ -85,6 +86,8 @@ pub struct ApplyOptions {
     pub only_newer: bool,
     /// Refuse unless these collections have no record in the commit that applies the schema.
     pub must_be_empty: Vec<CollectionId>,
+    /// Dropped types that the SDL declares again, and that get their IDs back.
+    pub dropped: Option<Box<Catalog>>,
     /// The caller's name, for the audit log.
     pub actor: String,
 }

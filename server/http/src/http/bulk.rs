@@ -1,5 +1,5 @@
-//! `/admin/export` and `/admin/import`: bulk transfer of records for the command line, the playground and other
-//! programs.
+//! `/admin/export`, `/admin/import` and `/admin/restore`: bulk transfer of records for the command line, the
+//! playground and other programs.
 //!
 //! The accepted content types cannot be sent by a cross-site form.
 
@@ -21,7 +21,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use vivarium_schema::database::bulk::{BulkBatch, BulkReadOptions, ChangeBatch, RunRequest};
-use vivarium_schema::{ApiError, Code, Database, Session};
+use vivarium_schema::database::reinstate::RestoreStep;
+use vivarium_schema::{ApiError, Code, Database, Session, TransactionError};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::offload;
 
@@ -93,12 +94,24 @@ pub async fn change(context: &RequestContext<'_>, caller: Caller, request: Reque
         .await
 }
 
+/// Takes one step of a restore from a backup.
+pub async fn restore(context: &RequestContext<'_>, caller: Caller, request: Request) -> Result<Response, HttpError> {
+    // A step may include a schema change, which can outlast the connection's request timeout.
+    let (exemptions, client) = (context.service.exemptions(), request.remote_addr().as_socket_addr().copied());
+    let _exemption = client.map(|client| exemptions.begin(client));
+    let session = caller.session.clone();
+    write(context, caller, request, move |database, step: RestoreStep| async move {
+        database.restore_step(&session, step).await.map_err(TransactionError::into_failure)
+    })
+    .await
+}
+
 /// Reads a batch, and answers with the result of writing it.
 async fn write<Batch, Written, Work>(
     context: &RequestContext<'_>,
     mut caller: Caller,
     mut request: Request,
-    work: fn(Database, Batch) -> Work,
+    work: impl FnOnce(Database, Batch) -> Work + Send + 'static,
 ) -> Result<Response, HttpError>
 where
     Batch: DeserializeOwned + Send + 'static,

@@ -6,7 +6,7 @@ use serde_json::json;
 use std::io::{Read, Write};
 use vivarium_schema::auth::TokenKind;
 
-const CLOSED: [(&str, &str); 9] = [
+const CLOSED: [(&str, &str); 10] = [
     ("POST", "/admin/graphql"),
     ("GET", "/metrics"),
     ("POST", "/admin/import"),
@@ -14,6 +14,7 @@ const CLOSED: [(&str, &str); 9] = [
     ("POST", "/admin/import/file"),
     ("POST", "/admin/import/read"),
     ("POST", "/admin/import/run"),
+    ("POST", "/admin/restore"),
     ("GET", "/admin/export?collection=Note"),
     ("GET", "/admin/backup"),
 ];

@@ -1,0 +1,208 @@
+//! The earlier state that a restore reads: stored documents and links as they are, one page at a time.
+//!
+//! A source decides nothing. The database that is restored to says which page it wants.
+
+use crate::auth::account::Account;
+use crate::auth::user::User;
+use crate::database::read_catalog;
+use crate::database::schema_change::{Archived, schema_version};
+use crate::database::transact::{self, OpenTransaction};
+use crate::{ApiError, Catalog, Code, GlobalId, TransactionError, sdl};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::time::Duration;
+use vivarium_consensus::{Consistency, Error, Node, Transaction};
+use vivarium_storage::engine::{Scan, catalog_key};
+use vivarium_storage::runtime::{self, BoxFuture};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, DocumentId, IndexId, KeyRange, Space, Version, key};
+
+/// Records or links per page. A page is one transaction, which concurrent writes to its records make retry.
+pub(super) const ROWS_MAX: usize = 256;
+/// The bytes of documents after which a page ends.
+const BYTES_WANTED: usize = 1 << 20;
+/// How long opening waits for the node.
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// One database at one earlier version.
+pub struct Source {
+    database: DatabaseId,
+    version: Version,
+    newest: OpenTransaction,
+    /// The fork at `version`. `None` in a backup, whose newest state is the source.
+    past: Option<Transaction>,
+    /// Rows for the next read, by the sizes of the last ones.
+    limit: usize,
+}
+
+/// Which state a source is.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Origin {
+    pub(super) version: Version,
+    pub(super) catalog: Catalog,
+    /// When that schema was applied. Only a database with the same past has the same time.
+    pub(super) applied_micros: i64,
+    #[serde(skip)]
+    pub(super) is_history: bool,
+}
+
+/// The request for a page.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Cursor {
+    pub(super) job: u64,
+    pub(super) step: u64,
+    pub(super) range: Range,
+    /// The last key of the previous page, without the range's prefix.
+    pub(super) after: Option<Vec<u8>>,
+}
+
+/// The rows that one task reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Range {
+    Records(CollectionId),
+    /// The records of the collection with `@account`, and which of them are blocked.
+    Users(CollectionId),
+    Links(IndexId),
+}
+
+/// Consecutive rows of a range.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Page {
+    pub(super) cursor: Cursor,
+    pub(super) records: Vec<Row>,
+    /// The near and the far end of each link.
+    pub(super) links: Vec<(DocumentId, DocumentId)>,
+    pub(super) rest: Rest,
+}
+
+/// What follows a page.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Rest {
+    /// The rows after this key.
+    After(Vec<u8>),
+    Nothing,
+    /// The history of the range has ended.
+    NotRetained,
+}
+
+/// A record.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Row {
+    pub(super) id: DocumentId,
+    pub(super) written: Version,
+    #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
+    pub(super) document: Vec<u8>,
+    pub(super) is_blocked: bool,
+}
+
+impl Source {
+    /// A database of a node that was opened on a restored backup of `version`.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn of_backup(
+        node: &Node,
+        database: DatabaseId,
+        version: Version,
+    ) -> BoxFuture<'_, Result<Source, TransactionError>> {
+        Box::pin(async move {
+            let mut newest = transact::begin(node, Consistency::Strong, runtime::now() + BEGIN_TIMEOUT).await?;
+            newest.read_only();
+            Ok(Source { database, version, newest, past: None, limit: 1 })
+        })
+    }
+
+    pub(super) fn of_history(database: DatabaseId, newest: OpenTransaction, version: Version) -> Result<Source, Error> {
+        Ok(Source { database, version, past: Some(newest.at(version)?), newest, limit: 1 })
+    }
+
+    /// Describes it for [`super::RestoreStep::Begin`].
+    ///
+    /// # Errors
+    /// `NOT_FOUND` if it has no schema; node errors.
+    pub fn origin(&mut self) -> BoxFuture<'_, Result<Origin, TransactionError>> {
+        Box::pin(async move {
+            let (database, version, is_history) = (self.database, self.version, self.past.is_some());
+            let catalog = if is_history {
+                let archived = Archived::at(&mut self.newest, database, version).await?;
+                archived.map(|archived| archived.catalog().map(sdl::with_sql_names))
+            } else {
+                self.newest.peek(&catalog_key(database))?.map(|cell| read_catalog(&cell.value))
+            };
+            let missing = || ApiError::new(Code::NotFound, "Nothing was restored. There is no schema of that time.");
+            let catalog = Catalog { pending: None, ..catalog.transpose()?.ok_or_else(missing)? };
+            let applied = schema_version(&mut self.newest, database, catalog.version).await?.ok_or_else(missing)?;
+            Ok(Origin { version, catalog, applied_micros: applied.applied_micros, is_history })
+        })
+    }
+
+    /// Reads the page that a restore wants.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn read(&mut self, cursor: Cursor) -> BoxFuture<'_, Result<Page, TransactionError>> {
+        Box::pin(async move {
+            let mut page = Page { cursor, records: Vec::new(), links: Vec::new(), rest: Rest::Nothing };
+            match self.fill(&mut page).await {
+                Ok(()) => Ok(page),
+                Err(Error::NotRetained { .. } | Error::VersionGone { .. }) => {
+                    Ok(Page { rest: Rest::NotRetained, ..page })
+                }
+                Err(error) => Err(error.into()),
+            }
+        })
+    }
+
+    async fn fill(&mut self, page: &mut Page) -> Result<(), Error> {
+        let database = self.database;
+        let (space, mut range) = match page.cursor.range {
+            Range::Records(id) | Range::Users(id) => (Space::Document, key::documents(database, id)),
+            Range::Links(id) => (Space::Index, KeyRange::prefix(&key::index(database, id))),
+        };
+        let prefix = range.start.len();
+        match &page.cursor.after {
+            Some(after) => range.start = key::successor(&[&*range.start, after.as_slice()].concat()),
+            // Nothing is known about the sizes of these documents.
+            None => self.limit = if space == Space::Index { ROWS_MAX } else { 4 },
+        }
+        let limit = self.limit;
+        let transaction: &mut Transaction = match &mut self.past {
+            Some(past) => past,
+            None => &mut self.newest,
+        };
+        let rows = transaction.scan_many(space, &[Scan { range, reverse: false, limit }]).await?.concat();
+        let (mut bytes, mut taken) = (0, 0);
+        for (key, cell) in &rows {
+            let id = key::document_id(key)?;
+            match page.cursor.range {
+                // The element of the near end closes with its id.
+                Range::Links(_) => page.links.push((key::document_id(&key[..key.len() - id.0.len()])?, id)),
+                Range::Records(_) => page.records.push(row(id, cell, false)),
+                Range::Users(collection) => {
+                    let user = User { database, id: GlobalId { collection, document: id }, cell: cell.clone() };
+                    page.records.push(row(id, cell, Account::of(&mut self.newest, user)?.state.blocked));
+                }
+            }
+            (bytes, taken) = (bytes + cell.value.len(), taken + 1);
+            if taken == limit || bytes >= BYTES_WANTED {
+                page.rest = Rest::After(key[prefix..].to_vec());
+                break;
+            }
+        }
+        self.limit = (BYTES_WANTED * taken / bytes.max(1)).min(self.limit * 4).clamp(1, ROWS_MAX);
+        Ok(())
+    }
+}
+
+fn row(id: DocumentId, cell: &Cell, is_blocked: bool) -> Row {
+    Row { id, written: cell.version, document: cell.value.to_vec(), is_blocked }
+}
+
+fn to_base64<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&BASE64_STANDARD.encode(bytes))
+}
+
+fn from_base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
+    BASE64_STANDARD.decode(String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+}

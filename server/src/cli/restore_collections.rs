@@ -1,0 +1,100 @@
+//! `vivarium restore --collection`: sends chosen collections of a restored folder to a running database.
+//!
+//! The server decides what it needs next, and keeps the position. This side only reads pages.
+
+use super::backup::{offline_settings, runtime};
+use super::progress::ProgressDisplay;
+use super::server_args::ServerArgs;
+use super::undrop::{counts, render};
+use crate::client::Client;
+use crate::terminal::{CliError, Exit, output};
+use clap::Args;
+use std::path::Path;
+use tokio::runtime::Runtime;
+use vivarium_consensus::Node;
+use vivarium_schema::TransactionError;
+use vivarium_schema::database::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
+use vivarium_schema::database::{Databases, MAIN_NAME};
+use vivarium_schema::plan::Limits;
+use vivarium_storage::Version;
+
+/// The options for restoring into a running database.
+#[derive(Args)]
+pub(super) struct CollectionArgs {
+    /// Restore only this collection, or a field as Post.title, into a running database; may be repeated
+    #[arg(long = "collection", value_name = "NAME", conflicts_with = "data")]
+    pub names: Vec<String>,
+    /// With --collection: go on although today's rules may show the data to more callers than before
+    #[arg(long, requires = "names")]
+    accept_access: bool,
+    /// With --collection: print JSON
+    #[arg(long, requires = "names")]
+    json: bool,
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+impl CollectionArgs {
+    /// A client whose key the server has accepted, so that a long restore of the backup is not in vain.
+    pub(super) fn client(&self) -> Result<Client, CliError> {
+        let client = self.server.client()?;
+        client.admin::<serde_json::Value>("{ unfinishedRestore { names } }", &serde_json::json!({}))?;
+        Ok(client)
+    }
+
+    /// Sends the collections from `folder`, which holds the backup of `version`.
+    pub(super) fn send(&self, client: &Client, folder: &Path, version: Version) -> Result<RestoreReport, CliError> {
+        let failed = |error: vivarium_consensus::Error| crate::serve::folder_failure(folder, &error);
+        let runtime = runtime()?;
+        let node = runtime.block_on(Node::open(offline_settings(folder)?.node())).map_err(failed)?;
+        let report = self.send_from(client, (&runtime, &node), version);
+        runtime.block_on(node.close()).map_err(failed)?;
+        report
+    }
+
+    /// Prints the report. With `Verbosity::Quiet` only if something differs from the backup.
+    pub(super) fn print(&self, report: &RestoreReport, verbosity: Verbosity) -> Result<(), CliError> {
+        match verbosity {
+            _ if self.json => output::json(report),
+            Verbosity::Quiet if report.losses.is_empty() && report.notes.is_empty() => Ok(()),
+            _ => output::data(&render(report)),
+        }
+    }
+
+    fn send_from(
+        &self,
+        client: &Client,
+        (runtime, node): (&Runtime, &Node),
+        version: Version,
+    ) -> Result<RestoreReport, CliError> {
+        let name = client.database().unwrap_or(MAIN_NAME);
+        let _context = runtime.enter();
+        let databases = Databases::new(node.clone(), Limits::default()).list_local();
+        let database =
+            databases.map_err(unreadable)?.into_iter().find(|each| each.name == name && each.dropped_at.is_none());
+        let missing =
+            || format!("Nothing was restored. The backup has no database {name}: choose one with --database.");
+        let database = database.ok_or_else(|| CliError::new(Exit::Usage, missing()))?;
+        let mut source = runtime.block_on(Source::of_backup(node, database.id, version)).map_err(unreadable)?;
+        let choice = Choice { names: self.names.clone(), accept_access: self.accept_access };
+        let mut step = RestoreStep::Begin(choice, Box::new(runtime.block_on(source.origin()).map_err(unreadable)?));
+        let mut display = ProgressDisplay::new();
+        loop {
+            let RestoreProgress { wanted, report } = client.restore_step(&step)?;
+            let Some(cursor) = wanted else { return Ok(report) };
+            display.show(format!("Brought back {}", counts(&report)));
+            step = RestoreStep::Page(runtime.block_on(source.read(cursor)).map_err(unreadable)?);
+        }
+    }
+}
+
+/// How much is printed on success.
+#[derive(Clone, Copy)]
+pub(super) enum Verbosity {
+    Quiet,
+    Normal,
+}
+
+fn unreadable(error: TransactionError) -> CliError {
+    CliError::new(Exit::File, format!("Cannot read the backup. {}", error.into_failure().message))
+}
