@@ -18,4 +18,5 @@ mod requests;
 mod restore;
 mod schema_change;
 mod statistics;
+mod undrop;
 mod writer;

@@ -2,22 +2,9 @@
 
 use super::databases::notes;
 use super::fixture::*;
-use vivarium_consensus::{NodeOptions, restore};
 use vivarium_schema::auth::{KeyInfo, MailKind, Scope};
-use vivarium_schema::database::backup_filter;
 use vivarium_schema::{Code, Session};
-use vivarium_storage::runtime::Runtime;
-use vivarium_storage::{DatabaseId, Space, StoreOptions, WalOptions};
-
-async fn restored(host: &Host, only: Option<DatabaseId>) -> Host {
-    let dir = tempfile::tempdir().unwrap();
-    let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
-    let store = StoreOptions { workers: 0, ..StoreOptions::default() };
-    let options = NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(8), cluster: None };
-    let mut chunks = host.node().store().unwrap().snapshot().export_newest().retain(backup_filter(only));
-    restore(&options, &mut chunks).await.unwrap();
-    Host::in_folder(dir, 9).await
-}
+use vivarium_storage::Space;
 
 #[test]
 fn a_restore_keeps_keys_and_passwords_and_ends_sessions() {
@@ -25,7 +12,7 @@ fn a_restore_keeps_keys_and_passwords_and_ends_sessions() {
         let host = Host::open(USERS).await;
         let (root, ann) = (host.close().await, host.sign_up(ANN).await);
         let mail = host.main.request_mail(ANN, MailKind::Reset).await.unwrap().unwrap();
-        let copy = restored(&host, None).await;
+        let copy = host.restored(None).await;
         assert!(!copy.accepts(&bearer(&ann.token)).await);
         assert_eq!(copy.main.users(&root, None, 1).await.unwrap()[0].sessions, 0);
         assert_eq!(code(copy.main.reset_password(token(&mail.token), &hash("x")).await), Code::Unauthenticated);
@@ -43,7 +30,7 @@ fn a_backup_of_one_database_holds_nothing_of_the_others_and_stays_closed() {
             mutate(database, "createNote(data: {})").await;
             key(database, Scope::Database, "owner", "admin").await;
         }
-        let copy = restored(&host, Some(shop.id())).await;
+        let copy = host.restored(Some(shop.id())).await;
         let metadata = copy.cells(Space::Meta, &[]);
         let keys: Vec<_> = metadata.iter().filter_map(|(key, value)| KeyInfo::from_cell(key, value)).collect();
         assert_eq!(keys, shop.keys(&Session::admin(), Scope::Database).await.unwrap());

@@ -5,13 +5,14 @@ use crate::fixtures::server::{json, request};
 pub use crate::schema_change::cluster::{soon, until};
 use serde_json::Value;
 use std::time::Duration;
-use vivarium_consensus::{CommitOptions, Consistency, Error, Node, Transaction};
+use vivarium_consensus::{CommitOptions, Consistency, Error, Node, NodeOptions, Transaction, restore};
 use vivarium_schema::auth::{Expiry, Identity, NewKey, Scope, Secret, SignedIn, SignedUp, Token};
-use vivarium_schema::database::{ApplyOptions, Databases};
+use vivarium_schema::database::{ApplyOptions, Databases, backup_filter};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Catalog, Code, Database, Session, TransactionError};
 use vivarium_storage::engine::{Scan, catalog_key};
-use vivarium_storage::{Key, KeyRange, Space};
+use vivarium_storage::runtime::Runtime;
+use vivarium_storage::{DatabaseId, Key, KeyRange, Space, StoreOptions, WalOptions};
 
 pub const DAY: Duration = Duration::from_secs(86_400);
 pub const ANN: &str = "ann@example.com";
@@ -42,6 +43,18 @@ impl Host {
         let node = crate::schema_change::cluster::node(&dir.path().join("data"), seed, None).await;
         let databases = Databases::new(node, Limits::default());
         Host { main: databases.open_main().await.unwrap(), databases, _dir: dir }
+    }
+
+    /// A node on a restored backup of all databases, or of one.
+    pub async fn restored(&self, only: Option<DatabaseId>) -> Host {
+        let dir = tempfile::tempdir().unwrap();
+        let wal = WalOptions { segment_bytes: 1 << 20, ..WalOptions::default() };
+        let store = StoreOptions { workers: 0, ..StoreOptions::default() };
+        let options =
+            NodeOptions { dir: dir.path().join("data"), store, wal, runtime: Runtime::seeded(8), cluster: None };
+        let mut chunks = self.node().store().unwrap().snapshot().export_newest().retain(backup_filter(only));
+        restore(&options, &mut chunks).await.unwrap();
+        Host::in_folder(dir, 9).await
     }
 
     pub fn node(&self) -> &Node {

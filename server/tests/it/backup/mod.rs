@@ -1,5 +1,6 @@
 //! A restored backup answers like its source database, regardless of concurrent activity.
 
+mod collections;
 mod continuous;
 mod revocation;
 mod scheduled;

@@ -1,0 +1,92 @@
+//! Nothing that comes back becomes readable that was not, and no account inherits.
+
+use super::*;
+use crate::auth::fixture::{ANN, bearer};
+
+/// Everyone reads the documents that they are not banned from.
+const BANS: &str = r#"
+type User @collection @account(login: "name") { id: ID! name: String! @unique team: String }
+type Doc @collection @access(to: [READ], where: { banned: { none: { id: { eq: "$user.id" } } } }) { id: ID! name: String! @unique banned: [User!]! }
+"#;
+
+#[tokio::test]
+async fn what_comes_back_is_closed_until_all_of_it_is_there() {
+    let host = Host::open(BANS).await;
+    let db = &host.main;
+    let (ann, bob) = (user(db, "ann", "red").await, user(db, "bob", "red").await);
+    create(db, "Doc", "plan", r#"banned: { connect: [{ name: "bob" }] }"#).await;
+    let mut backup = Backup::of(&host).await;
+    let sees = async |session| ask(db, session, "{ docs { nodes { name } } }").await.to_string().contains("plan");
+
+    // A collection that still exists cannot be closed, so its rule would hold for a moment.
+    refused(backup.begin(db, choice(&["Doc"])).await, Code::PreconditionFailed, "related records are absent");
+    apply(db, &without(BANS, &["Doc"])).await;
+    let mut progress = backup.begin(db, choice(&["Doc"])).await.unwrap();
+    while let Some(page) = backup.page(&progress).await {
+        assert!(!sees(&bob).await && !sees(&ann).await);
+        progress = send(db, &page).await.unwrap();
+    }
+    assert!(sees(&ann).await && !sees(&bob).await);
+}
+
+#[tokio::test]
+async fn wider_access_must_be_accepted() {
+    let (Host { main: db, .. }, admin) = (&Host::open(FILES).await, &Session::admin());
+    for name in ["kept", "replaced"] {
+        create(db, "File", name, r#"text: "secret""#).await;
+    }
+    let replaced = id(db, "file", "replaced").await;
+    apply(db, &FILES.replace(" text: String", "").replace(r#"role: "reader""#, r#"role: "public""#)).await;
+    delete(db, "File", "replaced").await;
+    create(db, "File", "impostor", &format!("id: {replaced:?}")).await;
+
+    refused(
+        db.undrop(admin, &choice(&["File.text"]), None).await,
+        Code::PreconditionFailed,
+        "File is readable by public",
+    );
+    let report = db.undrop(admin, &Choice { accept_access: true, ..choice(&["File.text"]) }, None).await.unwrap();
+    assert_eq!(losses(&report), ["1 File.text: a newer File has the id"]);
+    let files = ask(db, &role("public"), "{ files(orderBy: { name: ASC }) { nodes { name text } } }").await;
+    assert_eq!(values(&files), "impostor null kept secret");
+}
+
+#[tokio::test]
+async fn users_come_back_signed_out_and_nobody_inherits() {
+    const ACCOUNTS: &str = r#"
+        type User @collection @account(login: "name") @access(to: [CREATE, READ], where: { id: { eq: "$user.id" } }) { id: ID! name: String! @unique }
+        type Note @collection { id: ID! name: String! @unique
+          owner: User @relation(onDelete: CASCADE)
+        }"#;
+    let (host, admin) = (Host::open(ACCOUNTS).await, &Session::admin());
+    let db = &host.main;
+    let ann = bearer(&host.sign_up(ANN).await.token);
+    for login in ["bob", "eve"] {
+        host.sign_up(login).await;
+    }
+    db.block_user(admin, "eve").await.unwrap();
+    create(db, "Note", "diary", r#"owner: { connect: { name: "bob" } }"#).await;
+    assert!(host.accepts(&ann).await);
+
+    apply(db, &without(ACCOUNTS, &["User"])).await;
+    host.databases.clean_up().await.unwrap();
+    assert_eq!(counts(&undrop(db, &["User"]).await), [3, 1, 0]);
+    assert!(!host.accepts(&ann).await);
+    assert!(host.accepts(&host.sign_in(ANN).await.unwrap()).await);
+    let is_blocked = async |login: &str| {
+        let users = db.users(admin, None, 10).await.unwrap();
+        users.iter().find(|user| user.login.as_deref() == Some(login)).unwrap().blocked
+    };
+    assert!(is_blocked("eve").await);
+
+    // Another person takes the login of a deleted user.
+    let mut backup = Backup::of(&host).await;
+    for login in [ANN, "bob", "eve"] {
+        delete(db, "User", login).await;
+    }
+    host.sign_up("Bob").await;
+    let report = backup.restore(db, &["User", "Note"]).await;
+    assert_eq!(losses(&report), ["1 User: another record has its name", "1 Note: the target of Note.owner is gone"]);
+    assert_eq!(host.password(ANN).await, None);
+    assert!(is_blocked("eve").await && !is_blocked(ANN).await);
+}

@@ -1,0 +1,83 @@
+//! Chosen collections from a backup, into a database that has moved on.
+
+use super::*;
+use vivarium_storage::Space;
+
+#[tokio::test]
+async fn missing_records_return_and_existing_ones_stay() {
+    let host = Host::open(BLOG).await;
+    let db = &host.main;
+    fill_blog(db).await;
+    let (mut backup, red) = (Backup::of(&host).await, id(db, "tag", "red").await);
+    mutate(db, r#"deleteTags(where: { name: { in: ["red", "unused"] } })"#).await;
+    create(db, "Tag", "unused", "").await;
+    update(db, "Post", "a1", r#"tags: { disconnect: [{ name: "green" }] }"#).await;
+    update(db, "Post", "a2", "main: null").await;
+    update(db, "Post", "b1", r#"main: { connect: { name: "green" } }"#).await;
+    apply(db, &BLOG.replace("no: Int!", "rank: Int! @default(value: 7) no: BigInt!")).await;
+
+    let report = backup.restore(db, &["Tag"]).await;
+    assert_eq!(read(db, POSTS).await, "a1 null red red a2 null null b1 null green red");
+    assert_eq!(read(db, r#"{ tag(by: { name: "red" }) { id no rank } }"#).await, format!("{red} 1 7"));
+    assert_eq!((counts(&report), report.existing), ([1, 1, 2], 1));
+    assert_eq!(losses(&report), ["1 Tag: another record has its name"]);
+    assert_eq!(host.cells(Space::Meta, &[9]).len(), 2, "the marks and the plan are deleted");
+    assert_eq!(counts(&backup.restore(db, &["Tag"]).await), [0, 0, 0]);
+
+    let other = Host::open(BLOG).await;
+    refused(backup.begin(&other.main, choice(&["Tag"])).await, Code::BadUserInput, "of another database");
+}
+
+#[tokio::test]
+async fn cycles_return_and_a_loss_reaches_all_that_depend_on_it() {
+    const THREADS: &str = r#"
+        type User @collection { id: ID! name: String! @unique }
+        type Reply @collection @ttl(field: "ends") { id: ID! name: String! @unique ends: DateTime author: User @relation(onDelete: CASCADE) to: Reply @relation(onDelete: CASCADE) }"#;
+    let host = Host::open(THREADS).await;
+    let db = &host.main;
+    create(db, "User", "bob", "").await;
+    let tomorrow = jiff::Timestamp::now() + DAY;
+    create(db, "Reply", "brief", &format!("ends: \"{tomorrow:.0}\"")).await;
+    for name in ["third", "second", "ping", "pong"] {
+        create(db, "Reply", name, "").await;
+    }
+    create(db, "Reply", "first", r#"author: { connect: { name: "bob" } }"#).await;
+    for (name, to) in [("third", "second"), ("second", "first"), ("ping", "pong"), ("pong", "ping")] {
+        update(db, "Reply", name, &format!("to: {{ connect: {{ name: {to:?} }} }}")).await;
+    }
+    let mut backup = Backup::of(&host).await;
+    apply(db, &without(THREADS, &["Reply"])).await;
+    delete(db, "User", "bob").await;
+    host.travel_to(2 * DAY);
+
+    let report = backup.restore(db, &["Reply"]).await;
+    assert_eq!(
+        read(db, "{ replies(orderBy: { name: ASC }) { nodes { name to { name } } } }").await,
+        "ping pong pong ping"
+    );
+    let expected = [
+        "1 Reply: it has expired",
+        "1 Reply: the target of Reply.author is gone",
+        "2 Reply: the target of Reply.to is gone",
+    ];
+    assert_eq!(losses(&report), expected);
+}
+
+#[tokio::test]
+async fn a_page_that_is_sent_again_changes_nothing() {
+    let (host, admin) = (Host::open(BLOG).await, &Session::admin());
+    let db = &host.main;
+    fill_blog(db).await;
+    let mut backup = Backup::of(&host).await;
+    apply(db, &without(BLOG, &["Tag"])).await;
+    let begun = backup.begin(db, choice(&["Tag"])).await.unwrap();
+    let first = backup.page(&begun).await.unwrap();
+    let [once, twice] = [send(db, &first).await.unwrap(), send(db, &first).await.unwrap()];
+    assert_eq!(serde_json::to_value(&once).unwrap(), serde_json::to_value(&twice).unwrap());
+    refused(send(db, &first.replace(r#""document":"AQ"#, r#""document":"Ag"#)).await, Code::BadUserInput, "damaged");
+    refused(backup.begin(db, choice(&["Post"])).await, Code::PreconditionFailed, "restore of Tag from version");
+
+    assert!(db.cancel_restore(admin).await.unwrap() && !db.cancel_restore(admin).await.unwrap());
+    refused(send(db, &backup.page(&once).await.unwrap()).await, Code::PreconditionFailed, "cancelled");
+    assert_eq!(counts(&backup.restore(db, &["Tag", "Post.main", "Post.tags"]).await), [0, 3, 3]);
+}
