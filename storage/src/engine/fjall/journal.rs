@@ -131,7 +131,7 @@ impl Tables {
     }
     /// The newest journal and the end of its data, if there is no other and no worker is about to replace it.
     fn sole_journal(&self) -> Result<Option<(PathBuf, u64)>> {
-        let missing = || Error::corrupt("journal", "it is missing").within(&self.dir);
+        let missing = || Error::corrupt("journal", "it is missing").within(&*self.dir);
         let path = journals(&self.dir)?.pop().ok_or_else(missing)?;
         let bytes = match data_end(&path) {
             // A worker has replaced it meanwhile.
