@@ -100,7 +100,7 @@ impl UndropMutation {
         Ok(database_of(context)?.undrop(session_of(context)?, &choice, schema_version).await.map_err(refused)?.into())
     }
 
-    /// Gives up the unfinished undrop or restore. What has come back stays, closed to all but admins. False if there is none.
+    /// Gives up the unfinished undrop or restore. What it has declared stays closed. False if there is none.
     async fn cancel_restore(&self, context: &Context<'_>) -> Result<bool> {
         database_of(context)?.cancel_restore(session_of(context)?).await.map_err(refused)
     }

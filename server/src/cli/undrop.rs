@@ -89,8 +89,8 @@ impl Undrop {
     }
 
     fn list(&self, client: &Client) -> Result<(), CliError> {
-        let query =
-            "{ dropped { name fields schemaVersion droppedMicros untilMicros } unfinishedRestore { names records } }";
+        let query = "{ dropped { name fields schemaVersion droppedMicros untilMicros } \
+                     unfinishedRestore { names records } }";
         let listing: Listing = client.admin(query, &json!({}))?;
         if self.json {
             return output::json(&listing);

@@ -18,6 +18,7 @@ use crate::view::{LinkIndexes, View};
 use crate::write::{Deferred, Origin, Rejection, Reviver, Writer};
 use crate::{ApiError, Code, GlobalId, Session, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
+use vivarium_consensus::Error;
 use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{Cell, CollectionId, Document, DocumentId, Version};
 
@@ -60,33 +61,46 @@ impl Database {
             if page.records.len() + page.links.len() > ROWS_MAX || page.records.iter().any(is_damaged) {
                 return Err(ApiError::new(Code::BadUserInput, "The page is too long, or has a damaged record.").into());
             }
-            let copied = self.transact(self.restore_options(), |attempt| {
-                attempt.has_diagnostics = true;
-                Box::pin(async move {
-                    let mut job = current(attempt, session).await?;
-                    if job.id != page.cursor.job {
-                        return Err(ended().into());
-                    }
-                    if let Stage::Copy(position) = job.stage.clone()
-                        && (job.step == page.cursor.step || mutant("restore-repeats-a-page"))
-                    {
-                        job.stage = write(attempt, &mut job, position, page).await?;
-                        job.save(&mut attempt.transaction, self.id());
-                    }
-                    Ok(job)
-                })
-            });
-            self.advance(session, copied.await?).await
+            let mut taken = page.records.len();
+            loop {
+                match self.commit_page(session, page, taken).await {
+                    // Today's records may be much larger than those of the source.
+                    Err(TransactionError::Consensus(Error::TooLarge { .. })) if taken > 0 => taken /= 2,
+                    job => return self.advance(session, job?).await,
+                }
+            }
         })
+    }
+
+    async fn commit_page(&self, session: &Session, page: &Page, taken: usize) -> Result<Job, TransactionError> {
+        let copied = self.transact(self.restore_options(), |attempt| {
+            attempt.has_diagnostics = true;
+            Box::pin(async move {
+                let mut job = current(attempt, session).await?;
+                if job.id != page.cursor.job {
+                    return Err(ended().into());
+                }
+                if let Stage::Copy(position) = job.stage.clone()
+                    && (job.step == page.cursor.step || mutant("restore-repeats-a-page"))
+                {
+                    job.stage = write(attempt, &mut job, position, page, taken).await?;
+                    job.save(&mut attempt.transaction, self.id());
+                }
+                Ok(job)
+            })
+        });
+        copied.await
     }
 }
 
-/// Writes a page, and returns the stage that follows.
+/// Writes the links and the first `taken` records of a page, and returns the stage that follows. If none is taken, the
+/// first is too large.
 async fn write(
     attempt: &mut Attempt<'_>,
     job: &mut Job,
     mut position: Position,
     page: &Page,
+    taken: usize,
 ) -> Result<Stage, TransactionError> {
     let (database, today) = (attempt.database, attempt.catalog.clone());
     let plan = Plan::read(&attempt.transaction, database.id())?;
@@ -101,7 +115,12 @@ async fn write(
         ));
         return Ok(position.after_range(&plan));
     }
-    let involved = involved(&plan, task, near, page);
+    if let Some(row) = page.records.first().filter(|_| taken == 0) {
+        job.report.lose(&name, Cause::unfit("It is too large for one transaction."), global((near, row.id)));
+        return Ok(position.after(row.id.0.to_vec()));
+    }
+    let rows = &page.records[..taken];
+    let involved = involved(&plan, task, near, rows, &page.links);
     let chosen = involved.iter().copied().filter(|(id, _)| plan.selection.collections.contains(id));
     let marks = job::marks(&attempt.transaction, database.id(), chosen)?;
     let (mut deferred, now_micros) = (Deferred::default(), i64::try_from(attempt.now).unwrap_or(i64::MAX));
@@ -128,11 +147,9 @@ async fn write(
     copier.reviver.load(involved.into_iter().filter(|(id, _)| today.collection(*id).is_some()).collect()).await?;
     let types = plan.then.collection(near).zip(today.collection(near));
     match (task, types) {
-        (Task::Records { is_cycle, .. }, Some(types)) => {
-            Box::pin(copier.records(types, *is_cycle, &page.records)).await?
-        }
+        (Task::Records { is_cycle, .. }, Some(types)) => Box::pin(copier.records(types, *is_cycle, rows)).await?,
         (Task::Records { .. }, None) => return Err(stuck(&format!("{name} was dropped meanwhile"))),
-        (Task::Values(_), Some(types)) => Box::pin(copier.values(types, &page.records)).await?,
+        (Task::Values(_), Some(types)) => Box::pin(copier.values(types, rows)).await?,
         (Task::Links { field, is_chosen, .. }, Some(_)) => copier.links(*field, *is_chosen, &page.links).await?,
         (_, None) => copier.report.note(format!("{name} was dropped meanwhile.")),
     }
@@ -146,6 +163,7 @@ async fn write(
         Account::revive(&mut attempt.transaction, User { database: database.id(), id, cell }, revival)?;
     }
     Ok(match &page.rest {
+        _ if taken < page.records.len() => position.after(rows[taken - 1].id.0.to_vec()),
         Rest::After(key) => position.after(key.clone()),
         Rest::Nothing | Rest::NotRetained => position.after_range(&plan),
     })
@@ -165,21 +183,27 @@ fn subject(plan: &Plan, task: &Task, member: usize) -> (CollectionId, String) {
 }
 
 /// The records of a page, and those that they refer or are linked to.
-fn involved(plan: &Plan, task: &Task, near: CollectionId, page: &Page) -> BTreeSet<RecordId> {
-    let mut records = BTreeSet::from_iter(page.records.iter().map(|row| (near, row.id)));
+fn involved(
+    plan: &Plan,
+    task: &Task,
+    near: CollectionId,
+    rows: &[Row],
+    links: &[(DocumentId, DocumentId)],
+) -> BTreeSet<RecordId> {
+    let mut records = BTreeSet::from_iter(rows.iter().map(|row| (near, row.id)));
     let is_read = |target: CollectionId| {
         matches!(task, Task::Records { .. })
             || !plan.selection.fields.is_empty()
             || plan.selection.collections.contains(&target)
     };
     for key in foreign_keys(&plan.then).into_iter().filter(|key| key.collection.id == near && is_read(key.target)) {
-        let ids = page.records.iter().flat_map(|row| referenced_ids(Document::trusted(&row.document), &key.path));
+        let ids = rows.iter().flat_map(|row| referenced_ids(Document::trusted(&row.document), &key.path));
         records.extend(ids.map(|id| (key.target, id)));
     }
     if let Task::Links { field, .. } = task
         && let Some((far, _)) = field_of(&plan.then, *field).and_then(|(_, field)| field.relation())
     {
-        records.extend(page.links.iter().flat_map(|(from, to)| [(near, *from), (far, *to)]));
+        records.extend(links.iter().flat_map(|(from, to)| [(near, *from), (far, *to)]));
     }
     records
 }

@@ -95,7 +95,8 @@ impl Database {
             Ok(()) => {
                 for (object, field) in optional.iter().filter_map(|key| counterpart_of(&plan.then, *key, &today)) {
                     notes.push(format!(
-                        "{} was required, and is optional now: some records have no value. Give them one, then add the `!`.",
+                        "{} was required, and is optional now: some records have no value. Give them one, then add \
+                         the `!`.",
                         object.coordinate(field)
                     ));
                 }

@@ -218,15 +218,20 @@ impl Database {
                 if job.id != id || job.is_cancelled {
                     return Err(ended().into());
                 }
-                job = match &job.stage {
-                    Stage::Declare => self.declare_closed(session, &job).await?,
+                let next = match &job.stage {
+                    Stage::Declare => self.declare_closed(session, &job).await,
                     Stage::Copy(position) => {
                         return Ok(RestoreProgress { wanted: Some(job.cursor(position)), report: job.report.clone() });
                     }
-                    Stage::Decide => self.decide_required(session, &job).await?,
-                    Stage::Open(optional) => self.declare_open(session, &job, optional).await?,
-                    Stage::Clean => self.clean_up_restore(session, job.clone()).await?,
+                    Stage::Decide => self.decide_required(session, &job).await,
+                    Stage::Open(optional) => self.declare_open(session, &job, optional).await,
+                    Stage::Clean => self.clean_up_restore(session, job.clone()).await,
                     Stage::Done => return Ok(RestoreProgress { wanted: None, report: job.report }),
+                };
+                job = match next {
+                    Ok(next) => next,
+                    // Another run may have completed the job, and deleted the plan that this step reads.
+                    Err(error) => self.job(session).await?.filter(|job| job.stage == Stage::Done).ok_or(error)?,
                 };
             }
         })

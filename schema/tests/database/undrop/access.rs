@@ -6,7 +6,9 @@ use crate::auth::fixture::{ANN, bearer};
 /// Everyone reads the documents that they are not banned from.
 const BANS: &str = r#"
 type User @collection @account(login: "name") { id: ID! name: String! @unique team: String }
-type Doc @collection @access(to: [READ], where: { banned: { none: { id: { eq: "$user.id" } } } }) { id: ID! name: String! @unique banned: [User!]! }
+type Doc @collection @access(to: [READ], where: { banned: { none: { id: { eq: "$user.id" } } } }) {
+  id: ID! name: String! @unique banned: [User!]!
+}
 "#;
 
 #[tokio::test]
@@ -20,7 +22,7 @@ async fn what_comes_back_is_closed_until_all_of_it_is_there() {
 
     // A collection that still exists cannot be closed, so its rule would hold for a moment.
     refused(backup.begin(db, choice(&["Doc"])).await, Code::PreconditionFailed, "related records are absent");
-    apply(db, &without(BANS, &["Doc"])).await;
+    apply(db, BANS.split("type Doc").next().unwrap()).await;
     let mut progress = backup.begin(db, choice(&["Doc"])).await.unwrap();
     while let Some(page) = backup.page(&progress).await {
         assert!(!sees(&bob).await && !sees(&ann).await);
@@ -54,7 +56,8 @@ async fn wider_access_must_be_accepted() {
 #[tokio::test]
 async fn users_come_back_signed_out_and_nobody_inherits() {
     const ACCOUNTS: &str = r#"
-        type User @collection @account(login: "name") @access(to: [CREATE, READ], where: { id: { eq: "$user.id" } }) { id: ID! name: String! @unique }
+        type User @collection @account(login: "name") { id: ID! name: String! @unique }
+        extend type User @access(to: [CREATE, READ], where: { id: { eq: "$user.id" } })
         type Note @collection { id: ID! name: String! @unique
           owner: User @relation(onDelete: CASCADE)
         }"#;

@@ -32,7 +32,8 @@ async fn missing_records_return_and_existing_ones_stay() {
 async fn cycles_return_and_a_loss_reaches_all_that_depend_on_it() {
     const THREADS: &str = r#"
         type User @collection { id: ID! name: String! @unique }
-        type Reply @collection @ttl(field: "ends") { id: ID! name: String! @unique ends: DateTime author: User @relation(onDelete: CASCADE) to: Reply @relation(onDelete: CASCADE) }"#;
+        type Reply @collection @ttl(field: "ends") { id: ID! name: String! @unique ends: DateTime }
+        extend type Reply { author: User @relation(onDelete: CASCADE) to: Reply @relation(onDelete: CASCADE) }"#;
     let host = Host::open(THREADS).await;
     let db = &host.main;
     create(db, "User", "bob", "").await;

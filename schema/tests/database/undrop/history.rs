@@ -106,7 +106,7 @@ async fn a_field_that_was_declared_again_gets_the_values_that_are_free() {
 async fn one_side_of_a_relation_returns_without_the_links_that_were_removed_since() {
     let Host { main: db, .. } = &Host::open(BLOG).await;
     fill_blog(db).await;
-    let one_sided = BLOG.replace(r#" posts: [Post!]! @relation(inverse: "tags")"#, "");
+    let one_sided = without(BLOG, &["extend type Tag"]);
     apply(db, &one_sided.replace(r#"[Tag!]! @relation(inverse: "posts")"#, "[Tag!]!")).await;
     update(db, "Post", "a1", r#"tags: { disconnect: [{ name: "red" }] }"#).await;
     assert_eq!(counts(&undrop(db, &["Tag.posts"]).await), [0, 0, 0]);
@@ -166,4 +166,25 @@ async fn only_what_is_retained_returns_and_a_quota_pauses_it() {
         read(db, r#"{ tagHistory(by: { name: "red" }) { kind tag { no } } }"#).await,
         "CREATED 1 DELETED null CREATED 1"
     );
+}
+
+#[tokio::test]
+#[ignore = "make long"]
+async fn long_records_that_have_grown_are_written_in_smaller_pages() {
+    let schema = ITEMS.replace("code: String! @unique", "code: String");
+    let Host { main: db, .. } = &Host::open(&schema).await;
+    for number in 0..30 {
+        create(db, "Item", &number.to_string(), r#"code: "c""#).await;
+    }
+    apply(db, &without(&schema, &["code"])).await;
+    let lines = serde_json::json!({ "lines": [{ "text": "x".repeat(1_200_000) }] });
+    for number in 0..30 {
+        let update = format!(
+            r#"mutation ($lines: [LineInput!]) {{
+                 updateItem(by: {{ name: "{number}" }}, data: {{ lines: $lines }}) {{ __typename }} }}"#
+        );
+        values(&json(&db.execute(request(&update, lines.clone()).into(), &Session::admin()).await));
+    }
+    let report = undrop(db, &["Item.code"]).await;
+    assert_eq!((counts(&report), losses(&report)), ([0, 30, 0], Vec::new()));
 }

@@ -21,9 +21,11 @@ type Post @collection {
   text: String # The body.
   author: User! @relation(inverse: "posts")
 }
-type Tag @collection { id: ID! name: String! @unique no: Int! @autoIncrement posts: [Post!]! @relation(inverse: "tags") }
+type Tag @collection { id: ID! name: String! @unique no: Int! @autoIncrement }
+extend type Tag { posts: [Post!]! @relation(inverse: "tags") }
 "#;
-const POSTS: &str = "{ posts(orderBy: { name: ASC }) { nodes { name text main { name } tags(orderBy: { name: ASC }) { nodes { name } } } } }";
+const POSTS: &str = "{ posts(orderBy: { name: ASC }) {
+  nodes { name text main { name } tags(orderBy: { name: ASC }) { nodes { name } } } } }";
 
 mod planted_bugs {
     super::killed_by! {
@@ -50,9 +52,11 @@ async fn fill_blog(db: &Database) {
         r#"createTags(data: [{ name: "red" }, { name: "green" }, { name: "unused" }])
            createUsers(data: [{ name: "ann" }, { name: "bob" }])
            createPosts(data: [
-             { name: "a1" author: { connect: { name: "ann" } } main: { connect: { name: "red" } } tags: { connect: [{ name: "red" }, { name: "green" }] } },
+             { name: "a1" author: { connect: { name: "ann" } } main: { connect: { name: "red" } }
+               tags: { connect: [{ name: "red" }, { name: "green" }] } },
              { name: "a2" author: { connect: { name: "ann" } } main: { connect: { name: "green" } } },
-             { name: "b1" author: { connect: { name: "bob" } } main: { connect: { name: "red" } } tags: { connect: [{ name: "red" }] } }])"#,
+             { name: "b1" author: { connect: { name: "bob" } } main: { connect: { name: "red" } }
+               tags: { connect: [{ name: "red" }] } }])"#,
     )
     .await;
 }
