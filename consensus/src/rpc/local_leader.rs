@@ -36,6 +36,7 @@ impl LeaderClient {
             | Request::Announce(_)
             | Request::Probe(_)
             | Request::Disk(_)
+            | Request::Standing(_)
             | Request::FeatureLevel
             | Request::Clock => {
                 unreachable!("these requests are handled elsewhere")
