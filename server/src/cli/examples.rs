@@ -80,7 +80,6 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
     ]),
     ("backup", [
         ("Back up a running server", "backup --out shop.backup"),
-        ("Add a dated backup to a folder, and keep the newest 14", "backup --out ./nightly --keep 14"),
         ("Back up continuously, with a snapshot every day", "backup --follow --out ./backups --snapshot-every 1d"),
     ]),
     ("restore", [
