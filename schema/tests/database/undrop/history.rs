@@ -52,7 +52,7 @@ async fn a_collection_returns_with_its_ids_links_and_references() {
     create(db, "Tag", "new", "").await;
     assert!(read(db, r#"{ tag(by: { name: "new" }) { no } }"#).await.parse::<u32>().unwrap() > 3);
 
-    let stream = Request { resume_after: Some(token), ..subscription("tagChanges { kind }") };
+    let stream = Request { resume_after: Some(token.into()), ..subscription("tagChanges { kind }") };
     let end = json(&db.subscribe(stream, admin).await.err().expect("a token from before the drop is refused"));
     assert_error(&end, "INVALID_CURSOR", "it was dropped");
 }

@@ -67,7 +67,7 @@ async fn check(seed: u64) {
         twins.draw_write().await;
         progress = match twins.rng.below(4) {
             0 => backup.begin(db, choice(&["Tag"])).await,
-            1 if !sent.is_empty() => send(db, twins.rng.pick(&sent)).await,
+            1 if !sent.is_empty() => send(db, twins.rng.pick(&sent).as_str()).await,
             _ => {
                 sent.push(page.clone());
                 send(db, &page).await

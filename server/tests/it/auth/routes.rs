@@ -69,15 +69,15 @@ fn each_role_reaches_its_routes_only() {
             status == 403
         })
     };
-    assert_eq!(forbidden(&app.admin), [false; 9]);
-    assert_eq!(forbidden(&sign_up(&app, ADA)), [true; 9]);
-    assert_eq!(forbidden(&key(r#"name: "ci", roles: ["importer"]"#)), [true; 9]);
+    assert_eq!(forbidden(&app.admin), [false; 10]);
+    assert_eq!(forbidden(&sign_up(&app, ADA)), [true; 10]);
+    assert_eq!(forbidden(&key(r#"name: "ci", roles: ["importer"]"#)), [true; 10]);
     assert_eq!(
         forbidden(&key(r#"name: "owner", roles: ["admin"]"#)),
-        [false, true, false, false, false, false, false, false, false]
+        [false, true, false, false, false, false, false, false, false, false]
     );
     let monitor = key(r#"name: "monitor", roles: ["monitor"], cluster: true"#);
-    assert_eq!(forbidden(&monitor), [false, false, true, true, true, true, true, true, true]);
+    assert_eq!(forbidden(&monitor), [false, false, true, true, true, true, true, true, true, true]);
     refused(&app.post("/admin/graphql", Some(&monitor), &query("{ schema { version } }")), 200, "FORBIDDEN");
 }
 
