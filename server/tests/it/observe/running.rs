@@ -16,19 +16,19 @@ const ROWS: &str = "type Row @collection { id: ID! text: String! }";
 const SLOW_FILTER: &str = r#"where: { text: { regex: "a.{30}z" } }"#;
 
 /// Creates rows with texts that do not repeat, so that a regular expression cannot cache its states.
-pub fn fill(server: &Server) {
+fn fill(server: &Server) {
     let mut state = 1_u32;
     let mut letter = || {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         if state >> 31 == 0 { 'a' } else { 'b' }
     };
-    let rows = Vec::from_iter((0..100).map(|_| json!({ "text": String::from_iter((0..2000).map(|_| letter())) })));
+    let rows = Vec::from_iter((0..20).map(|_| json!({ "text": String::from_iter((0..200).map(|_| letter())) })));
     assert_eq!(server.post("/rest/rows", None, &json!(rows)).status, 201);
 }
 
 /// The root field under many aliases.
 fn repeated(field: &str) -> String {
-    String::from_iter((0..400).map(|alias| format!("a{alias}: {field} ")))
+    String::from_iter((0..300).map(|alias| format!("a{alias}: {field} ")))
 }
 
 /// Sends an operation, and does not wait for its answer.
@@ -60,7 +60,7 @@ fn logged_code(server: &Server, name: &str) -> Value {
 
 #[test]
 fn http_operations_end_when_cancelled_or_abandoned() {
-    let server = SqlServer::with(ROWS, "");
+    let server = SqlServer::with(ROWS, "[limits]\naliases_max = 1000\nroot_fields_max = 1000\n");
     fill(&server);
     let counts = repeated(&format!("rows({SLOW_FILTER}) {{ totalCount }}"));
 
@@ -82,7 +82,7 @@ fn http_operations_end_when_cancelled_or_abandoned() {
     drop(left);
     assert_eq!(logged_code(&server, "Left"), "CANCELLED");
     assert_eq!(running(&server), json!([]));
-    assert_eq!(server.data("{ rows { totalCount } }", Value::Null)["rows"]["totalCount"], 100);
+    assert_eq!(server.data("{ rows { totalCount } }", Value::Null)["rows"]["totalCount"], 20);
 }
 
 #[test]
