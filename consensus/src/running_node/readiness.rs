@@ -251,7 +251,7 @@ mod tests {
             ("ready-without-shards", "paused_moves_hold_up_a_replacement_but_not_a_further_node"),
             ("ready-without-vote", "a_learner_waits_for_its_vote_unless_there_are_enough_voters"),
         ] {
-            let test = format!("rebalance::readiness::tests::{test}");
+            let test = format!("running_node::readiness::tests::{test}");
             vivarium_storage::runtime::mutation_testing::assert_killed(bug, &test);
         }
     }

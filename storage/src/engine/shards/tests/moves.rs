@@ -147,8 +147,10 @@ impl Cluster {
                 let expected = reference.scan(space, &all, at).unwrap().map(Result::unwrap);
                 let (limit, mut rows) = (self.below(6) as usize, Vec::new());
                 let mut rest = Some(Scan { limit, ..all });
+                // The number of pages depends on the store's files, and must not change the later steps.
+                let sizes = Runtime::seeded(self.runtime.random());
                 while let Some(scan) = rest {
-                    let page = reader.scan(space, &scan, self.below(400) as usize).unwrap();
+                    let page = reader.scan(space, &scan, sizes.random() as usize % 400).unwrap();
                     rows.extend(page.rows);
                     rest = page.rest;
                 }
@@ -179,7 +181,12 @@ impl Cluster {
 #[test]
 fn moved_shards_equal_those_of_a_store_with_all_shards() {
     let mut outcomes = BTreeMap::<_, u64>::new();
-    for seed in 0..6 {
+    let has_enough =
+        |outcomes: &BTreeMap<&str, u64>| outcomes.len() == 4 && outcomes.values().all(|count| *count >= 10);
+    for seed in 0..12 {
+        if seed >= 6 && has_enough(&outcomes) {
+            break;
+        }
         let mut cluster = Cluster::new(seed);
         (0..STEPS).for_each(|_| cluster.step());
         for (nth, wanted) in [ShardSet(0x00FF_00FF_00FF_00FF), ShardSet::ALL].into_iter().enumerate() {
@@ -191,7 +198,7 @@ fn moved_shards_equal_those_of_a_store_with_all_shards() {
         }
         cluster.outcomes.into_iter().for_each(|(outcome, count)| *outcomes.entry(outcome).or_default() += count);
     }
-    assert!(outcomes.len() == 4 && outcomes.values().all(|count| *count >= 10), "{outcomes:?}");
+    assert!(has_enough(&outcomes), "{outcomes:?}");
 }
 
 #[test]
