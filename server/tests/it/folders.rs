@@ -150,10 +150,12 @@ fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
             .filter(|path| of_documents(path) && large(path))
             .collect::<Vec<_>>()
     };
+    // Without repetitions, so that compression leaves the tables large.
+    let text =
+        |n: u64| (1..50).map(|k| format!("{:x}", (n * 50 + k).wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect::<String>();
     let mut count = 0;
     until("there is a table", || {
-        let data: Vec<_> =
-            (count..count + 100).map(|n| json!({ "number": n, "text": format!("{n} ").repeat(200) })).collect();
+        let data: Vec<_> = (count..count + 100).map(|n| json!({ "number": n, "text": text(n) })).collect();
         server.data(query, json!({ "data": data }));
         count += 100;
         (!tables().is_empty()).then_some(())

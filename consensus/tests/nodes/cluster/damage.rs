@@ -12,7 +12,10 @@ const SEGMENT_BYTES: u64 = 64 << 10;
 async fn fill(cluster: &Cluster, keys: std::ops::Range<u32>) {
     let node = &cluster.nodes[&cluster.leader(None).await];
     for nth in keys {
-        write(node, &format!("key {nth}"), &format!("{nth}{}", "v".repeat(5_000))).await.unwrap();
+        // Random, so that compression leaves the tables large.
+        let random = runtime::Runtime::seeded(nth.into());
+        let value: String = (0..312).map(|_| format!("{:016x}", random.random())).collect();
+        write(node, &format!("key {nth}"), &value).await.unwrap();
     }
 }
 

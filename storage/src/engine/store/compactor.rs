@@ -39,6 +39,8 @@ const JOURNALS_MAX: usize = 4;
 const PAUSE_TICKS: u64 = 60;
 /// The versions at which the size of a history table is remembered.
 const MARKS_MAX: usize = 128;
+/// The memtables by which a history table may exceed twice its size after the last merge.
+const SWEEP_MEMTABLES_MAX: u64 = 8;
 /// How far the watermark may move before a history table is merged, whatever was written to it: one day.
 const SWEEP_MICROS_MAX: u64 = 24 * 3_600 * 1_000_000;
 /// What a flush writes beyond its rows: an index, a filter and a list of files.
@@ -80,6 +82,8 @@ struct History {
     /// The bytes that were written up to the watermark, and up to that of the last merge.
     ended_bytes: u64,
     dropped_bytes: u64,
+    /// The size of the table after the last merge.
+    kept_bytes: u64,
     /// The watermark of the last merge, or of the first look.
     swept: Option<Version>,
 }
@@ -111,7 +115,10 @@ impl Compactor {
             history.record(version, bytes, watermark);
             let moved = watermark.0.saturating_sub(history.swept.get_or_insert(watermark).0);
             let (ended, size) = (history.ended_bytes - history.dropped_bytes, tables.extent(table).bytes);
-            if self.is_worth_merging(tables, ended, size) || moved >= SWEEP_MICROS_MAX && size > 0 {
+            // The marks know neither the overhead of files, nor when a retention ends.
+            let doubled = 2 * history.kept_bytes + SWEEP_MEMTABLES_MAX.saturating_mul(tables.memtable_bytes());
+            let is_overdue = moved > 0 && size > if moved < SWEEP_MICROS_MAX { doubled } else { 0 };
+            if is_overdue || self.is_worth_merging(tables, ended, size) {
                 is_smaller |= self.merge_if_possible(store, table)?;
             }
         }
@@ -267,6 +274,7 @@ impl Compactor {
             tables.forget_dead_rows(table, traffic);
         }
         (state.wasted, state.wasted_in_memtable) = (0, 0);
+        state.history.kept_bytes = tables.extent(table).bytes;
         (state.history.dropped_bytes, state.history.swept) = (state.history.ended_bytes, Some(watermark));
         Ok(true)
     }
