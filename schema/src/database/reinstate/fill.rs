@@ -9,7 +9,7 @@ use super::source::Row;
 use crate::TransactionError;
 use crate::catalog::{Collection, Field, ForeignKey, OnDelete, foreign_keys};
 use crate::field_path::{collect, referenced_ids};
-use crate::reinstate::{Merged, merge};
+use crate::reinstate::{Merged, Transfer, merge};
 use crate::write::delete::clear_below;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value};
@@ -88,7 +88,12 @@ impl<'a> Copier<'a> {
             }
         };
         let Filling { value, paths, mut causes } = self.filling(root, record, &only).await?;
-        let mut current = Document::trusted(&cell.value).field(root.new.id).to_value();
+        // Without the leftover bytes of dropped members, which would keep the elements of a list unpaired.
+        let today = Transfer { then: self.transfer.today, ..self.transfer };
+        let mut current = match today.value(root.new, root.new, Document::trusted(&cell.value).field(root.new.id)) {
+            Ok(current) => current,
+            Err(problem) => return Ok(vec![Cause::unfit(&problem)]),
+        };
         if root.new.relation().is_some() && !current.is_null() {
             causes.clear();
         }
