@@ -7,6 +7,7 @@ use crate::Input;
 use crate::access::{Grant, PUBLIC};
 use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, Owner, Rule};
 use std::collections::BTreeSet;
+use vivarium_storage::CollectionId;
 
 /// One sentence for each way. `later` has all declarations of the selection.
 pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<String> {
@@ -45,7 +46,7 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
         }
         // A collection that is declared again stays closed until all is back.
         let is_open = is_whole && !selection.dropped_collections.contains(&old.id);
-        let absence = Absence { catalog: later, selection };
+        let absence = Absence { catalog: later, late: &selection.collections };
         if is_open && filters.iter().any(|filter| absence.is_tested(new, filter, Sense::Positive)) {
             found.push(format!(
                 "A rule of {} tests that related records are absent, and those come back later.",
@@ -58,6 +59,19 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
         found.push("The roles of users come from another field.".to_owned());
     }
     found
+}
+
+/// Whether a rule that is declared again would admit more callers if some related records were missing.
+pub fn tests_absence(selection: &Selection, then: &Catalog) -> bool {
+    let all = Vec::from_iter(then.collections.iter().map(|each| each.id));
+    let absence = Absence { catalog: then, late: &all };
+    then.collections.iter().any(|collection| {
+        let own = collection.rules.iter().filter(|_| selection.dropped_collections.contains(&collection.id));
+        let owner = Owner::Collection(collection.id);
+        let fields = collection.fields.iter().filter(|field| selection.declares((owner, field.id)));
+        let mut filters = own.chain(fields.flat_map(|field| &field.rules)).filter_map(|rule| rule.filter.as_ref());
+        filters.any(|filter| absence.is_tested(collection, filter, Sense::Positive))
+    })
 }
 
 fn is_for_reads(rule: &Rule) -> bool {
@@ -137,7 +151,8 @@ enum Sense {
 /// Finds the conditions that hold while related records are still missing.
 struct Absence<'c> {
     catalog: &'c Catalog,
-    selection: &'c Selection,
+    /// The collections to which references may be missing. Links always may.
+    late: &'c [CollectionId],
 }
 
 impl Absence<'_> {
@@ -155,8 +170,7 @@ impl Absence<'_> {
             let Some(target) = field.relation().and_then(|(target, _)| self.catalog.collection(target)) else {
                 return false;
             };
-            let is_late =
-                matches!(field.kind, FieldKind::ManyToMany { .. }) || self.selection.collections.contains(&target.id);
+            let is_late = matches!(field.kind, FieldKind::ManyToMany { .. }) || self.late.contains(&target.id);
             let is_negated =
                 sense == Sense::Negative || ["none", "every", "isNull"].iter().any(|name| part.field(name).is_some());
             let sense = if is_negated { Sense::Negative } else { sense };

@@ -6,7 +6,7 @@ mod exposure;
 mod selection;
 mod transfer;
 
-pub use exposure::exposures;
+pub use exposure::{exposures, tests_absence};
 pub use selection::Selection;
 pub use transfer::{Merged, Transfer, merge};
 

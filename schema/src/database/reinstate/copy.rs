@@ -113,6 +113,7 @@ async fn write(
         job.report.note(format!(
             "The history of {name} has ended, so some of its data is missing: restore it from a backup."
         ));
+        job.has_gaps = true;
         return Ok(position.after_range(&plan));
     }
     if let Some(row) = page.records.first().filter(|_| taken == 0) {

@@ -9,7 +9,7 @@ use crate::auth::Scope;
 use crate::catalog::{Catalog, Owner};
 use crate::database::schema_change::schema_version;
 use crate::database::{ApplyOptions, Database, Error};
-use crate::reinstate::{FieldKey, counterpart_of, field_of};
+use crate::reinstate::{FieldKey, counterpart_of, field_of, tests_absence};
 use crate::sdl::{self, redeclare::Form};
 use crate::write::sequence_key;
 use crate::{ApiError, Code, Session, TransactionError};
@@ -61,6 +61,10 @@ impl Database {
             return self.update_job(session, job, &|job| job.stage = Stage::Clean).await;
         }
         self.continue_sequences(&plan, &today).await?;
+        if job.has_gaps && tests_absence(&plan.selection, &plan.then) {
+            let cause = "a rule tests that related records are absent, and some are missing";
+            return self.update_job(session, job, &|job| leave_closed(job, &plan, cause)).await;
+        }
         let required = plan.selection.required_fields(&plan.then);
         let mut optional = Vec::new();
         let is_undisturbed = today.version == plan.before.version + 1;
@@ -117,12 +121,7 @@ impl Database {
                     Error::VersionMismatch { .. } => "another client changed the schema meanwhile".to_owned(),
                     error => error.to_string(),
                 };
-                notes.push(format!(
-                    "The rules and required fields of {} were not declared again ({cause}). Copy them from schema \
-                     version {}: see `vivarium schema history`.",
-                    job.report.declared.join(", "),
-                    plan.then.version
-                ));
+                return self.update_job(session, job, &|job| leave_closed(job, &plan, &cause)).await;
             }
         }
         let finish = |job: &mut Job| {
@@ -191,6 +190,18 @@ impl Database {
         });
         deleted.await
     }
+}
+
+/// Ends a job without the open declarations.
+fn leave_closed(job: &mut Job, plan: &Plan, cause: &str) {
+    let note = format!(
+        "{} stay closed and optional, because {cause}. Copy their declarations from schema version {}: see `vivarium \
+         schema history`.",
+        job.report.declared.join(", "),
+        plan.then.version
+    );
+    job.report.note(note);
+    job.stage = Stage::Clean;
 }
 
 /// The text of the source's schema if that means the same, so that it matches the user's file again.

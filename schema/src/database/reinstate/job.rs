@@ -44,6 +44,8 @@ pub(super) struct Job {
     pub(super) version: Version,
     pub(super) is_undrop: bool,
     pub(super) is_cancelled: bool,
+    /// Whether it has skipped values or links whose history had ended.
+    pub(super) has_gaps: bool,
     pub(super) stage: Stage,
     /// How often writes have invalidated the open declarations before they were applied.
     pub(super) refusals: u32,
@@ -120,6 +122,7 @@ impl Job {
             version: origin.version,
             is_undrop: origin.is_history,
             is_cancelled: false,
+            has_gaps: false,
             stage: Stage::Declare,
             refusals: 0,
             cleaned: None,

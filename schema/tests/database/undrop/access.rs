@@ -32,6 +32,23 @@ async fn what_comes_back_is_closed_until_all_of_it_is_there() {
 }
 
 #[tokio::test]
+async fn a_collection_stays_closed_without_the_references_that_its_rule_reads() {
+    const EMBARGOES: &str = r#"
+        type Embargo @collection { id: ID! name: String! @unique }
+        extend type Embargo { doc: Doc @relation(inverse: "embargoes") }
+        type Doc @collection @history @access(to: [READ], role: "public", where: { embargoes: { none: {} } })
+        extend type Doc { id: ID! name: String! @unique embargoes: [Embargo!]! @relation(inverse: "doc") }"#;
+    let Host { main: db, .. } = &Host::open(EMBARGOES).await;
+    create(db, "Doc", "plan", r#"embargoes: { create: [{ name: "press" }] }"#).await;
+    apply(db, &without(EMBARGOES, &["Doc"])).await;
+    age_history(db).await;
+    let report = undrop(db, &["Doc"]).await;
+    assert_eq!(counts(&report), [1, 0, 0]);
+    assert!(report.notes[1].starts_with("Doc, Embargo.doc stay closed"), "{report:?}");
+    assert!(!ask(db, &role("public"), "{ docs { nodes { name } } }").await.to_string().contains("plan"));
+}
+
+#[tokio::test]
 async fn wider_access_must_be_accepted() {
     let (Host { main: db, .. }, admin) = (&Host::open(FILES).await, &Session::admin());
     for name in ["kept", "replaced"] {
