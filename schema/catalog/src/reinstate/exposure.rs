@@ -5,7 +5,7 @@
 use super::{Object, Selection};
 use crate::Input;
 use crate::access::{Grant, PUBLIC};
-use crate::catalog::{AccessOperation, Catalog, Collection, Field, FieldKind, Owner, Rule};
+use crate::catalog::{AccessOperation, Catalog, Field, FieldKind, Owner, Rule};
 use std::collections::BTreeSet;
 use vivarium_storage::CollectionId;
 
@@ -47,7 +47,7 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
         // A collection that is declared again stays closed until all is back.
         let is_open = is_whole && !selection.dropped_collections.contains(&old.id);
         let absence = Absence { catalog: later, late: &selection.collections };
-        if is_open && filters.iter().any(|filter| absence.is_tested(new, filter, Sense::Positive)) {
+        if is_open && filters.iter().any(|filter| absence.is_tested(&new.fields, filter, Sense::Positive)) {
             found.push(format!(
                 "A rule of {} tests that related records are absent, and those come back later.",
                 new.name
@@ -70,7 +70,7 @@ pub fn tests_absence(selection: &Selection, then: &Catalog) -> bool {
         let owner = Owner::Collection(collection.id);
         let fields = collection.fields.iter().filter(|field| selection.declares((owner, field.id)));
         let mut filters = own.chain(fields.flat_map(|field| &field.rules)).filter_map(|rule| rule.filter.as_ref());
-        filters.any(|filter| absence.is_tested(collection, filter, Sense::Positive))
+        filters.any(|filter| absence.is_tested(&collection.fields, filter, Sense::Positive))
     })
 }
 
@@ -156,25 +156,37 @@ struct Absence<'c> {
 }
 
 impl Absence<'_> {
-    fn is_tested(&self, collection: &Collection, filter: &Input, sense: Sense) -> bool {
+    fn is_tested(&self, fields: &[Field], filter: &Input, sense: Sense) -> bool {
         let members = match filter {
-            Input::List(parts) => return parts.iter().any(|part| self.is_tested(collection, part, sense)),
+            Input::List(parts) => return parts.iter().any(|part| self.is_tested(fields, part, sense)),
             Input::Object(members) => members,
             _ => return false,
         };
         members.iter().any(|(name, part)| {
-            let Some(field) = collection.field_named(name) else {
-                let sense = if name == "not" { Sense::Negative } else { sense };
-                return self.is_tested(collection, part, sense);
+            let Some(field) = fields.iter().find(|field| field.name == *name) else {
+                return self.is_tested(fields, part, if name == "not" { Sense::Negative } else { sense });
             };
-            let Some(target) = field.relation().and_then(|(target, _)| self.catalog.collection(target)) else {
-                return false;
-            };
-            let is_late = matches!(field.kind, FieldKind::ManyToMany { .. }) || self.late.contains(&target.id);
-            let is_negated =
-                sense == Sense::Negative || ["none", "every", "isNull"].iter().any(|name| part.field(name).is_some());
-            let sense = if is_negated { Sense::Negative } else { sense };
-            is_late && is_negated || self.is_tested(target, part, sense)
+            let sense = if is_negation(part) { Sense::Negative } else { sense };
+            match field.relation().and_then(|(target, _)| self.catalog.collection(target)) {
+                Some(target) => {
+                    let is_late = matches!(field.kind, FieldKind::ManyToMany { .. }) || self.late.contains(&target.id);
+                    is_late && sense == Sense::Negative || self.is_tested(&target.fields, part, sense)
+                }
+                None => embedded(self.catalog, field).is_some_and(|inner| self.is_tested(inner.fields, part, sense)),
+            }
         })
+    }
+}
+
+/// Whether the filter of a relation may hold for fewer related records.
+fn is_negation(filter: &Input) -> bool {
+    match filter {
+        Input::List(parts) => parts.iter().any(is_negation),
+        Input::Object(members) => members.iter().any(|(name, part)| match name.as_str() {
+            "none" | "every" | "count" | "isNull" | "not" => true,
+            "and" | "or" => is_negation(part),
+            _ => false,
+        }),
+        _ => false,
     }
 }

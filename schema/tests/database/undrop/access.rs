@@ -36,7 +36,8 @@ async fn a_collection_stays_closed_without_the_references_that_its_rule_reads() 
     const EMBARGOES: &str = r#"
         type Embargo @collection { id: ID! name: String! @unique }
         extend type Embargo { doc: Doc @relation(inverse: "embargoes") }
-        type Doc @collection @history @access(to: [READ], role: "public", where: { embargoes: { none: {} } })
+        type Doc @collection @history
+        extend type Doc @access(to: [READ], role: "public", where: { embargoes: { count: { eq: 0 } } })
         extend type Doc { id: ID! name: String! @unique embargoes: [Embargo!]! @relation(inverse: "doc") }"#;
     let Host { main: db, .. } = &Host::open(EMBARGOES).await;
     create(db, "Doc", "plan", r#"embargoes: { create: [{ name: "press" }] }"#).await;
