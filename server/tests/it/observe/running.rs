@@ -112,7 +112,7 @@ fn an_admin_sees_and_cancels_only_its_own_database() {
     let mut session = server.sign_in("root", "main", &root).unwrap();
     session.start("SELECT pg_sleep(600)");
     let listed = until("it is listed", || Some(command("operation list").json()).filter(|all| all[0].is_object()));
-    assert_eq!([&listed[0]["caller"], &listed[0]["text"]], ["key:root", "SELECT pg_sleep(?)"]);
+    assert_eq!([&listed[0]["caller"], &listed[0]["text"]], ["cluster-key:root", "SELECT pg_sleep(?)"]);
     let id = listed[0]["id"].as_str().unwrap();
 
     assert_eq!(command("operation list --database other").key(&tenant).json(), json!([]));

@@ -27,19 +27,22 @@ fn a_line_names_its_operation_and_no_value() {
                  b: notes(where: { text: { eq: \"hunter2\" } }) { totalCount } }";
     server.call("/graphql", Some(key), &id, Some(&json!({ "query": query, "variables": { "t": "hunter2" } })));
     let line = slow_line(&server);
-    assert_eq!(fields(&line, named), "graphql | Report | main | key:root | ticket-4711 | -");
+    assert_eq!(fields(&line, named), "graphql | Report | main | cluster-key:root | ticket-4711 | -");
     assert!(fields(&line, "text").ends_with("} b: notes(where: { text: { eq: \"\" } }) { totalCount } }"), "{line}");
 
     server.call("/rest/notes?text=hunter2", Some(key), &id, None);
-    assert_eq!(fields(&slow_line(&server), named), "rest | GET /rest/notes | main | key:root | ticket-4711 | -");
+    assert_eq!(
+        fields(&slow_line(&server), named),
+        "rest | GET /rest/notes | main | cluster-key:root | ticket-4711 | -"
+    );
     server.call("/kv/cache/hunter2", Some(key), &id, None);
-    assert_eq!(fields(&slow_line(&server), "operation caller"), "GET /kv/cache | key:root");
+    assert_eq!(fields(&slow_line(&server), "operation caller"), "GET /kv/cache | cluster-key:root");
 
     let mut session = server.sign_in("root", "main", key).unwrap();
     session.fails("select 'hunter2'; SELECT 1 / 0", "22012");
     let named = "protocol operation database caller code text";
-    assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | key:root | - | select ?");
-    assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | key:root | 22012 | SELECT ? / ?");
+    assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | cluster-key:root | - | select ?");
+    assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | cluster-key:root | 22012 | SELECT ? / ?");
     session.extended(&[statement("SELECT $1::text", &[b"hunter2"])]);
     assert_eq!(fields(&slow_line(&server), "text"), "SELECT $1::text");
 
