@@ -32,7 +32,7 @@ pub(crate) async fn watch(health: Arc<DiskHealth>) {
             timer.sample(activity.step(), elapsed);
             if timer.is_stalled() && !was_stalled {
                 sometimes("a node finds its disk stalled");
-                tracing::error!(disk, waited_s, "the disk is stalled: a write does not return. This node is not ready");
+                tracing::error!(disk, "the disk is stalled: a write does not return. This node is not ready");
             } else if was_stalled && !timer.is_stalled() {
                 tracing::warn!(disk, waited_s, "the disk is no longer stalled");
             }

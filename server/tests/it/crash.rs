@@ -101,7 +101,10 @@ fn privileged_a_full_disk_stops_the_server_and_loses_nothing_acknowledged() {
     let arguments = ["--data", &test_dir.text("disk/data"), "--schema", &schema, "--config", &config];
     let next = AtomicI64::new(0);
     let server = Server::start(&arguments);
-    let acknowledged = write_pairs(&server, &next, &"0123456789abcdef".repeat(4096), &|_| {});
+    // The store compresses its files, so a text that repeats itself would take minutes to fill the disk.
+    let text: Vec<String> =
+        (1..=4096_u64).map(|nth| format!("{:x}", nth.wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect();
+    let acknowledged = write_pairs(&server, &next, &text.concat(), &|_| {});
     assert!(!acknowledged.is_empty());
     // It stops by itself, or returns errors until it is stopped. Either way it reports the cause and keeps acknowledged
     // writes.
