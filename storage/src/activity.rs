@@ -12,10 +12,12 @@ const SYNC_SECONDS_FIRST: f64 = 100e-6;
 const SYNC_BUCKETS: usize = 20;
 
 /// The activity of the log or of the store.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct DiskActivity {
     running: AtomicU32,
     steps: AtomicU64,
+    /// Counts the steps of other threads, for which the work may wait.
+    background_steps: Option<Box<dyn Fn() -> u64 + Send + Sync>>,
     sync_times: Mutex<SyncTimes>,
 }
 
@@ -33,6 +35,11 @@ pub struct SyncTimes {
 }
 
 impl DiskActivity {
+    /// An activity that also advances when `background_steps` grows. That function must not block.
+    pub(crate) fn with_background(background_steps: Box<dyn Fn() -> u64 + Send + Sync>) -> DiskActivity {
+        DiskActivity { background_steps: Some(background_steps), ..DiskActivity::default() }
+    }
+
     /// Marks the start of work that waits for nothing but the disk.
     pub fn begin(self: &Arc<Self>) -> DiskWork {
         self.running.fetch_add(1, Ordering::Relaxed);
@@ -46,7 +53,8 @@ impl DiskActivity {
 
     /// A number that changes with each step; `None` while there is no work.
     pub fn step(&self) -> Option<u64> {
-        (self.running.load(Ordering::Relaxed) > 0).then(|| self.steps.load(Ordering::Relaxed))
+        let background = self.background_steps.as_ref().map_or(0, |steps| steps());
+        (self.running.load(Ordering::Relaxed) > 0).then(|| self.steps.load(Ordering::Relaxed) + background)
     }
 
     /// The durations of the syncs that have returned.
@@ -108,6 +116,16 @@ mod tests {
         assert_eq!(activity.step(), None);
         let _work = activity.begin();
         assert_eq!(activity.step(), Some(2));
+    }
+
+    #[test]
+    fn work_that_waits_for_other_threads_advances_with_them() {
+        let flushes = Arc::new(AtomicU64::new(0));
+        let counted = flushes.clone();
+        let activity = Arc::new(DiskActivity::with_background(Box::new(move || counted.load(Ordering::Relaxed))));
+        let _work = activity.begin();
+        flushes.store(3, Ordering::Relaxed);
+        assert_eq!(activity.step(), Some(3));
     }
 
     #[test]

@@ -222,9 +222,11 @@ impl Tables {
         if is_upgraded {
             keyspaces::sync_folders(dir)?;
         }
+        // Each flush and merge raises it. On a slow disk, one commit may wait for several of them.
+        let sequence = database.supervisor.seqno.clone();
         let tables = Tables {
             corruption: CorruptionFlag::none(),
-            activity: Arc::default(),
+            activity: Arc::new(DiskActivity::with_background(Box::new(move || sequence.get()))),
             dir: dir.into(),
             keyspaces,
             database,
