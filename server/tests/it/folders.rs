@@ -151,8 +151,9 @@ fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
             .collect::<Vec<_>>()
     };
     // Without repetitions, so that compression leaves the tables large.
-    let text =
-        |n: u64| (1..50).map(|k| format!("{:x}", (n * 50 + k).wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect::<String>();
+    let text = |n: usize| {
+        (1..50).map(|k| format!("{:x}", (n as u64 * 50 + k).wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect::<String>()
+    };
     let mut count = 0;
     until("there is a table", || {
         let data: Vec<_> = (count..count + 100).map(|n| json!({ "number": n, "text": text(n) })).collect();

@@ -15,7 +15,7 @@ async fn fill(cluster: &Cluster, keys: std::ops::Range<u32>) {
         // Random, so that compression leaves the tables large.
         let random = runtime::Runtime::seeded(nth.into());
         let value: String = (0..312).map(|_| format!("{:016x}", random.random())).collect();
-        write(node, &format!("key {nth}"), &value).await.unwrap();
+        write(node, &format!("key {nth}"), &format!("{nth}v{value}")).await.unwrap();
     }
 }
 
