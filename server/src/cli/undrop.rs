@@ -97,7 +97,8 @@ impl Undrop {
         }
         if let Some(Unfinished { names, records }) = &listing.unfinished_restore {
             output::print_info(&format!(
-                "Bringing back {} is unfinished, after {records} records. If it was interrupted, run its command again.",
+                "Bringing back {} is unfinished, after {records} records. If it was interrupted, run its command \
+                 again.",
                 names.join(", ")
             ));
         }
