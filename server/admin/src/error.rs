@@ -41,6 +41,7 @@ pub fn unexpected_of_node(error: &vivarium_consensus::Error) -> Error {
         Node::UnknownOutcome => {
             let message = "It is not known whether the request took effect. Check that before retrying.";
             return with_unknown_outcome(coded(message.into(), Code::Unavailable));
+        }
         Node::Reopened => (Code::Unavailable, "This node is catching up. Try again.".into()),
         Node::Stopped(reason) => (Code::Unavailable, format!("This node has stopped: {reason}.")),
         Node::DeadlineExceeded => {
