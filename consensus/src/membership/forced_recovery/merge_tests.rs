@@ -194,6 +194,31 @@ async fn a_gap_and_a_contradiction_are_refused_and_a_lost_log_is_not() {
     assert_has(&first, &[1; 5]);
 }
 
+#[tokio::test]
+async fn entries_beyond_a_damaged_one_do_not_lead_to_a_newer_log() {
+    let dir = TempDir::new().unwrap();
+    let first = Folder { terms: &[1; 3], ..FIRST }.write(&dir).await;
+    let log = first.dir.join("log");
+    // One batch each, so that the damage destroys only entry 4.
+    for index in 4..=6 {
+        let wal = Wal::open(&log, first.wal.clone(), &first.runtime).unwrap();
+        let (_, logged) = FIRST.entry(index, 1, &wal).await;
+        wal.append(GROUP, vec![Record::Entry { term: 1, index, payload: logged.into() }], Box::new(drop));
+        wal.close();
+    }
+    for file in std::fs::read_dir(&log).unwrap() {
+        let path = file.unwrap().path();
+        let mut bytes = std::fs::read(&path).unwrap();
+        if let Some(at) = bytes.windows(6).position(|window| window == b"4 of 1") {
+            bytes[at] ^= 1;
+            std::fs::write(&path, bytes).unwrap();
+        }
+    }
+    let ahead = Folder { terms: &[1; 6], purged: 5, applied: 6, ..SECOND }.write(&dir).await;
+    let reason = refusal(&first, &[ahead.dir]).await;
+    assert!(reason.starts_with("only other nodes have shards 0-31") && reason.contains("begin at 6"), "{reason}");
+}
+
 #[test]
 #[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {

@@ -138,7 +138,8 @@ impl Survivor {
         match &self.log {
             _ if index == position.index => Some(position.term),
             Log::Intact { wal, .. } => wal.term(GROUP, index),
-            Log::Damaged { salvage, .. } => salvage.term(index),
+            // Entries beyond a gap may be readable, but do not continue its store.
+            Log::Damaged { salvage, .. } => salvage.term(index).filter(|_| index <= salvage.last),
         }
     }
 
