@@ -112,9 +112,6 @@ pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) 
         mark_removed(node, id, deadline).await?;
     }
     while node.raft_status.load().has(id) {
-        if let Some(map) = node.address_book.shard_map().filter(|_| is_draining) {
-            map.check_still_leaving(id)?;
-        }
         if now() + POLL_INTERVAL >= deadline {
             return Err(Error::DeadlineExceeded);
         }
@@ -122,6 +119,10 @@ pub(crate) async fn remove(node: &Arc<RunningNode>, id: u64, deadline: Instant) 
             // A node that learns that it was removed stops.
             Err(Error::Stopped(_)) if id == node.identity.node && is_removed(node, id) => return Ok(()),
             running => running?,
+        }
+        // Last: at the deadline, or once the node reopens, its map may still lack the commit that began the drain.
+        if let Some(map) = node.address_book.shard_map().filter(|_| is_draining) {
+            map.check_still_leaving(id)?;
         }
         runtime::sleep(POLL_INTERVAL).await;
     }
