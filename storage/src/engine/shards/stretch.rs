@@ -65,6 +65,10 @@ impl Stretch {
 
     /// Its rows as of `at`, the version that it was made for.
     pub fn rows<'a>(&mut self, snapshot: &'a Snapshot, space: Space, at: Version) -> Result<ScanRows<'a>> {
+        // A gap may have moved an empty range into the next collection or index, whose retention is another one.
+        if self.scan.range.is_empty() {
+            return Ok(Box::new(std::iter::empty()));
+        }
         let Some(history) = self.history.take() else { return snapshot.scan(space, &self.scan, at) };
         let newest = snapshot.scan(space, &Scan { limit: usize::MAX, ..self.scan.clone() }, snapshot.version())?;
         let newest = newest.map(move |row| row.map(|(key, cell)| (key, (cell.version <= at).then_some(cell))));

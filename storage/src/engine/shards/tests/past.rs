@@ -125,6 +125,35 @@ fn a_page_ends_among_deleted_rows_and_among_history() {
 }
 
 #[test]
+fn a_retained_index_that_is_one_gap_is_read_below_the_watermark() {
+    let replica = Replica::new();
+    let commit = |version: u64, mutations: &[Mutation]| {
+        let position = Position { index: version, term: 1, version: Version(version) };
+        replica.store.apply(&[Apply { position, mutations }]).unwrap();
+    };
+    let entries = |value: Option<&[u8]>| -> Vec<Mutation> {
+        let name = |number| entry(UNIQUE, &[Value::Int(number)], None);
+        (0..100)
+            .map(|number| Mutation { space: Space::Index, key: name(number), value: value.map(Into::into) })
+            .collect()
+    };
+    let retention = Retention { retain_micros: 1_000, indexes: vec![UNIQUE] }.encode(None).unwrap();
+    commit(
+        1,
+        &[Mutation { space: Space::Meta, key: Retention::key(DATABASE, COLLECTION), value: Some(retention.into()) }],
+    );
+    commit(2, &entries(Some(b"old")));
+    commit(3, &entries(None));
+    replica.store.set_watermark(Version(4));
+    commit(4, &[]);
+    let (snapshot, all) = (replica.store.snapshot(), everything(KeyRange::prefix(&key::index(DATABASE, UNIQUE))));
+    for (at, rows) in [(2, 100), (3, 0)] {
+        let reader = snapshot.read_shards(ShardSet::ALL, Version(at)).unwrap();
+        assert_eq!(reader.scan(Space::Index, &all, usize::MAX).unwrap().rows.len(), rows, "at {at}");
+    }
+}
+
+#[test]
 fn a_set_of_shards_reads_as_ranges() {
     let texts = [0, 0b1000, 0b1011_0111, u64::MAX].map(|bits| ShardSet(bits).to_string());
     assert_eq!(texts, ["no shard", "shard 3", "shards 0-2, 4-5, 7", "shards 0-63"]);
