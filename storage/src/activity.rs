@@ -2,7 +2,7 @@
 //!
 //! Reading it never waits for the disk.
 
-use crate::runtime::now;
+use crate::runtime::{now, thread_id, waits_if_runnable};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,6 +16,8 @@ const SYNC_BUCKETS: usize = 20;
 pub struct DiskActivity {
     running: AtomicU32,
     steps: AtomicU64,
+    /// The thread that began the last work; 0 if it is unknown.
+    thread: AtomicU32,
     /// Counts the steps of other threads, for which the work may wait.
     background_steps: Option<Box<dyn Fn() -> u64 + Send + Sync>>,
     sync_times: Mutex<SyncTimes>,
@@ -42,6 +44,7 @@ impl DiskActivity {
 
     /// Marks the start of work that waits for nothing but the disk.
     pub fn begin(self: &Arc<Self>) -> DiskWork {
+        self.thread.store(thread_id().unwrap_or(0), Ordering::Relaxed);
         self.running.fetch_add(1, Ordering::Relaxed);
         DiskWork(self.clone())
     }
@@ -55,6 +58,12 @@ impl DiskActivity {
     pub fn step(&self) -> Option<u64> {
         let background = self.background_steps.as_ref().map_or(0, |steps| steps());
         (self.running.load(Ordering::Relaxed) > 0).then(|| self.steps.load(Ordering::Relaxed) + background)
+    }
+
+    /// How often the thread at work has blocked so far; `None` while it is blocked, or if that is unknown. Between two
+    /// equal numbers it has waited for nothing but a processor.
+    pub fn waits(&self) -> Option<u64> {
+        Some(self.thread.load(Ordering::Relaxed)).filter(|thread| *thread != 0).and_then(waits_if_runnable)
     }
 
     /// The durations of the syncs that have returned.
@@ -126,6 +135,17 @@ mod tests {
         let _work = activity.begin();
         flushes.store(3, Ordering::Relaxed);
         assert_eq!(activity.step(), Some(3));
+    }
+
+    #[test]
+    #[cfg(all(target_os = "linux", not(madsim)))]
+    fn a_thread_that_blocks_is_told_from_one_that_computes() {
+        let activity = Arc::new(DiskActivity::default());
+        assert_eq!(activity.waits(), None);
+        let _work = activity.begin();
+        let before = activity.waits().unwrap();
+        std::thread::park_timeout(Duration::from_millis(20));
+        assert!(activity.waits().unwrap() > before);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Detects that the log or the store makes no progress.
 //!
-//! Only time in which the watchdog itself runs counts, so a paused process or a jump of a clock is no stall.
+//! Only time in which the watchdog itself runs counts, so a paused process or a jump of a clock is no stall. Nor does
+//! time count in which the writer only computes or waits for a processor.
 
 use super::DiskHealth;
 use std::sync::Arc;
@@ -17,6 +18,8 @@ const SAMPLE_TIME_MAX: Duration = Duration::from_millis(500);
 #[derive(Default)]
 struct StallTimer {
     step: Option<u64>,
+    /// How often the writer had blocked at the last sample, if it was not blocked then.
+    waits: Option<u64>,
     waited: Duration,
 }
 
@@ -29,7 +32,7 @@ pub(crate) async fn watch(health: Arc<DiskHealth>) {
         let elapsed = began.elapsed();
         for ((disk, timer), activity) in timers.iter_mut().zip(health.activities()) {
             let (disk, was_stalled, waited_s) = (*disk, timer.is_stalled(), timer.waited.as_secs());
-            timer.sample(activity.step(), elapsed);
+            timer.sample(activity.step(), || activity.waits(), elapsed);
             if timer.is_stalled() && !was_stalled {
                 sometimes("a node finds its disk stalled");
                 tracing::error!(disk, "the disk is stalled: a write does not return. This node is not ready");
@@ -43,11 +46,17 @@ pub(crate) async fn watch(health: Arc<DiskHealth>) {
 }
 
 impl StallTimer {
-    fn sample(&mut self, step: Option<u64>, elapsed: Duration) {
+    fn sample(&mut self, step: Option<u64>, waits: impl FnOnce() -> Option<u64>, elapsed: Duration) {
         // A planted bug: the time in which the process did not run counts too.
         let counted = if mutant("pause-counts-as-stall") { elapsed } else { elapsed.min(SAMPLE_TIME_MAX) };
-        self.waited = if step.is_some() && step == self.step { self.waited + counted } else { Duration::ZERO };
-        self.step = step;
+        if step.is_none() || step != self.step {
+            *self = StallTimer { step, ..StallTimer::default() };
+            return;
+        }
+        let before = std::mem::replace(&mut self.waits, waits());
+        if before.is_none() || before != self.waits {
+            self.waited += counted;
+        }
     }
 
     fn is_stalled(&self) -> bool {
@@ -64,7 +73,7 @@ mod tests {
     fn first_stall(mut steps: impl Iterator<Item = Option<u64>>, elapsed: Duration) -> Option<usize> {
         let mut timer = StallTimer::default();
         steps.position(|step| {
-            timer.sample(step, elapsed);
+            timer.sample(step, || None, elapsed);
             timer.is_stalled()
         })
     }
@@ -75,6 +84,17 @@ mod tests {
         assert_eq!(first_stall((0..100).map(|_| None), SAMPLE_INTERVAL), None, "idle");
         assert_eq!(first_stall((0..100).map(|nth| Some(nth / 16)), SAMPLE_INTERVAL), None, "4 s for each step");
         assert_eq!(first_stall((0..3).map(|_| Some(7)), Duration::from_secs(3600)), None, "paused twice");
+    }
+
+    #[test]
+    fn a_writer_that_never_blocks_is_not_stalled() {
+        let (mut computing, mut polling) = (StallTimer::default(), StallTimer::default());
+        for nth in 0..100 {
+            computing.sample(Some(7), || Some(3), SAMPLE_INTERVAL);
+            polling.sample(Some(7), || Some(nth), SAMPLE_INTERVAL);
+        }
+        assert!(!computing.is_stalled());
+        assert!(polling.is_stalled());
     }
 
     #[test]

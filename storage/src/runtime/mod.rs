@@ -10,6 +10,7 @@ pub mod mutation_testing;
 mod network;
 mod offload;
 mod probes;
+mod scheduler;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -36,6 +37,7 @@ pub use offload::offload;
 pub use probes::{OBEYS_PLANTED_BUG, buggify, mutant, planted_bug, sometimes};
 #[cfg(madsim)]
 pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
+pub(crate) use scheduler::{thread_id, waits_if_runnable};
 #[cfg(not(madsim))]
 pub use task::thread;
 pub use task::{Task, Threads, spawn, spawn_dedicated};
