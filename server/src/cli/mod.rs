@@ -128,6 +128,7 @@ fn command() -> clap::Command {
 /// Parses the command line, runs the command and reports its failure.
 pub fn run() -> ExitCode {
     let matches = environment::without_empty(command()).try_get_matches();
+    let matches = matches.and_then(|matches| restore::refuse_unused_connection(&matches).map(|()| matches));
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && redact::has_secret(&error.to_string()) => {

@@ -6,7 +6,9 @@ use super::restore_collections::{CollectionArgs, Verbosity};
 use crate::backup::archive::Commits;
 use crate::backup::{Contents, Identities};
 use crate::terminal::{CliError, Exit, output};
-use clap::Args;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args};
 use std::iter;
 use std::path::{Path, PathBuf};
 use vivarium_consensus::{Error, LoggedCommit, Node, restore_and_replay};
@@ -131,6 +133,20 @@ impl Restore {
         restored.map_err(|error| folder_failure(&self.data, &error))?;
         reading.end().map_err(failed)
     }
+}
+
+/// Refuses a server's options in a restore into a folder, which would ignore them. Clap's `requires` cannot do that: it
+/// would also refuse their environment variables.
+pub(super) fn refuse_unused_connection(matches: &ArgMatches) -> Result<(), clap::Error> {
+    let Some(restore) = matches.subcommand_matches("restore") else { return Ok(()) };
+    let is_typed = |id: &str| restore.value_source(id) == Some(ValueSource::CommandLine);
+    let typed = ["url", "database", "key_file", "ca_file"].into_iter().find(|id| is_typed(id));
+    let Some(id) = typed.filter(|_| !is_typed("names")) else { return Ok(()) };
+    let message = format!(
+        "--{} needs --collection. A whole backup is restored into a new folder (--data), not into a running server.\n",
+        id.replace('_', "-")
+    );
+    Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, message))
 }
 
 /// Explains which credentials are valid in the restored folder.

@@ -50,6 +50,10 @@ fn a_dropped_collection_comes_back_from_history_and_from_a_backup() {
 
     run("schema apply untagged.graphql --force").succeed();
     run("restore blog.backup --collection Tag --data folder").fail(2, "cannot be used with");
+    run(&format!("restore blog.backup --url {}", instance.server.url)).fail(2, "--url needs --collection");
+    run("restore blog.backup --database blog --data folder").fail(2, "--database needs --collection");
+    // The variables for the URL and the database are no mistake.
+    run("restore blog.backup --data folder").succeed();
     let report = run("restore blog.backup --collection Tag").json();
     assert_eq!(column(&report["losses"], "coordinate"), ["Post.main", "Post.tags"]);
     assert_eq!(ask(STATE, json!({})), state);
