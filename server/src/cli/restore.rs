@@ -3,6 +3,7 @@
 use super::backup::recovery_point::{self, LATEST};
 use super::backup::{BackupInput, offline_settings, open, runtime, unusable};
 use super::restore_collections::{CollectionArgs, Verbosity};
+use super::undrop::fail_for_losses;
 use crate::backup::archive::Commits;
 use crate::backup::{Contents, Identities};
 use crate::terminal::{CliError, Exit, output};
@@ -67,7 +68,8 @@ impl Restore {
             output::print_info(&format!("Unpacking the backup into {}.", temporary.path().display()));
         }
         let report = self.collections.send(&client, &self.data, self.create_folder()?.version)?;
-        self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })
+        self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })?;
+        fail_for_losses(&report)
     }
 
     fn create_folder(&self) -> Result<Contents, CliError> {

@@ -3,7 +3,7 @@
 use super::schema::instant;
 use super::server_args::ServerArgs;
 use crate::client::Client;
-use crate::terminal::{CliError, output, table};
+use crate::terminal::{CliError, Exit, output, table};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ impl Undrop {
     /// Runs the command.
     ///
     /// # Errors
-    /// When the server is unreachable or refuses.
+    /// When the server is unreachable or refuses, or when some data could not come back.
     pub fn run(self) -> Result<(), CliError> {
         let client = self.server.client()?;
         if self.cancel {
@@ -85,7 +85,8 @@ impl Undrop {
         let variables = json!({ "names": self.names, "version": self.schema_version, "accept": self.accept_access });
         let mut answer: Value = client.change(&mutation, &variables, "Run the same command again to resume.")?;
         let report = parse_report(answer["undrop"].take()).ok_or_else(|| client.not_vivarium(200))?;
-        if self.json { output::json(&report) } else { output::data(&render(&report)) }
+        let printed = if self.json { output::json(&report) } else { output::data(&render(&report)) };
+        printed.and_then(|()| fail_for_losses(&report))
     }
 
     fn list(&self, client: &Client) -> Result<(), CliError> {
@@ -132,6 +133,16 @@ fn parse_report(mut report: Value) -> Option<RestoreReport> {
         parse(loss.get_mut("count")?)?;
     }
     serde_json::from_value(report).ok()
+}
+
+/// Fails if some data could not come back, as an import does after rejected lines.
+pub(super) fn fail_for_losses(report: &RestoreReport) -> Result<(), CliError> {
+    let lost: u64 = report.losses.iter().map(|loss| loss.count).sum();
+    if lost == 0 {
+        return Ok(());
+    }
+    let message = format!("{lost} of the records, values and links could not come back. The report has the reasons.");
+    Err(CliError::new(Exit::Refused, message))
 }
 
 /// "10 records, 190 values and 380 links".
