@@ -106,9 +106,12 @@ impl Operation {
         let duration_ms = elapsed.as_micros() as f64 / 1e3;
         let message = if protocol == Protocol::Sql { "slow SQL statement" } else { "slow request" };
         let mutation = self.request().map(Request::is_mutation);
+        // The name that earlier releases gave this id, which programs read.
+        let connection = (protocol == Protocol::Sql).then_some(request_id.as_str());
         // As strings, these are quoted and escaped: a client's text cannot pass for another field.
         tracing::warn!(
             duration_ms,
+            connection,
             protocol = protocol.name(),
             operation = name.as_str(),
             database = database.as_str(),

@@ -44,7 +44,9 @@ fn a_line_names_its_operation_and_no_value() {
     assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | cluster-key:root | - | select ?");
     assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | cluster-key:root | 22012 | SELECT ? / ?");
     session.extended(&[statement("SELECT $1::text", &[b"hunter2"])]);
-    assert_eq!(fields(&slow_line(&server), "text"), "SELECT $1::text");
+    let line = slow_line(&server);
+    assert_eq!(fields(&line, "text"), "SELECT $1::text");
+    assert!(line["connection"].is_string() && line["connection"] == line["request_id"], "{line}");
 
     let metrics = server.get("/metrics", Some(key));
     assert!(metrics.text().contains("vivarium_database_operations_total{database=\"main\"} 6"), "{}", metrics.text());
