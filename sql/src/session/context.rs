@@ -47,6 +47,8 @@ pub(super) struct Turn {
     cost: u64,
     cost_max: Option<u64>,
     running: Option<Arc<RunningStatement>>,
+    /// An admin's cancel waits, so that it does not stop a schema change between two of its steps.
+    pub defers_cancel: bool,
     /// When to check the connection next; `None` if the statement outlives its client.
     probe_at: Option<Instant>,
 }
@@ -64,12 +66,18 @@ impl Turn {
             cost: 0,
             cost_max: None,
             running: None,
+            defers_cancel: false,
             probe_at: None,
         }
     }
 
+    /// Begins anew. A statement that is running stays listed: after a schema change it goes on in a new turn.
+    pub fn restart(&mut self, port: &Port, deadline: Instant) {
+        *self = Turn { running: self.running.take(), ..Turn::new(port, deadline) };
+    }
+
     fn is_cancelled(&self) -> bool {
-        self.running.as_ref().is_some_and(|running| running.is_cancelled())
+        !self.defers_cancel && self.running.as_ref().is_some_and(|running| running.is_cancelled())
     }
 }
 

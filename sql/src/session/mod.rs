@@ -265,7 +265,7 @@ impl<'w> Session<'w> {
         let (port, deadline) = (&self.context.port, runtime::now() + self.statement_max());
         let deadline =
             self.transaction.began.map_or(deadline, |began| deadline.min(began + port.options.transaction_max));
-        *lock(&self.context.turn) = Turn::new(port, deadline);
+        lock(&self.context.turn).restart(port, deadline);
     }
 
     /// Reports an error. A transaction block enters the failed state; an implicit transaction is rolled back.

@@ -5,6 +5,7 @@
 use super::Session;
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
 use crate::ddl::{Draft, SchemaChangeStep};
+use crate::port::lock;
 use crate::port::message::Severity;
 use sqlparser::ast;
 use std::rc::Rc;
@@ -80,7 +81,9 @@ impl Session<'_> {
             self.transaction.release();
             self.transaction.began = Some(runtime::now());
             self.begin_turn();
+            lock(&context.turn).defers_cancel = true;
         }
+        lock(&context.turn).defers_cancel = false;
         Ok(())
     }
 

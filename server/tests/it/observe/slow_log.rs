@@ -53,6 +53,14 @@ fn a_line_names_its_operation_and_no_value() {
 }
 
 #[test]
+fn a_statement_that_applies_a_schema_change_ends_like_any_other() {
+    let server = SqlServer::with("", "[http]\nslow_ms = 0\n");
+    let _session = server.session("CREATE TABLE people (n int); SELECT count(*) FROM people; VALUES (1)");
+    let names = [(); 2].map(|()| fields(&slow_line(&server), "operation"));
+    assert_eq!(names, ["CREATE", "SELECT"]);
+}
+
+#[test]
 fn a_clients_text_forges_nothing_and_sighup_is_only_logged() {
     let dir = TestDir::new();
     let server = Server::start(&["--data", &dir.text("data"), "--config", &dir.write("c.toml", "[http]\nslow_ms = 0")]);
