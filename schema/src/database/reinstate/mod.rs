@@ -24,8 +24,12 @@ use crate::{ApiError, Code, Session, TransactionError};
 use job::{Job, Stage};
 use plan::Plan;
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 use vivarium_storage::Version;
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_storage::runtime::{self, BoxFuture};
+
+/// How often an undrop checks whether its node reopens: far below the time that the node waits for its readers.
+const REOPEN_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// What to bring back.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -87,7 +91,26 @@ impl Database {
                 },
             };
             // The snapshot stays open, and so keeps the history that the copy reads.
-            let mut source = Source::of_history(self.id(), attempt.transaction, version)?;
+            let source = Source::of_history(self.id(), attempt.transaction, version)?;
+            let mut restore = self.restore_from(session, choice, (source, version));
+            loop {
+                if let Ok(report) = runtime::timeout(REOPEN_CHECK_INTERVAL, &mut restore).await {
+                    return report;
+                }
+                // A node that reopens waits for the source, and stops if that takes long. The steps wait for the node.
+                drop(self.node().store()?);
+            }
+        })
+    }
+
+    /// Begins or resumes a restore from a source in this process, and completes it.
+    fn restore_from<'f>(
+        &'f self,
+        session: &'f Session,
+        choice: &'f Choice,
+        (mut source, version): (Source, Version),
+    ) -> BoxFuture<'f, Result<RestoreReport, TransactionError>> {
+        Box::pin(async move {
             let mut progress = match self.resume_restore(session, choice, version).await? {
                 Some(progress) => progress,
                 None => self.begin_restore(session, choice, source.origin().await?).await?,
