@@ -126,18 +126,21 @@ fn killed_paused_and_restarted_nodes_do_what_the_model_says_with_one_of_everythi
 }
 
 #[test]
-fn killed_paused_and_restarted_nodes_with_certificates_are_strictly_serializable() {
+#[ignore = "make long"]
+fn long_killed_paused_and_restarted_nodes_with_certificates_are_strictly_serializable() {
     let deployment = Deployment { authority: Some(Authority::new()), ..deployment(TASKS) };
     break_and_check(deployment, TASKS, 2, &[&nemesis::PROCESSES]);
 }
 
 #[test]
-fn slow_disks_and_idle_connections_stop_no_node() {
+#[ignore = "make long"]
+fn long_slow_disks_and_idle_connections_stop_no_node() {
     break_and_check(constrained_deployment(TASKS), TASKS, 6, &[&nemesis::RESOURCES]);
 }
 
 #[test]
-fn wiped_restored_and_unmounted_folders_lose_nothing_acknowledged() {
+#[ignore = "make long"]
+fn long_wiped_restored_and_unmounted_folders_lose_nothing_acknowledged() {
     break_and_check(deployment(TASKS), TASKS.stretched(2), 7, &[&nemesis::FOLDERS]);
 }
 

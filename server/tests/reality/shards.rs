@@ -55,13 +55,15 @@ fn grow_and_shrink(cluster: &Cluster, recorder: &Recorder, seed: u64) {
 }
 
 #[test]
-fn six_nodes_that_join_leave_and_die_are_strictly_serializable() {
+#[ignore = "make long"]
+fn long_six_nodes_that_join_leave_and_die_are_strictly_serializable() {
     let load = Load { name: "shards-tasks", ..TASKS.stretched(5) };
     run_and_check(six_nodes(load), load, 9, |cluster, recorder| grow_and_shrink(cluster, recorder, 9));
 }
 
 #[test]
-fn six_nodes_in_three_zones_that_join_leave_and_die_do_what_the_model_says() {
+#[ignore = "make long"]
+fn long_six_nodes_in_three_zones_that_join_leave_and_die_do_what_the_model_says() {
     let load = Load { name: "shards-mixed", ..MIXED.stretched(5) };
     let deployment = Deployment { zones: &["a", "b", "c"], ..six_nodes(load) };
     run_and_check(deployment, load, 10, |cluster, recorder| grow_and_shrink(cluster, recorder, 10));
