@@ -2,6 +2,8 @@
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -nE 's/^([a-z-]+):( .*)?$$/\1/p' Makefile)
 export PATH := $(CURDIR)/target/tools/bin:$(PATH)
+# After an edit, compile only what it changes. Optimised builds stay as their profiles say.
+export CARGO_PROFILE_DEV_INCREMENTAL ?= true
 
 help: ## List the commands
 	@grep -E '^[a-z-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18

@@ -38,12 +38,15 @@ finish() { # Prints all times. Exits with 1 if a step has failed.
 first_command() ( # Runs the README's first command until the demo answers a query.
     work=$(mktemp -d)
     mkfifo "$work/stdout"
-    cargo run --locked -- demo --data "$work/data" --listen 127.0.0.1:0 > "$work/stdout" &
+    # A plain build must ignore the variable: with this bug, the query below would find nothing.
+    PLANTED_BUG=filter-applied-after-page-limit \
+        cargo run --locked -- demo --data "$work/data" --listen 127.0.0.1:0 > "$work/stdout" &
     server=$!
     trap 'kill "$server"; wait "$server" || true; rm -rf "$work"' EXIT
     exec 3< "$work/stdout"
     read -r line <&3
-    curl --silent --fail "${line##* }/graphql" --json '{"query":"{ products { totalCount } }"}' | grep '"totalCount":[1-9]'
+    curl --silent --fail "${line##* }/graphql" \
+        --json '{"query":"{ products(first: 1, where: {stock: {eq: 0}}) { nodes { stock } } }"}' | grep '"stock":0'
 )
 
 text_size() { # text_size BINARY

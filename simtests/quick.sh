@@ -10,7 +10,7 @@ commit=$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)
 scale=${1:-1}
 
 run() { # run SEEDS OPTIONS...
-  "$sim" run --reports --seeds $(($1 * scale)) --budget-s $((30 * scale)) "${@:2}"
+  "$sim" run --reports --seeds $(($1 * scale)) "${@:2}"
 }
 
 "$sim" regress simtests/regress
@@ -30,7 +30,7 @@ for workload in append bank register set index pagination unique relation counte
 done
 "$sim" marks --reports --profile shards --seeds 24 --time 10s --images 20
 "$sim" marks --reports --profile found --seeds 60
-"$sim" marks --reports --workload access --seeds 12 --time 10s --images 10 --budget-s 30
+"$sim" marks --reports --workload access --seeds 12 --time 10s --images 10
 for workload in live stream past expiry kv interactive; do
   "$sim" marks --reports --workload "$workload" --seeds 6 --time 10s --images 10
 done

@@ -1,6 +1,7 @@
 //! Reports builds that are not meant for production: unoptimised ones, and those in which tests can plant bugs.
 
-use vivarium_storage::runtime::{OBEYS_PLANTED_BUG, planted_bug};
+use vivarium_storage::runtime::mutation_testing::{ignore_planted_bug, planted_bug};
+use vivarium_test_build::OBEYS_PLANTED_BUG;
 
 /// What `--version` prints after the program's name. Scripts parse it, so a plain build has only the number.
 pub const VERSION: &str = if OBEYS_PLANTED_BUG {
@@ -8,6 +9,13 @@ pub const VERSION: &str = if OBEYS_PLANTED_BUG {
 } else {
     env!("CARGO_PKG_VERSION")
 };
+
+/// Disables all planted bugs, unless this is a test build. It must run before any other code.
+pub fn disable_planted_bugs() {
+    if !OBEYS_PLANTED_BUG {
+        ignore_planted_bug();
+    }
+}
 
 /// Logs one warning for each reason not to use this binary in production.
 pub fn warn() {

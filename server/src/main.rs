@@ -24,5 +24,6 @@ mod terminal;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
+    build_kind::disable_planted_bugs();
     cli::run()
 }

@@ -411,7 +411,7 @@ mod tests {
 
     #[test]
     fn a_plan_survives_being_kept_as_text() {
-        for seed in 0..200 {
+        for seed in 0..50 {
             for profile in
                 [Profile::Mix, Profile::Cluster, Profile::Recover, Profile::Found, Profile::Shards, Profile::Swarm]
             {

@@ -5,7 +5,6 @@
 mod disk;
 #[cfg(not(madsim))]
 mod meter;
-#[cfg(feature = "mutation-testing")]
 pub mod mutation_testing;
 mod network;
 mod offload;
@@ -34,7 +33,7 @@ pub use meter::WorkMeter;
 pub use network::set_network;
 pub use network::{MessageFault, message_fault, reset_due};
 pub use offload::offload;
-pub use probes::{OBEYS_PLANTED_BUG, buggify, mutant, planted_bug, sometimes};
+pub use probes::{buggify, mutant, sometimes};
 #[cfg(madsim)]
 pub use probes::{disable_buggify, enable_buggify, marks, plant, reached};
 pub(crate) use scheduler::{thread_id, waits_if_runnable};

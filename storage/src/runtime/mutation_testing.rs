@@ -1,26 +1,28 @@
 //! Planted bugs in ordinary tests: a test runs another test in a child process, with one bug enabled, and requires it to fail.
 //!
-//! Only dev-dependencies enable this module's feature, and only builds with debug assertions read the variable.
+//! Only builds with debug assertions obey the variable, and the server ignores it unless it was built for tests.
 
 use std::ops::Range;
 use std::process::Command;
+use std::sync::OnceLock;
 
 /// The environment variable that names the bug. Servers that a test starts inherit it.
 const VARIABLE: &str = "PLANTED_BUG";
 
-/// True when the planted bug `id` is on in this process.
-#[cfg(all(not(madsim), debug_assertions))]
-pub fn mutant(id: &str) -> bool {
-    planted_bug() == Some(id)
+static PLANTED: OnceLock<Option<String>> = OnceLock::new();
+
+/// The bug that `PLANTED_BUG` names, unless this process ignores the variable.
+#[allow(clippy::disallowed_methods, reason = "the test harness passes no arguments to a test")]
+pub fn planted_bug() -> Option<&'static str> {
+    PLANTED.get_or_init(|| std::env::var(VARIABLE).ok()).as_deref()
 }
 
-/// The bug that `PLANTED_BUG` names.
-#[cfg(all(not(madsim), debug_assertions))]
-pub fn planted_bug() -> Option<&'static str> {
-    use std::sync::LazyLock;
-    #[allow(clippy::disallowed_methods, reason = "the test harness passes no arguments to a test")]
-    static PLANTED: LazyLock<Option<String>> = LazyLock::new(|| std::env::var(VARIABLE).ok());
-    PLANTED.as_deref()
+/// Makes this process ignore `PLANTED_BUG`.
+///
+/// # Panics
+/// If the variable was already read.
+pub fn ignore_planted_bug() {
+    PLANTED.set(None).expect("a program decides this before it runs other code");
 }
 
 /// Runs `test`, the full name of a test of the current executable, with the planted bug `id`.

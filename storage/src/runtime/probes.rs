@@ -2,23 +2,17 @@
 //!
 //! The run's plan enables planted bugs process-wide, before any node starts.
 
-/// True when the planted bug `id` is on in this process. Always false outside simulation and tests.
-#[cfg(not(any(madsim, all(feature = "mutation-testing", debug_assertions))))]
+/// True when the planted bug `id` is on in this process. Always false in an optimised build outside simulation.
+#[cfg(not(any(madsim, debug_assertions)))]
 #[inline(always)]
 pub const fn mutant(_id: &str) -> bool {
     false
 }
 
-#[cfg(all(not(madsim), feature = "mutation-testing", debug_assertions))]
-pub use super::mutation_testing::{mutant, planted_bug};
-
-/// Whether the environment variable `PLANTED_BUG` can enable a planted bug in this build.
-pub const OBEYS_PLANTED_BUG: bool = cfg!(all(not(madsim), feature = "mutation-testing", debug_assertions));
-
-/// The bug that `PLANTED_BUG` names. Always `None` in a build that ignores the variable.
-#[cfg(not(all(not(madsim), feature = "mutation-testing", debug_assertions)))]
-pub const fn planted_bug() -> Option<&'static str> {
-    None
+/// True when the planted bug `id` is on in this process.
+#[cfg(all(not(madsim), debug_assertions))]
+pub fn mutant(id: &str) -> bool {
+    super::mutation_testing::planted_bug() == Some(id)
 }
 
 /// Marks a rare path that simulation should cover. A no-op outside simulation.

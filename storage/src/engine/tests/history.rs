@@ -186,7 +186,7 @@ fn the_past_is_read_exactly_or_refused() {
 }
 
 #[test]
-#[cfg(all(feature = "mutation-testing", debug_assertions))]
+#[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {
     for bug in [
         "batched-changes-share-a-version",

@@ -307,7 +307,7 @@ fn no_block_is_too_large_for_a_small_cache_also_in_an_earlier_folder() {
 }
 
 #[test]
-#[cfg(all(feature = "mutation-testing", debug_assertions))]
+#[cfg(debug_assertions)]
 fn the_planted_bugs_of_upkeep_are_detected() {
     for (bug, test) in [
         ("gap-hides-new-rows", "scans_seek_past_the_deleted_rows_of_a_queue"),

@@ -202,7 +202,7 @@ fn moved_shards_equal_those_of_a_store_with_all_shards() {
 }
 
 #[test]
-#[cfg(all(feature = "mutation-testing", debug_assertions))]
+#[cfg(debug_assertions)]
 fn planted_bugs_are_detected() {
     let test = "engine::shards::tests::moves::moved_shards_equal_those_of_a_store_with_all_shards";
     let copying = [
