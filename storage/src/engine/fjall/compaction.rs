@@ -3,9 +3,11 @@
 //! A view reads the files and memtables of the moment when it was opened. A step therefore helps only later views, and
 //! its input stays on disk until the earlier ones are closed.
 
+use super::filter::IS_MERGING;
 use super::{Bytes, Droppable, Table, Tables, View};
-use crate::{KeyRange, Result, Version};
+use crate::{Error, KeyRange, Result, Version};
 use fjall::{AbstractTree, SeqNo, Slice};
+use std::io::ErrorKind;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -178,7 +180,8 @@ impl Tables {
         let (droppable, mut bytes) = (Droppable::current(&self.droppable), 0);
         for row in self.all(view, table) {
             let (key, value) = row?;
-            if !(table.holds_history() && droppable.allows(table, &key)) {
+            self.check_open()?;
+            if !droppable.allows(table, &key) {
                 bytes += (key.len() + value.len()) as u64 + ROW_BYTES;
             }
             if bytes > bytes_max {
@@ -225,13 +228,24 @@ impl Tables {
         }
         Ok(())
     }
-    /// Rewrites all files of a table without tombstones, ended history and the versions that no view reads.
+    /// Rewrites all files of a table without tombstones, ended history and the versions that no view reads. If the
+    /// store closes meanwhile, the table stays as it was, and the next start deletes the unfinished files.
     pub fn merge(&self, table: Table) -> Result<()> {
         let tree = &self.keyspace(table).tree;
         if tree.table_count() == 0 {
             return Ok(());
         }
-        tree.major_compact(FILE_BYTES, self.oldest_view()).map_err(|error| self.translate(error.into()))
+        IS_MERGING.set(true);
+        let merged = tree.major_compact(FILE_BYTES, self.oldest_view());
+        IS_MERGING.set(false);
+        if matches!(&merged, Err(lsm_tree::Error::Io(error)) if error.kind() == ErrorKind::Interrupted) {
+            self.check_open()?;
+        }
+        merged.map_err(|error| self.translate(error.into()))
+    }
+    /// Ends a compaction once the store closes.
+    pub fn check_open(&self) -> Result<()> {
+        if self.is_closing.load(Ordering::Relaxed) { Err(closed()) } else { Ok(()) }
     }
     /// The sequence number of a view that is opened now. Commits, flushes and merges raise it.
     pub fn newest_view(&self) -> u64 {
@@ -274,4 +288,9 @@ impl View {
     pub fn sequence(&self) -> u64 {
         self.0.seqno()
     }
+}
+
+/// The error of a compaction that closing has ended.
+pub(in crate::engine) fn closed() -> Error {
+    Error::Stopped("the store was closed during the compaction".to_owned())
 }

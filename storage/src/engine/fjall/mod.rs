@@ -4,8 +4,11 @@
 //! A batch is atomic but not durable until [`Tables::persist`]; a table is never flushed ahead of the journal.
 
 mod compaction;
+mod filter;
 mod journal;
 pub(super) mod options;
+
+pub(super) use compaction::closed;
 
 use super::corruption::CorruptionFlag;
 use super::retention::Retained;
@@ -13,12 +16,13 @@ use super::{journal_repair, keyspaces};
 use crate::runtime::{buggify, mutant, sometimes};
 use crate::{DiskActivity, Error, Result, Version};
 use compaction::{Traffic, TrafficCounters};
-use fjall::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
+use filter::{Droppable, Filters};
+use fjall::compaction::filter::Factory;
 use fjall::{AbstractTree, Database, Keyspace, OwnedWriteBatch, PersistMode, Readable};
 use journal::JournalState;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Rotations that fjall can queue without workers before it blocks; see [`Tables::maintain`].
@@ -163,6 +167,8 @@ pub(super) struct Tables {
     /// Corruption found by reads.
     pub corruption: CorruptionFlag,
     pub activity: Arc<DiskActivity>,
+    /// Once it is set, a running merge is given up.
+    pub is_closing: Arc<AtomicBool>,
     dir: Arc<Path>,
     keyspaces: Vec<Keyspace>,
     database: Database,
@@ -201,15 +207,17 @@ impl Tables {
         let journal_state = JournalState::before_opening(dir)?;
         let kept = journal.last_sequence.or(journal_state.emptied_at(dir)?);
         let droppable = Arc::new(Mutex::new(Droppable::default()));
-        let shared = droppable.clone();
+        let is_closing = Arc::new(AtomicBool::new(false));
+        let shared = (droppable.clone(), is_closing.clone());
         let database = Database::builder(dir)
             .worker_threads_unchecked(options.workers)
             .cache_size(options.block_cache_bytes)
             .max_journaling_size(JOURNAL_BYTES_MAX)
             .max_cached_files(Some(options.files_max.max(FILES_MIN)))
             .with_compaction_filter_factories(Arc::new(move |name| {
-                let table = Table::ALL.into_iter().find(|table| table.name() == name && table.holds_history())?;
-                Some(Arc::new(ExpiredHistory { table, droppable: shared.clone() }) as Arc<dyn Factory>)
+                let table = Table::ALL.into_iter().find(|table| table.name() == name)?;
+                let (droppable, is_closing) = shared.clone();
+                Some(Arc::new(Filters { table, droppable, is_closing }) as Arc<dyn Factory>)
             }))
             .open()
             .map_err(|error| translate(error, dir))?;
@@ -227,6 +235,7 @@ impl Tables {
         let tables = Tables {
             corruption: CorruptionFlag::none(),
             activity: Arc::new(DiskActivity::with_background(Box::new(move || sequence.get()))),
+            is_closing,
             dir: dir.into(),
             keyspaces,
             database,
@@ -405,54 +414,6 @@ impl DoubleEndedIterator for Rows {
     fn next_back(&mut self) -> Option<Self::Item> {
         let guard = self.rows.next_back()?;
         Some(self.read(guard))
-    }
-}
-
-/// Drops history rows that ended at or before a version. Each key ends with that version, so any older value uncovered
-/// by dropping a row has also expired.
-struct ExpiredHistory {
-    table: Table,
-    droppable: Arc<Mutex<Droppable>>,
-}
-
-/// The durable watermark and retention, which decide what a compaction may drop.
-#[derive(Clone, Default)]
-struct Droppable {
-    watermark: Version,
-    retained: Arc<Retained>,
-}
-
-impl Droppable {
-    fn current(shared: &Mutex<Droppable>) -> Droppable {
-        shared.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-    /// Whether a row of a history table may be dropped.
-    fn allows(&self, table: Table, key: &[u8]) -> bool {
-        match table {
-            Table::Past => self.retained.is_expired(key, self.watermark),
-            _ => super::cell::history_end(key).is_some_and(|end| end <= self.watermark),
-        }
-    }
-}
-
-impl Factory for ExpiredHistory {
-    fn name(&self) -> &str {
-        "ended history"
-    }
-    fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(ExpiredHistoryFilter(self.table, Droppable::current(&self.droppable)))
-    }
-}
-
-struct ExpiredHistoryFilter(Table, Droppable);
-
-impl CompactionFilter for ExpiredHistoryFilter {
-    fn filter_item(
-        &mut self,
-        item: ItemAccessor<'_>,
-        _: &Context,
-    ) -> fjall::compaction::filter::CompactionFilterResult {
-        Ok(if self.1.allows(self.0, item.key()) { Verdict::Destroy } else { Verdict::Keep })
     }
 }
 

@@ -4,14 +4,13 @@
 //! Invariant: a merge is paid for, by the dead bytes that it frees or by the dead rows that scans have already passed.
 
 use super::Store;
-use super::upkeep::{Compaction, JOURNAL_BYTES_MIN, closed};
+use super::upkeep::{Compaction, JOURNAL_BYTES_MIN};
 use crate::disk::allocated_bytes;
 use crate::engine::fjall::{Table, Tables};
 use crate::engine::live_rows::Sample;
 use crate::runtime::{buggify, mutant, sometimes};
 use crate::{Result, Version};
 use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
 
 /// The ticks between two looks at disk space.
 const ROUND_TICKS: u64 = 10;
@@ -141,7 +140,7 @@ impl Compactor {
         }
         is_complete &= left.is_empty();
         // Running queries still read the old files.
-        tables.wait_until(&mut || release(store).map(|()| !tables.has_unreleased()))?;
+        tables.wait_until(&mut || release(store).map(|()| !tables.has_unreleased() || tables.check_open().is_err()))?;
         Ok(Compaction { bytes_before, bytes_after: allocated_bytes(store.dir()), is_complete })
     }
 
@@ -246,9 +245,7 @@ impl Compactor {
 
     /// Rewrites a table without its garbage. False if the disk has no room for that.
     fn merge(&mut self, store: &Store, table: Table) -> Result<bool> {
-        if store.inner.upkeep.is_closing.load(Ordering::Relaxed) {
-            return Err(closed());
-        }
+        tables(store).check_open()?;
         let (tables, state) = (tables(store), &mut self.tables[table as usize]);
         let (traffic, extent, watermark) = (tables.traffic(table), tables.extent(table), tables.durable_watermark());
         release(store)?;

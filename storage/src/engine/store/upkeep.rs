@@ -3,6 +3,7 @@
 use super::Store;
 use super::compactor::Compactor;
 use crate::engine::Snapshot;
+use crate::engine::fjall::closed;
 use crate::runtime::{BoxFuture, buggify, mutant};
 use crate::{Error, Result};
 use std::collections::VecDeque;
@@ -39,8 +40,6 @@ pub enum Shrunk {
 pub(super) struct Upkeep {
     requests: Mutex<Requests>,
     compactor: Mutex<Compactor>,
-    /// No compaction begins any more.
-    pub is_closing: AtomicBool,
 }
 
 #[derive(Default)]
@@ -52,9 +51,10 @@ struct Requests {
     shrunk: Option<Shrunk>,
 }
 
-/// The thread of a store with workers. It ends with the last handle of the store.
+/// The thread of a store with workers. It ends with the last handle of the store, and gives up a merge for that.
 #[cfg_attr(madsim, allow(dead_code))]
 pub(super) struct UpkeepThread {
+    is_closing: Arc<AtomicBool>,
     wake: Option<SyncSender<()>>,
     thread: Option<std::thread::JoinHandle<()>>,
 }
@@ -90,9 +90,9 @@ impl Store {
     /// # Errors
     /// Only fatal errors.
     pub fn close(&self) -> Result<()> {
-        self.inner.upkeep.is_closing.store(true, Ordering::Relaxed);
-        self.sync()?;
         let tables = &self.inner.engine.tables;
+        tables.is_closing.store(true, Ordering::Relaxed);
+        self.sync()?;
         let is_long = tables.journal_bytes() >= JOURNAL_BYTES_MIN || buggify("buggify: a short journal is emptied");
         if is_long && self.has_room_to_flush() && !mutant("clean-stop-leaves-journal") {
             self.exclusively(|| tables.empty_journal())?;
@@ -183,22 +183,18 @@ impl Store {
     }
 }
 
-/// The error of a compaction that closing has ended.
-pub(super) fn closed() -> Error {
-    Error::Stopped("the store was closed during the compaction".to_owned())
-}
-
 impl UpkeepThread {
     /// Starts the thread. `store` is a handle without one.
     #[cfg(not(madsim))]
     pub fn start(store: Store) -> Option<Arc<UpkeepThread>> {
         let (wake, woken) = std::sync::mpsc::sync_channel(1);
+        let is_closing = store.inner.engine.tables.is_closing.clone();
         let thread = crate::runtime::thread("compactor", move || {
             while woken.recv().is_ok() {
                 store.serve_requests();
             }
         });
-        Some(Arc::new(UpkeepThread { wake: Some(wake), thread: Some(thread) }))
+        Some(Arc::new(UpkeepThread { is_closing, wake: Some(wake), thread: Some(thread) }))
     }
     /// Simulation has no threads.
     #[cfg(madsim)]
@@ -209,6 +205,7 @@ impl UpkeepThread {
 
 impl Drop for UpkeepThread {
     fn drop(&mut self) {
+        self.is_closing.store(true, Ordering::Relaxed);
         self.wake = None;
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();

@@ -211,6 +211,24 @@ fn a_clean_stop_leaves_nothing_to_replay() {
 }
 
 #[test]
+fn a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes() {
+    for is_closed in [true, false] {
+        let dir = scratch();
+        let store = open_at(dir.path(), 1);
+        write(&store, Space::Document, 0..100, Some(b"kept"));
+        write(&store, Space::Document, 0..40, None);
+        let snapshot = store.snapshot();
+        let tables = &snapshot.engine.tables;
+        tables.seal(Table::Document).and_then(|()| tables.flush(Table::Document)).unwrap();
+        let store = is_closed.then_some(store).inspect(|store| store.close().unwrap());
+        assert!(matches!(tables.merge(Table::Document), Err(Error::Stopped(_))));
+        tables.persist().unwrap();
+        drop((store, snapshot));
+        assert_eq!(count(&open_at(dir.path(), 1), Space::Document, 1_000), 60);
+    }
+}
+
+#[test]
 fn an_emptied_journal_that_loses_synced_batches_is_corrupt() {
     let dir = scratch();
     let store = open_at(dir.path(), 0);
@@ -319,6 +337,7 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         ("clean-stop-leaves-journal", "a_clean_stop_leaves_nothing_to_replay"),
         ("journal-emptied-before-flush", "a_clean_stop_leaves_nothing_to_replay"),
         ("journal-hole-left-open", "a_journal_that_fjall_has_created_is_emptied_and_written_again"),
+        ("stop-waits-for-merge", "a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes"),
         ("filters-and-indexes-unpartitioned", "no_block_is_too_large_for_a_small_cache_also_in_an_earlier_folder"),
     ] {
         crate::runtime::mutation_testing::assert_killed(bug, &format!("engine::tests::upkeep::{test}"));

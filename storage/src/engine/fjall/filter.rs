@@ -1,0 +1,74 @@
+//! What a compaction does at each row: it drops ended history, and gives up a merge of ours when the store closes.
+//!
+//! Giving up is an error, after which lsm-tree keeps the old files. Its own stop signal would install a partial result.
+
+use super::Table;
+use crate::Version;
+use crate::engine::cell::history_end;
+use crate::engine::retention::Retained;
+use crate::runtime::mutant;
+use fjall::compaction::filter::{CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict};
+use std::cell::Cell;
+use std::io::ErrorKind;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+thread_local! {
+    /// Whether this thread is in `Tables::merge`. An error in one of fjall's workers would poison the store.
+    pub(super) static IS_MERGING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Makes the filters of one table.
+pub(super) struct Filters {
+    pub table: Table,
+    pub droppable: Arc<Mutex<Droppable>>,
+    pub is_closing: Arc<AtomicBool>,
+}
+
+/// The durable watermark and retention, which decide what a compaction may drop.
+#[derive(Clone, Default)]
+pub(super) struct Droppable {
+    pub watermark: Version,
+    pub retained: Arc<Retained>,
+}
+
+struct Filter {
+    table: Table,
+    droppable: Droppable,
+    /// `None` in fjall's own compactions.
+    is_closing: Option<Arc<AtomicBool>>,
+}
+
+impl Droppable {
+    pub fn current(shared: &Mutex<Droppable>) -> Droppable {
+        shared.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+    /// Whether a row may be dropped. Each key of history ends with the version at which it ended, so any older value
+    /// uncovered by dropping a row has also expired.
+    pub fn allows(&self, table: Table, key: &[u8]) -> bool {
+        match table {
+            Table::Past => self.retained.is_expired(key, self.watermark),
+            Table::DocumentHistory | Table::IndexHistory => history_end(key).is_some_and(|end| end <= self.watermark),
+            Table::Meta | Table::Document | Table::Index | Table::KeyValue => false,
+        }
+    }
+}
+
+impl Factory for Filters {
+    fn name(&self) -> &str {
+        "ended history"
+    }
+    fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
+        let is_closing = (IS_MERGING.get() && !mutant("stop-waits-for-merge")).then(|| self.is_closing.clone());
+        Box::new(Filter { table: self.table, droppable: Droppable::current(&self.droppable), is_closing })
+    }
+}
+
+impl CompactionFilter for Filter {
+    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
+        if self.is_closing.as_ref().is_some_and(|is_closing| is_closing.load(Ordering::Relaxed)) {
+            return Err(std::io::Error::new(ErrorKind::Interrupted, "the store is closing; no data is lost").into());
+        }
+        Ok(if self.droppable.allows(self.table, item.key()) { Verdict::Destroy } else { Verdict::Keep })
+    }
+}
