@@ -82,7 +82,9 @@ struct History {
     ended_bytes: u64,
     dropped_bytes: u64,
     /// The size of the table after the last merge.
-    kept_bytes: u64,
+    kept_bytes: Option<u64>,
+    /// Its size at the first look.
+    first_bytes: Option<u64>,
     /// The watermark of the last merge, or of the first look.
     swept: Option<Version>,
 }
@@ -115,16 +117,21 @@ impl Compactor {
             let moved = watermark.0.saturating_sub(history.swept.get_or_insert(watermark).0);
             let (ended, size) = (history.ended_bytes - history.dropped_bytes, tables.extent(table).bytes);
             // The marks know neither the overhead of files, nor when a retention ends.
-            let doubled = 2 * history.kept_bytes + SWEEP_MEMTABLES_MAX.saturating_mul(tables.memtable_bytes());
-            let is_overdue = moved > 0 && size > if moved < SWEEP_MICROS_MAX { doubled } else { 0 };
-            if is_overdue || self.is_worth_merging(tables, ended, size) {
+            let doubled = |bytes: u64| 2 * bytes + SWEEP_MEMTABLES_MAX.saturating_mul(tables.memtable_bytes());
+            let bytes_max = if moved < SWEEP_MICROS_MAX { doubled(history.kept_bytes.unwrap_or(0)) } else { 0 };
+            // Writes may never slow down, and the table must not fill the disk while it waits for that.
+            let first_bytes = *history.first_bytes.get_or_insert(size);
+            let is_urgent = size > doubled(history.kept_bytes.unwrap_or(first_bytes));
+            let is_due = moved > 0 && size > bytes_max || self.is_worth_merging(tables, ended, size);
+            if is_due && (is_urgent || self.keeps_up(tables, table) || mutant("history-merge-halts-writes")) {
                 is_smaller |= self.merge_if_possible(store, table)?;
             }
         }
         Ok(is_smaller)
     }
 
-    /// Empties the journal and merges every table that has room.
+    /// Empties the journal and merges every table that has room. It does not ask [`Compactor::keeps_up`], which would
+    /// refuse just after the large delete for which an operator calls this.
     pub fn compact_all(&mut self, store: &Store) -> Result<Compaction> {
         let (tables, bytes_before) = (tables(store), allocated_bytes(store.dir()));
         store.sync()?;
@@ -219,8 +226,7 @@ impl Compactor {
 
     /// Whether a merge would end before the writes to its table have to wait for it.
     fn keeps_up(&self, tables: &Tables, table: Table) -> bool {
-        let rounds = tables.extent(table).bytes / MERGED_BYTES_PER_ROUND;
-        rounds.saturating_mul(self.tables[table as usize].round_bytes)
+        tables.extent(table).bytes.saturating_mul(self.tables[table as usize].round_bytes) / MERGED_BYTES_PER_ROUND
             <= MEMTABLES_DURING_MERGE_MAX.saturating_mul(tables.memtable_bytes())
     }
 
@@ -271,7 +277,7 @@ impl Compactor {
             tables.forget_dead_rows(table, traffic);
         }
         (state.wasted, state.wasted_in_memtable) = (0, 0);
-        state.history.kept_bytes = tables.extent(table).bytes;
+        state.history.kept_bytes = Some(tables.extent(table).bytes);
         (state.history.dropped_bytes, state.history.swept) = (state.history.ended_bytes, Some(watermark));
         Ok(true)
     }
@@ -343,4 +349,37 @@ fn empty_journal(store: &Store) -> Result<bool> {
     // Commits then wait only for the flush of what they write meanwhile.
     Table::ALL.into_iter().try_for_each(|table| flush(store, table))?;
     store.exclusively(|| tables(store).empty_journal())
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::*;
+    use crate::StoreOptions;
+    use crate::disk::scratch;
+
+    #[test]
+    fn history_waits_for_fewer_writes_until_it_has_doubled() {
+        let dir = scratch();
+        let options = StoreOptions { workers: 0, memtable_bytes: 1 << 10, ..StoreOptions::default() };
+        let store = Store::open(&dir.path().join("store"), options).unwrap();
+        let (tables, table, mut compactor) = (tables(&store), Table::DocumentHistory, Compactor::default());
+        // Keys without a version, which no merge drops.
+        let write = |keys: std::ops::Range<u8>| {
+            let mut batch = tables.batch();
+            keys.for_each(|key| tables.put(&mut batch, table, &[key], &[0; 4_096]));
+            tables.commit(batch).unwrap();
+        };
+        let mut sweep = |round_bytes: u64| {
+            let state = &mut compactor.tables[table as usize];
+            state.round_bytes = round_bytes;
+            (state.history.ended_bytes, state.history.dropped_bytes) = (tables.traffic(table).bytes, 0);
+            compactor.sweep_history(&store).unwrap()
+        };
+        write(0..50);
+        assert!(!sweep(1 << 30), "writes would pile up");
+        assert!(sweep(1 << 10));
+        write(50..200);
+        assert!(sweep(1 << 30), "it has doubled");
+    }
 }

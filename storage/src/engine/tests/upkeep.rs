@@ -342,4 +342,8 @@ fn the_planted_bugs_of_upkeep_are_detected() {
     ] {
         crate::runtime::mutation_testing::assert_killed(bug, &format!("engine::tests::upkeep::{test}"));
     }
+    crate::runtime::mutation_testing::assert_killed(
+        "history-merge-halts-writes",
+        "engine::store::compactor::tests::history_waits_for_fewer_writes_until_it_has_doubled",
+    );
 }
