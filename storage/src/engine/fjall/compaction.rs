@@ -276,8 +276,10 @@ impl Tables {
                 return Ok(true);
             }
             std::thread::park_timeout(POLL_INTERVAL);
-            // The wait is bounded, so it is no stall.
-            self.activity.advance();
+            // A stop's wait is bounded, so it is no stall. At other times this would hide one of the applier.
+            if self.is_closing.load(Ordering::Relaxed) {
+                self.activity.advance();
+            }
         }
         is_done()
     }

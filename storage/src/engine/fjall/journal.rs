@@ -68,7 +68,7 @@ impl Tables {
         self.database.journal_count()
     }
     /// Flushes everything and empties the journal. The caller excludes commits. False if the workers have not deleted the
-    /// older journals in time; they are then replayed as usual.
+    /// older journals yet; see [`Tables::has_sole_journal`].
     pub fn empty_journal(&self) -> Result<bool> {
         if self.journal_count() > 1 || self.journal_bytes() > ROTATION_BYTES {
             self.touch()?;
@@ -82,12 +82,7 @@ impl Tables {
         if self.journal().hole.is_some() {
             return Ok(true);
         }
-        let mut newest = None;
-        self.wait_until(&mut || {
-            newest = self.sole_journal()?;
-            Ok(newest.is_some())
-        })?;
-        let Some((path, bytes)) = newest else { return Ok(false) };
+        let Some((path, bytes)) = self.sole_journal()? else { return Ok(false) };
         let sequence = self.flushed_sequence().unwrap_or(0);
         // A power failure must not bring back an older journal, or an older list of files.
         sync_folders(&self.dir)?;
@@ -101,6 +96,10 @@ impl Tables {
             journal.hole = Some(Hole { path, bytes, sequence });
         }
         Ok(true)
+    }
+    /// Whether the workers have done their part for [`Tables::empty_journal`].
+    pub fn has_sole_journal(&self) -> Result<bool> {
+        Ok(self.sole_journal()?.is_some())
     }
     /// Makes an emptied journal ready for the next batch, with which the filler becomes durable.
     pub(super) fn fill_journal(&self) -> Result<()> {

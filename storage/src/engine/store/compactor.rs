@@ -348,7 +348,7 @@ fn empty_journal(store: &Store) -> Result<bool> {
     release(store)?;
     // Commits then wait only for the flush of what they write meanwhile.
     Table::ALL.into_iter().try_for_each(|table| flush(store, table))?;
-    store.exclusively(|| tables(store).empty_journal())
+    store.empty_journal()
 }
 
 #[cfg(test)]

@@ -95,9 +95,19 @@ impl Store {
         self.sync()?;
         let is_long = tables.journal_bytes() >= JOURNAL_BYTES_MIN || buggify("buggify: a short journal is emptied");
         if is_long && self.has_room_to_flush() && !mutant("clean-stop-leaves-journal") {
-            self.exclusively(|| tables.empty_journal())?;
+            self.empty_journal()?;
         }
         Ok(())
+    }
+    /// False if the workers have not deleted the older journals in time. Applies go on while it waits for them.
+    pub(super) fn empty_journal(&self) -> Result<bool> {
+        let tables = &self.inner.engine.tables;
+        let attempt = || self.exclusively(|| tables.empty_journal());
+        let wait = || tables.wait_until(&mut || tables.has_sole_journal());
+        if mutant("applier-waits-for-old-journals") {
+            return self.exclusively(|| Ok(tables.empty_journal()? || wait()?));
+        }
+        Ok(attempt()? || wait()? && attempt()?)
     }
     /// Asks for the compaction of history tables in which enough has ended.
     pub(super) fn sweep_history(&self) {

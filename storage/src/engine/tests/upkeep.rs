@@ -6,6 +6,7 @@ use super::*;
 use crate::disk::{AVAILABLE_BYTES, allocated_bytes};
 use crate::runtime::Runtime;
 use std::ops::Range;
+use std::os::unix::fs::FileExt;
 
 const PREFIX: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 7];
 
@@ -229,6 +230,28 @@ fn a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes() {
 }
 
 #[test]
+fn applies_go_on_while_the_journal_waits_for_the_workers() {
+    let dir = scratch();
+    let store = open_at(dir.path(), 1);
+    write(&store, Space::Document, 0..100, Some(&noise(4_096)));
+    // It looks like a journal that a worker is about to replace.
+    let long = dir.path().join("store/999.jnl");
+    std::fs::File::create(&long).unwrap().write_all_at(&[1], 65_000_000).unwrap();
+    std::thread::scope(|scope| {
+        let closing = scope.spawn(|| store.close().unwrap());
+        while store.snapshot().engine.tables.extent(Table::Document).memtable_rows > 0 && !closing.is_finished() {
+            std::thread::park_timeout(std::time::Duration::from_millis(1));
+        }
+        write(&store, Space::Index, 0..10, Some(b""));
+        std::fs::rename(&long, dir.path().join("gone")).unwrap();
+    });
+    drop(store);
+    let store = open_at(dir.path(), 1);
+    assert_eq!(store.usage().journal_bytes, 0);
+    assert_eq!([Space::Document, Space::Index].map(|space| count(&store, space, 1_000)), [100, 10]);
+}
+
+#[test]
 fn an_emptied_journal_that_loses_synced_batches_is_corrupt() {
     let dir = scratch();
     let store = open_at(dir.path(), 0);
@@ -338,6 +361,7 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         ("journal-emptied-before-flush", "a_clean_stop_leaves_nothing_to_replay"),
         ("journal-hole-left-open", "a_journal_that_fjall_has_created_is_emptied_and_written_again"),
         ("stop-waits-for-merge", "a_merge_is_given_up_when_the_store_closes_or_its_last_handle_goes"),
+        ("applier-waits-for-old-journals", "applies_go_on_while_the_journal_waits_for_the_workers"),
         ("filters-and-indexes-unpartitioned", "no_block_is_too_large_for_a_small_cache_also_in_an_earlier_folder"),
     ] {
         crate::runtime::mutation_testing::assert_killed(bug, &format!("engine::tests::upkeep::{test}"));
