@@ -211,7 +211,7 @@ impl Tables {
             return Ok(());
         }
         // A worker then also deletes the journals that the flush makes obsolete.
-        keyspace.rotate_memtable().map(drop).map_err(|error| self.translate(error))
+        self.rotate(keyspace)
     }
     /// Writes the sealed memtables to files, or waits for the worker that does.
     pub fn flush(&self, table: Table) -> Result<()> {
@@ -235,6 +235,10 @@ impl Tables {
         if tree.table_count() == 0 {
             return Ok(());
         }
+        // A worker that tries to compact this table blocks until the merge ends. The first worker only passes such
+        // requests on, and spins for as long as nobody takes them.
+        let due = self.compactions_due.load(Ordering::Relaxed);
+        self.wait_until(&mut || Ok(self.database.compactions_completed() >= due || self.check_open().is_err()))?;
         IS_MERGING.set(true);
         let merged = tree.major_compact(FILE_BYTES, self.oldest_view());
         IS_MERGING.set(false);
@@ -295,4 +299,35 @@ impl View {
 /// The error of a compaction that closing has ended.
 pub(in crate::engine) fn closed() -> Error {
     Error::Stopped("the store was closed during the compaction".to_owned())
+}
+
+#[cfg(test)]
+#[cfg(not(madsim))]
+mod tests {
+    use super::super::TableOptions;
+    use super::*;
+    use crate::disk::scratch;
+
+    fn open(dir: &std::path::Path) -> Tables {
+        let options = TableOptions { workers: 2, block_cache_bytes: 1 << 20, memtable_bytes: 1 << 20, files_max: 100 };
+        Tables::open(dir, options).unwrap()
+    }
+
+    fn write(tables: &Tables, key: u8) {
+        let mut batch = tables.batch();
+        tables.put(&mut batch, Table::Index, &[key], b"");
+        tables.commit(batch).unwrap();
+    }
+
+    #[test]
+    fn a_merge_leaves_no_request_for_a_worker_to_spin_on() {
+        let dir = scratch();
+        let tables = open(dir.path());
+        for round in 1..=5 {
+            write(&tables, round);
+            tables.seal(Table::Index).and_then(|()| tables.flush(Table::Index)).unwrap();
+            tables.merge(Table::Index).unwrap();
+            assert_eq!(tables.database.compactions_completed(), 2 * usize::from(round));
+        }
+    }
 }

@@ -22,7 +22,7 @@ use fjall::{AbstractTree, Database, Keyspace, OwnedWriteBatch, PersistMode, Read
 use journal::JournalState;
 use std::io::{ErrorKind, Read};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Rotations that fjall can queue without workers before it blocks; see [`Tables::maintain`].
@@ -174,6 +174,8 @@ pub(super) struct Tables {
     database: Database,
     options: TableOptions,
     rotations: AtomicU64,
+    /// fjall's count of compactions once its workers have done those that follow the flushes so far.
+    compactions_due: AtomicUsize,
     droppable: Arc<Mutex<Droppable>>,
     traffic: [TrafficCounters; Table::ALL.len()],
     journal: Mutex<JournalState>,
@@ -241,6 +243,7 @@ impl Tables {
             database,
             options,
             rotations: AtomicU64::new(0),
+            compactions_due: AtomicUsize::new(0),
             droppable,
             traffic: Default::default(),
             journal: Mutex::new(journal_state),
@@ -322,8 +325,16 @@ impl Tables {
         }
         for keyspace in &self.keyspaces {
             if keyspace.tree.active_memtable().size() > self.options.memtable_bytes {
-                keyspace.rotate_memtable().map_err(|error| self.translate(error))?;
+                self.rotate(keyspace)?;
             }
+        }
+        Ok(())
+    }
+    /// Hands a memtable to the workers, which flush it and then try one compaction each. The caller excludes commits.
+    fn rotate(&self, keyspace: &Keyspace) -> Result<()> {
+        let due = self.compactions_due.load(Ordering::Relaxed).max(self.database.compactions_completed());
+        if keyspace.rotate_memtable().map_err(|error| self.translate(error))? {
+            self.compactions_due.store(due + self.options.workers, Ordering::Relaxed);
         }
         Ok(())
     }
