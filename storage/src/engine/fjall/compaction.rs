@@ -5,6 +5,8 @@
 
 use super::filter::IS_MERGING;
 use super::{Bytes, Droppable, Table, Tables, View};
+use crate::disk::allocated_bytes;
+use crate::runtime::mutant;
 use crate::{Error, KeyRange, Result, Version};
 use fjall::{AbstractTree, SeqNo, Slice};
 use std::io::ErrorKind;
@@ -22,6 +24,11 @@ const CACHE_PARTS: u64 = 64;
 /// How often, and for how long, a caller looks whether other threads have finished.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const POLLS_MAX: usize = 1_000;
+/// fjall halts a commit while one of its tables has this many sealed memtables, and looks again after that time.
+const SEALED_MEMTABLES_MAX: usize = 4;
+const HALT_INTERVAL: Duration = Duration::from_millis(100);
+/// After this many looks without progress the wait is left to fjall, which knows whether a worker has failed.
+const HALT_POLLS_MAX: usize = 100;
 
 /// What was written to a table.
 #[derive(Clone, Copy, Default)]
@@ -228,6 +235,22 @@ impl Tables {
         }
         Ok(())
     }
+    /// Waits where fjall would halt a commit, but counts the growth of the table's files as progress: a flush that
+    /// lacks a processor is no stall. A sole worker may be compacting instead of flushing, so its files do not count.
+    pub(super) fn wait_for_flush(&self, table: Table) {
+        let (keyspace, mut bytes, mut idle_polls) = (self.keyspace(table), 0, 0);
+        while self.options.workers > 1
+            && keyspace.tree.sealed_memtable_count() >= SEALED_MEMTABLES_MAX
+            && idle_polls < HALT_POLLS_MAX
+        {
+            let before = std::mem::replace(&mut bytes, allocated_bytes(keyspace.path()));
+            idle_polls = if bytes == before { idle_polls + 1 } else { 0 };
+            if idle_polls == 0 && !mutant("slow-flush-counts-as-stall") {
+                self.activity.advance();
+            }
+            std::thread::park_timeout(HALT_INTERVAL);
+        }
+    }
     /// Rewrites all files of a table without tombstones, ended history and the versions that no view reads. If the
     /// store closes meanwhile, the table stays as it was, and the next start deletes the unfinished files.
     pub fn merge(&self, table: Table) -> Result<()> {
@@ -317,6 +340,37 @@ mod tests {
         let mut batch = tables.batch();
         tables.put(&mut batch, Table::Index, &[key], b"");
         tables.commit(batch).unwrap();
+    }
+
+    #[test]
+    fn a_commit_that_waits_for_a_flush_advances_only_while_its_file_grows() {
+        let dir = scratch();
+        let tables = open(dir.path());
+        let keyspace = tables.keyspace(Table::Index);
+        for key in 0..SEALED_MEMTABLES_MAX {
+            write(&tables, key as u8);
+            // No worker is told, so this test is the flush.
+            keyspace.tree.rotate_memtable();
+        }
+        let _work = tables.activity.begin();
+        let advances = |step: Option<u64>, polls: usize| {
+            (0..polls).any(|_| {
+                std::thread::park_timeout(POLL_INTERVAL);
+                tables.activity.step() != step
+            })
+        };
+        let (first, unfinished) = (tables.activity.step(), keyspace.path().join("unfinished"));
+        let seen = std::thread::scope(|scope| {
+            scope.spawn(|| write(&tables, 9));
+            let has_begun = advances(first, POLLS_MAX);
+            let step = tables.activity.step();
+            let without_growth = advances(step, 60);
+            std::fs::write(&unfinished, [1; 4_096]).unwrap();
+            let with_growth = has_begun && advances(step, POLLS_MAX);
+            tables.flush(Table::Index).unwrap();
+            (without_growth, with_growth)
+        });
+        assert_eq!(seen, (false, true));
     }
 
     #[test]

@@ -311,6 +311,9 @@ impl Tables {
     }
     /// Makes a batch visible. It is durable after the next [`Tables::persist`].
     pub fn commit(&self, batch: Batch) -> Result<()> {
+        for table in Table::ALL.into_iter().filter(|table| batch.1[*table as usize].bytes > 0) {
+            self.wait_for_flush(table);
+        }
         self.fill_journal()?;
         batch.0.commit().map_err(|error| self.translate(error))?;
         for (counters, traffic) in self.traffic.iter().zip(batch.1).filter(|(_, traffic)| traffic.bytes > 0) {

@@ -367,6 +367,10 @@ fn the_planted_bugs_of_upkeep_are_detected() {
         crate::runtime::mutation_testing::assert_killed(bug, &format!("engine::tests::upkeep::{test}"));
     }
     crate::runtime::mutation_testing::assert_killed(
+        "slow-flush-counts-as-stall",
+        "engine::fjall::compaction::tests::a_commit_that_waits_for_a_flush_advances_only_while_its_file_grows",
+    );
+    crate::runtime::mutation_testing::assert_killed(
         "history-merge-halts-writes",
         "engine::store::compactor::tests::history_waits_for_fewer_writes_until_it_has_doubled",
     );
