@@ -71,7 +71,8 @@ fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
     cluster.delay_fsync(leader, FsyncDelay { log_ms: 600_000, store_ms: 0 });
     let since = Instant::now();
     load.write(1, other - 1);
-    assert!(since.elapsed() < Duration::from_secs(10), "writes resumed after {:?}", since.elapsed());
+    println!("writes resumed after {:.1?}", since.elapsed());
+    assert!(since.elapsed() < Duration::from_secs(10));
     cluster.with(leader, |server| {
         assert_eq!(server.get("/health/ready", None).text(), "not ready: the disk of the log is stalled\n");
         assert!(server.get("/metrics", None).text().contains("vivarium_disk_stalled{disk=\"log\"} 1"));
