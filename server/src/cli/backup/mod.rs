@@ -129,7 +129,7 @@ impl Backup {
             true => {
                 let client = self.server.client()?;
                 let copy = client.download("/admin/backup").map_err(suggest_offline_backup)?;
-                save(copy, writer, |fault, failure_note| {
+                save(copy, writer, series.as_ref(), |fault, failure_note| {
                     let message = format!(
                         "The backup of {} was aborted: {fault}. See the server's log. {failure_note}",
                         client.url()
@@ -232,7 +232,7 @@ async fn back_up_node(
     let source = BackupSource::open(node, snapshot, only).await.map_err(|error| folder_failure(folder, &error))?;
     let copy = BackupStream::begin(node, source);
     let copy = copy.map_err(|error| CliError::new(Exit::File, format!("Cannot start a backup: {error}.")))?;
-    save(copy.reader(), writer, |fault, failure_note| {
+    save(copy.reader(), writer, None, |fault, failure_note| {
         let message = format!(
             "{} cannot be backed up: {fault}. `vivarium check` reports the damage. {failure_note}",
             folder.display()
@@ -281,10 +281,12 @@ async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(Te
 fn save(
     copy: impl Read,
     mut writer: BackupWriter,
+    series: Option<&Series>,
     failure: impl Fn(DecodeError, &str) -> CliError,
 ) -> Result<(Contents, String), CliError> {
     let failure_note = writer.failure_note();
     let contents = read(copy, |raw| writer.take(raw), |fault| failure(fault, failure_note))?;
+    series.map_or(Ok(()), |series| series.admit(&contents))?;
     let name = writer.name().to_owned();
     let encrypted = if writer.is_encrypted() { ", encrypted with age" } else { "" };
     writer.end()?;

@@ -3,7 +3,7 @@
 //! Invariant: a backup is deleted only after a new one is complete, and only if this series could have named it.
 
 use super::{open, read, unusable};
-use crate::backup::{Identities, Recipients};
+use crate::backup::{Contents, Identities, Recipients};
 use crate::terminal::{CliError, Exit};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -11,7 +11,7 @@ use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use vivarium_schema::counted;
-use vivarium_storage::runtime::Runtime;
+use vivarium_storage::runtime::{Runtime, mutant};
 
 /// UTC, in a form that sorts by time.
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
@@ -23,6 +23,7 @@ const UNFINISHED: &str = ".unfinished";
 pub(super) struct Series {
     dir: PathBuf,
     keep: usize,
+    is_of_all_databases: bool,
     /// What precedes the time in a name.
     prefix: String,
     next: PathBuf,
@@ -48,7 +49,8 @@ impl Series {
         let now = i64::try_from(Runtime::system().now_micros()).unwrap_or(i64::MAX);
         let time = Timestamp::from_microsecond(now).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT).to_string();
         let suffix = if recipients.digest().is_none() { PLAIN } else { ENCRYPTED };
-        let series = Series { dir: dir.into(), keep, next: dir.join(format!("{prefix}{time}{suffix}")), prefix };
+        let next = dir.join(format!("{prefix}{time}{suffix}"));
+        let series = Series { dir: dir.into(), keep, is_of_all_databases: database.is_none(), prefix, next };
         for path in series.list(UNFINISHED)? {
             // A running command holds the lock.
             if File::open(&path).is_ok_and(|file| file.try_lock().is_ok()) {
@@ -61,6 +63,21 @@ impl Series {
     /// The file to write.
     pub fn next(&self) -> &Path {
         &self.next
+    }
+
+    /// Checks a backup before it gets its name. The server sends what the key may read, which can be less than all.
+    ///
+    /// # Errors
+    /// `Refused` for a backup of one database in a series of all.
+    pub fn admit(&self, contents: &Contents) -> Result<(), CliError> {
+        // A planted bug: a backup of one database displaces full ones.
+        let is_checked = self.is_of_all_databases && !mutant("partial-backup-joins-full-series");
+        let Some(name) = contents.database.as_ref().filter(|_| is_checked) else { return Ok(()) };
+        let message = format!(
+            "This key backs up only the database {name}. Nothing was saved or deleted. Use a cluster key, or add \
+             --database {name} to keep a series of that database."
+        );
+        Err(CliError::new(Exit::Refused, message))
     }
 
     /// Verifies the new file, and deletes the oldest. Returns sentences for the summary.
@@ -102,7 +119,8 @@ impl Series {
     fn has(&self, name: &str) -> bool {
         let stem = name.strip_suffix(PLAIN).or_else(|| name.strip_suffix(ENCRYPTED));
         let time = stem.and_then(|stem| stem.strip_prefix(&self.prefix));
-        time.is_some_and(|time| DateTime::strptime(TIME_FORMAT, time).is_ok())
+        // A database's name may end in `-`, which would pass for the sign of a year.
+        time.is_some_and(|time| !time.starts_with('-') && DateTime::strptime(TIME_FORMAT, time).is_ok())
     }
 }
 

@@ -46,14 +46,18 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
         Vec::from_iter(paths.iter().map(|path| path.file_name().unwrap().to_str().unwrap().to_owned()))
     };
     run(&blog_key, "backup --out series --keep 1").fail(4, "--database");
+    let main_key = run(&admin, "key create nightly --role backup --database main").succeed();
+    run(&main_key, "backup --out series --keep 1").fail(4, "add --database main");
+    dir.write("series/vivarium-blog--20200101T000000Z.backup", "");
     run(&blog_key, "backup --out series --keep 1 --database blog").succeed();
+    std::fs::remove_file(dir.path("series/vivarium-blog--20200101T000000Z.backup")).expect("it is of `blog-`");
     assert_eq!((names().len(), metric("last_success_timestamp")), (4, 0.0), "{:?}", names());
     run(&key, "backup --out series --keep 0").fail(2, "at least 1");
     assert!(run(&key, "backup --out series --keep 2").exit(0).1.ends_with("Kept 2 backups, and deleted 1."));
     let [older, newest, blog, mine] = <[String; 4]>::try_from(names()).unwrap();
     assert!(older.ends_with(old[1]) && blog.starts_with("vivarium-blog-") && mine == "vivarium-mine.backup");
     let keys = |name: &str| column(&cli(dir, &format!("backup verify series/{name}")).json()["keys"], "name").len();
-    assert_eq!((keys(&newest), keys(&blog)), (3, 1));
+    assert_eq!((keys(&newest), keys(&blog)), (4, 1));
     assert!(metric("last_success_timestamp") > 0.0 && metric("follow_lag").is_nan());
 
     dir.write("key", &key);
@@ -62,4 +66,11 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
     let lag = until("it follows", || Some(metric("follow_lag")).filter(|lag| !lag.is_nan()));
     drop(follower);
     until("the lag grows", || (metric("follow_lag") > lag).then_some(()));
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_of_a_series_is_detected() {
+    let test = "backup::scheduled::a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else";
+    vivarium_storage::runtime::mutation_testing::assert_killed("partial-backup-joins-full-series", test);
 }
