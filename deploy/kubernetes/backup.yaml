@@ -8,7 +8,7 @@ spec:
     requests:
       storage: 50Gi
 ---
-# Old backups are deleted only after a new one has been verified. The key has the role backup: see
+# Old backups are deleted only after a new one has been verified. The key has the role @backup: see
 # docs/operating/deployment.md.
 apiVersion: batch/v1
 kind: CronJob

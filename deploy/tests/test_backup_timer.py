@@ -58,7 +58,7 @@ class BackupTimerTest(unittest.TestCase):
         self.addCleanup(server.kill)
         until("it is ready", lambda: succeeds(vivarium("status", "--ready")))
         admin = run(*vivarium("key", "create", "admin", "--role", "admin")).strip()
-        create = "key create nightly --role backup --expires never"
+        create = "key create nightly --role @backup --expires never"
         key.write_text(run(*vivarium(*create.split(), VIVARIUM_KEY=admin)))
         backups.mkdir()
         old = [backups / f"vivarium-202001{day:02}T030000Z.backup" for day in range(1, 15)]

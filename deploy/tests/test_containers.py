@@ -299,7 +299,7 @@ class KubernetesTest(ContainerTest):
             start(name)
             await_ready(name)
             self.assertEqual(client.notes(hosts[name].name()), 1)
-        key = client.run("vivarium", "key", "create", "nightly", "--role", "backup", "--expires", "never")
+        key = client.run("vivarium", "key", "create", "nightly", "--role", "@backup", "--expires", "never")
         self.secrets["vivarium-backup"] = folder()
         (self.secrets["vivarium-backup"] / "key").write_text(key)
         self.back_up()

@@ -5,9 +5,9 @@ use super::cells::CellKind;
 use super::scram::ScramKeys;
 use super::time::{self, DAY};
 use super::{Digest, Secret, Token, activity};
-use crate::access::{ADMIN, BACKUP, BACKUP_ALIAS, MONITOR, USER};
+use crate::access::{ADMIN, BACKUP, MONITOR, USER};
 use crate::meta::{self, CLUSTER, Marker};
-use crate::{ApiError, Catalog, Code};
+use crate::{ApiError, Code};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -116,17 +116,6 @@ pub(crate) struct RevokedKey {
 
 /// All keys of one owner, by name and age.
 pub(crate) struct KeyRing(pub Vec<ApiKey>);
-
-impl NewKey {
-    /// Resolves the role `backup`: a role that the rules of `catalog` name wins over the built-in one.
-    pub(crate) fn resolve(mut self, catalog: &Catalog) -> NewKey {
-        let is_declared = catalog.rules().flat_map(|rule| &rule.roles).any(|role| role == BACKUP_ALIAS);
-        if !is_declared && self.roles.remove(BACKUP_ALIAS) {
-            self.roles.insert(BACKUP.to_owned());
-        }
-        self
-    }
-}
 
 impl KeyInfo {
     /// The key that a cell of the meta space holds, if any. For reading backups; the last use is omitted.
@@ -284,7 +273,7 @@ fn validate(owner: DatabaseId, NewKey { roles, expiry, .. }: &NewKey) -> Result<
         return Err("The role monitor covers all databases: create a cluster key for it.".into());
     }
     if roles.contains(BACKUP) && roles.len() > 1 {
-        return Err("A key with the role backup can do nothing else: create another key for the other roles.".into());
+        return Err("A key with the role @backup can do nothing else: create another key for the other roles.".into());
     }
     if *expiry == Expiry::After(Duration::ZERO) {
         return Err("The key would expire immediately: choose a longer lifetime.".into());

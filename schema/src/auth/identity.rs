@@ -99,7 +99,7 @@ pub fn invalid_token() -> ApiError {
 
 /// The error for a backup key anywhere but at a backup.
 pub fn backup_only() -> ApiError {
-    ApiError::new(Code::Forbidden, "This key has the role backup, and can do nothing but `vivarium backup`.")
+    ApiError::new(Code::Forbidden, "This key has the role @backup, and can do nothing but `vivarium backup`.")
 }
 
 /// The error for both an unknown login and a wrong password.

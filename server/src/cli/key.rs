@@ -12,7 +12,7 @@ use serde_json::json;
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
 use vivarium_http::admin_key;
-use vivarium_schema::access::{ADMIN, BACKUP, BACKUP_ALIAS, MONITOR};
+use vivarium_schema::access::{ADMIN, BACKUP, MONITOR};
 use vivarium_schema::auth::{Token, TokenKind, check_key_name};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{DataFolder, Error as Storage};
@@ -34,12 +34,12 @@ pub enum Key {
 
 #[derive(Args)]
 #[command(mut_arg("database", |database| database.help(
-    "The key's database [default: the whole cluster for the roles admin, monitor and backup, otherwise main]"
+    "The key's database [default: the whole cluster for the roles admin, monitor and @backup, otherwise main]"
 )))]
 pub struct Create {
     /// The key's name
     name: String,
-    /// A role: admin, monitor, backup, or one used in the schema's rules; may be repeated
+    /// A role: admin, monitor, @backup, or one used in the schema's rules; may be repeated
     #[arg(long = "role", value_name = "ROLE", required = true, value_delimiter = ',')]
     roles: Vec<String>,
     /// The key's lifetime, such as 12h or 30d, or `never` [default: never for admin keys, otherwise 90d]
@@ -133,10 +133,11 @@ impl Create {
                createKey(name: $name, roles: $roles, cluster: $cluster, expiresInSeconds: $seconds, neverExpires: $never)
                {{ token first file key {{ {FIELDS} }} }} }}"
         );
+        let is_built_in = self.roles.iter().any(|role| [ADMIN, BACKUP, MONITOR].contains(&role.as_str()));
         let variables = json!({
             "name": self.name,
             "roles": self.roles,
-            "cluster": client.database().is_none() && self.has_cluster_role(&client)?,
+            "cluster": client.database().is_none() && is_built_in,
             "seconds": self.expires.and_then(|limit| limit.0).map(|seconds| seconds.to_string()),
             "never": self.expires == Some(Limit(None)),
         });
@@ -147,9 +148,9 @@ impl Create {
         issued.print("Created")?;
         if issued.key.roles.iter().any(|role| role == BACKUP) {
             output::print_info("It can take backups, which contain all data, and do nothing else.");
-        } else if issued.key.roles.iter().any(|role| role == BACKUP_ALIAS) {
+        } else if issued.key.roles.iter().any(|role| role == "backup") {
             output::print_info(&format!(
-                "The schema's rules have a role backup, and the key has that one. To take backups, use --role {BACKUP}."
+                "The role backup has only what the schema's rules grant it. To take backups, use --role {BACKUP}."
             ));
         }
         if issued.first {
@@ -161,17 +162,6 @@ impl Create {
             ));
         }
         Ok(())
-    }
-
-    /// Whether a built-in role makes it a cluster key. A role `backup` that the schema's rules name is not built in.
-    fn has_cluster_role(&self, client: &Client) -> Result<bool, CliError> {
-        let has = |name: &str| self.roles.iter().any(|role| role == name);
-        let is_built_in = has(ADMIN) || has(MONITOR) || has(BACKUP);
-        if is_built_in || !has(BACKUP_ALIAS) {
-            return Ok(is_built_in);
-        }
-        let grants: Vec<serde_json::Value> = client.admin_field("{ grants { role } }", &json!({}))?;
-        Ok(grants.iter().all(|grant| grant["role"] != BACKUP_ALIAS))
     }
 
     /// Leaves the key for the next start to commit, because a cluster member cannot commit alone.

@@ -11,8 +11,6 @@ pub const MONITOR: &str = "monitor";
 /// The role that may take backups, and nothing else. Only API keys grant it. No key of an earlier release has it,
 /// because `@` is otherwise not allowed in a key's roles.
 pub const BACKUP: &str = "@backup";
-/// Stands for [`BACKUP`] when a key is created, unless the schema's rules have a role of this name.
-pub const BACKUP_ALIAS: &str = "backup";
 /// The role of every caller.
 pub const PUBLIC: &str = "public";
 /// The role of every caller with a user's session or a JWT.

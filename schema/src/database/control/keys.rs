@@ -51,8 +51,7 @@ impl Database {
                 Box::pin(async move {
                     attempt.require_admin(session, scope).await?;
                     attempt.refuse_rotated_token(session)?;
-                    let new = new.clone().resolve(&attempt.catalog);
-                    let key = ApiKey::new(attempt.owner, verifiers, new, attempt.now)?;
+                    let key = ApiKey::new(attempt.owner, verifiers, new.clone(), attempt.now)?;
                     let ring = attempt.key_ring().await?;
                     if ring.named(&key.name).is_ok() {
                         let message =

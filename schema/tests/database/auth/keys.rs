@@ -181,18 +181,21 @@ fn only_admins_view_as_others_and_gain_nothing_by_it() {
 }
 
 #[test]
-fn a_backup_key_runs_no_operation_and_a_declared_role_keeps_its_name() {
+fn a_backup_key_runs_no_operation_and_the_name_backup_stays_the_applications() {
     run(async {
         let host = Host::open(NOTES).await;
         let root = host.close().await;
-        let nightly = key(&host.main, Scope::Cluster, "nightly", "backup").await;
+        let nightly = key(&host.main, Scope::Cluster, "nightly", "@backup").await;
         assert!(host.identify(&nightly).await.principal.only_backs_up());
         assert_eq!(code(host.main.api_for(&nightly).await), Code::Forbidden);
         assert!(host.main.recheck_backup(&nightly).await.is_ok() && host.main.recheck_admin(&nightly).await.is_err());
-        let mut mixed = new_key("mixed", "backup");
+        let mut mixed = new_key("mixed", "@backup");
         mixed.roles.insert("reader".to_owned());
         assert_eq!(code(host.main.create_key(&root, Scope::Cluster, mixed).await), Code::BadUserInput);
 
+        // Keys may be created before the schema that names their role.
+        let early = key(&host.main, Scope::Database, "early", "backup").await;
+        assert!(host.main.api_for(&early).await.is_ok() && host.main.recheck_backup(&early).await.is_err());
         let schema = r#"type Note @collection @access(to: [READ], role: "backup") { id: ID! }"#;
         let app = host.create("app", schema).await;
         let declared = key(&app, Scope::Database, "declared", "backup").await;
@@ -204,6 +207,6 @@ fn a_backup_key_runs_no_operation_and_a_declared_role_keeps_its_name() {
 #[test]
 #[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
 fn the_planted_bug_of_backup_keys_is_detected() {
-    let test = "auth::keys::a_backup_key_runs_no_operation_and_a_declared_role_keeps_its_name";
+    let test = "auth::keys::a_backup_key_runs_no_operation_and_the_name_backup_stays_the_applications";
     vivarium_storage::runtime::mutation_testing::assert_killed("backup-key-runs-operations", test);
 }

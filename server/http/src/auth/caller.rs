@@ -87,7 +87,7 @@ impl Privilege {
             Privilege::Any => "a valid token",
             Privilege::Operator => "a key with the role admin or monitor",
             Privilege::Monitor => "a cluster key with the role admin or monitor",
-            Privilege::Backup => "a key with the role admin or backup",
+            Privilege::Backup => "a key with the role admin or @backup",
             Privilege::Admin => "a key with the role admin",
             Privilege::ClusterAdmin => "a cluster key with the role admin",
         }

@@ -19,8 +19,8 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
         metrics.text().lines().find_map(|line| line.strip_prefix(&name)).unwrap().parse().unwrap()
     };
     run(&admin, "database create blog").succeed();
-    let key = run(&admin, "key create nightly --role backup").succeed();
-    let blog_key = run(&admin, "key create nightly --role backup --database blog").succeed();
+    let key = run(&admin, "key create nightly --role @backup").succeed();
+    let blog_key = run(&admin, "key create nightly --role @backup --database blog").succeed();
 
     let gets = "/graphql?query=%7B__typename%7D /schema.graphql /openapi.json /rest/notes /kv/b/k /collections /db \
                 /auth/session /metrics /admin/export?collection=Note /db/blog/schema.graphql";
@@ -46,7 +46,7 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
         Vec::from_iter(paths.iter().map(|path| path.file_name().unwrap().to_str().unwrap().to_owned()))
     };
     run(&blog_key, "backup --out series --keep 1").fail(4, "--database");
-    let main_key = run(&admin, "key create nightly --role backup --database main").succeed();
+    let main_key = run(&admin, "key create nightly --role @backup --database main").succeed();
     run(&main_key, "backup --out series --keep 1").fail(4, "add --database main");
     dir.write("series/vivarium-blog--20200101T000000Z.backup", "");
     run(&blog_key, "backup --out series --keep 1 --database blog").succeed();
