@@ -1,8 +1,8 @@
 //! A node's data folder: its lock, format version and layout.
 //!
 //! `FORMAT` marks a data folder and `lock` guards it; `identity`, `secret`, `peers` and `card` hold membership;
-//! `founding`, `started` and `replacement` are lifecycle markers; `log/`, `store/` and `incoming/` hold data. See
-//! docs/internals/format.md.
+//! `founding`, `started`, `replacement` and `recovering` are lifecycle markers; `log/`, `store/` and `incoming/` hold
+//! data. See docs/internals/format.md.
 
 use crate::disk::{io, sync_parent, write_atomically};
 use crate::stray::is_stray;
@@ -15,6 +15,7 @@ mod install;
 mod leftovers;
 mod log_swap;
 mod membership;
+mod recovering;
 mod replacement;
 mod restoring;
 mod shadow;

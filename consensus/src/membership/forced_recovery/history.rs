@@ -90,16 +90,14 @@ pub(super) fn diverged(survivor: &Survivor) -> Error {
 
 /// Clusters of different epochs reuse each other's terms and indexes.
 fn check_one_cluster(survivors: &[Survivor]) -> Result<()> {
-    let oldest = survivors.iter().min_by_key(|each| each.identity.epoch).expect("there is a survivor");
-    for survivor in survivors {
-        let (identity, position) = (survivor.identity, survivor.position());
-        if identity.cluster != oldest.identity.cluster {
+    let epochs = survivors.iter().map(|each| Ok((each.epoch()?, each))).collect::<Result<Vec<_>>>()?;
+    let &(oldest_epoch, oldest) = epochs.iter().min_by_key(|(epoch, _)| *epoch).expect("there is a survivor");
+    for (epoch, survivor) in epochs {
+        if survivor.identity.cluster != oldest.identity.cluster {
             let (one, other) = (oldest.name(), survivor.name());
             return Err(Error::Refused(format!("{one} and {other} belong to different clusters: leave one out")));
         }
-        // A recovery that is interrupted right after it has raised the epoch leaves the old history.
-        let was_interrupted = position.index > 0 && position.version.0 < identity.epoch.0;
-        if identity.epoch != oldest.identity.epoch && !was_interrupted {
+        if epoch != oldest_epoch {
             let (old, new) = (oldest.name(), survivor.name());
             return Err(Error::Refused(format!(
                 "{old} belongs to the cluster before a recovery, and {new} to the one after it: leave one out"

@@ -12,8 +12,6 @@ const LOW: ShardSet = ShardSet(u32::MAX as u64);
 const HIGH: ShardSet = ShardSet(!LOW.0);
 const KEYS: usize = 16;
 const PREPARED: PreparedTransaction = PreparedTransaction { id: 7, expires: Version(1_000) };
-/// Later than every version here.
-const RAISED: Epoch = Epoch(1_000);
 
 /// A node of the voters 1 to 4. Entry 1 is the configuration, entry 2 the shard map, and each later entry writes pairs
 /// into all shards: one set that it overwrites, and one of its own.
@@ -140,8 +138,6 @@ async fn stores_at_different_entries_end_at_the_newest_log() {
     let third = Folder { node: 3, held: ShardSet(1), terms: &terms, purged: 5, applied: 5, ..FIRST }.write(&dir).await;
     assert!(refusal(&first, std::slice::from_ref(&third.dir)).await.starts_with("only other nodes have shards 32-63"));
 
-    // As if an earlier attempt had been interrupted.
-    DataFolder::open(&first.dir).unwrap().raise_epoch(RAISED).unwrap();
     let others = [second.dir.clone(), third.dir.clone()];
     let report = recover_with(&first, &others, true).await.unwrap();
     assert_eq!((report.applied_index, report.last_index, report.last_term), (6, 8, 2));
@@ -149,6 +145,24 @@ async fn stores_at_different_entries_end_at_the_newest_log() {
     assert_has(&first, &terms);
     assert_eq!(Survivor::open(&second.dir, &second).unwrap().report(), report.survivors[1], "it is unchanged");
     assert!(refusal(&second, std::slice::from_ref(&first.dir)).await.contains("before a recovery"));
+}
+
+#[tokio::test]
+async fn an_interrupted_recovery_is_repeated_and_another_epoch_is_refused_whatever_the_clock_says() {
+    // Before and after every version.
+    for raised in [Epoch(1), Epoch(1_000)] {
+        let dir = TempDir::new().unwrap();
+        let (first, second) = (FIRST.write(&dir).await, SECOND.write(&dir).await);
+        let mark = |last| DataFolder::open(&first.dir).unwrap().begin_recovery(Epoch::default(), last).unwrap();
+        DataFolder::open(&first.dir).unwrap().raise_epoch(raised).unwrap();
+        assert!(refusal(&second, std::slice::from_ref(&first.dir)).await.contains("before a recovery"));
+        mark((4, 1));
+        recover_with(&first, std::slice::from_ref(&second.dir), true).await.unwrap();
+        assert_has(&first, &[1; 4]);
+        // As after a crash between the checkpoint record and the deletion of the marker.
+        mark((4, 1));
+        assert!(refusal(&second, std::slice::from_ref(&first.dir)).await.contains("before a recovery"));
+    }
 }
 
 #[tokio::test]
@@ -226,4 +240,7 @@ fn planted_bugs_are_detected() {
     for bug in ["recovery-prefers-replaced-entries", "recovery-forgets-replicas"] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
     }
+    let test = "membership::forced_recovery::merge_tests::\
+                an_interrupted_recovery_is_repeated_and_another_epoch_is_refused_whatever_the_clock_says";
+    vivarium_storage::runtime::mutation_testing::assert_killed("interrupted-recovery-counts-as-done", test);
 }

@@ -212,6 +212,7 @@ fn rewrite_shard_map(store: &Store, own: u64) -> Result<Option<Mutation>> {
 
 /// Commits to the incoming store with a checkpoint record, and installs it.
 async fn install(own: Survivor, incoming: Store, epoch: Epoch, options: &NodeOptions) -> Result<Position> {
+    let epoch_before = own.epoch()?;
     let Survivor { folder, identity, store, log } = own;
     let (position, closed) = (incoming.position(), [store.closed(), incoming.closed()]);
     drop((store, incoming));
@@ -225,6 +226,7 @@ async fn install(own: Survivor, incoming: Store, epoch: Epoch, options: &NodeOpt
             Wal::open(&folder.log(), options.wal.clone(), &options.runtime)?
         }
     };
+    folder.begin_recovery(epoch_before, wal.recovered(GROUP).last)?;
     // Before the record: too late, a node that is being removed might be accepted. But no earlier, so that a failed
     // attempt leaves a member of the old cluster.
     if !mutant("forced-recovery-keeps-epoch") {
@@ -236,6 +238,7 @@ async fn install(own: Survivor, incoming: Store, epoch: Epoch, options: &NodeOpt
     let recovered = recovery::open_log_and_store(&folder, options)?;
     assert!(recovered.store.position() == position, "the recovered store is installed");
     recovered.wal.close();
+    folder.end_recovery()?;
     // Last, so that a crash cannot return the node to its old peers with votes or entries missing.
     folder.cancel_replacement()?;
     Ok(position)

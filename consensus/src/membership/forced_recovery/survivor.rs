@@ -13,8 +13,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use vivarium_storage::engine::{Position, Shard, ShardSet};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::wal::{GROUP, RecoveredGroup};
-use vivarium_storage::{DataFolder, Error as StorageError, Identity, Store, Wal};
+use vivarium_storage::{DataFolder, Epoch, Error as StorageError, Identity, Store, Wal};
 
 /// The maximum bytes of entries per log read.
 const READ_BYTES_MAX: u64 = 4 << 20;
@@ -96,6 +97,16 @@ impl Survivor {
             Err(error) => return Err(error),
         };
         Ok(Survivor { identity, store, log, folder })
+    }
+
+    /// The epoch of its log and store. An interrupted recovery may have raised only that of its identity.
+    ///
+    /// # Errors
+    /// Storage errors.
+    pub fn epoch(&self) -> Result<Epoch> {
+        let before = self.folder.epoch_before_recovery((self.last_index(), self.last_term()))?;
+        // A planted bug: an interrupted recovery cannot be repeated.
+        Ok(before.filter(|_| !mutant("interrupted-recovery-counts-as-done")).unwrap_or(self.identity.epoch))
     }
 
     /// The last entry in its store, which is committed.
