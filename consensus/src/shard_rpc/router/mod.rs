@@ -10,6 +10,7 @@ use crate::{Error, Result};
 use futures_util::future::{Either, join_all, select};
 use std::collections::BTreeSet;
 use std::pin::pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use vivarium_storage::engine::{ShardRefusal, ShardSet};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sleep, sometimes};
@@ -40,11 +41,22 @@ struct Routing<'a> {
     index: u64,
     deadline: Option<Instant>,
     answered_at: Instant,
+    /// The last answer, or the last sign of life of a replica that was asked.
+    heard_at: Instant,
     patience: Duration,
     /// The peers that have failed since the last pause. In a hedge, also those that it competes with.
     failed: BTreeSet<u64>,
     /// The oldest version of a peer that no longer has `at`.
     gone: Option<Version>,
+}
+
+/// A read that is sent to one replica.
+struct Call {
+    node: u64,
+    shards: ShardSet,
+    read: ShardRead,
+    /// The replica's last sign of life; at first that of the whole read.
+    heard_at: Mutex<Instant>,
 }
 
 /// How a read that was sent to one replica ends.
@@ -90,6 +102,7 @@ impl LocalShards {
             index: snapshot.position().index,
             deadline,
             answered_at: began,
+            heard_at: began,
             patience: PATIENCE,
             failed: BTreeSet::new(),
             gone: None,
@@ -107,29 +120,34 @@ impl LocalShards {
 
 impl Routing<'_> {
     /// Divides `reads` among replicas. The error has shards that no replica is left for.
-    fn assign(&self, reads: &Reads) -> std::result::Result<Vec<(u64, ShardSet, ShardRead)>, ShardSet> {
+    fn assign(&self, reads: &Reads) -> std::result::Result<Vec<Call>, ShardSet> {
         let mut calls = Vec::new();
         for (shards, read) in reads {
-            calls.extend(self.cover(*shards)?.into_iter().map(|(node, part)| (node, part, read.only(part))));
+            for (node, shards) in self.cover(*shards)? {
+                calls.push(Call { node, shards, read: read.only(shards), heard_at: Mutex::new(self.heard_at) });
+            }
         }
         Ok(calls)
     }
 
     /// Makes the calls, and returns the remaining reads.
-    async fn round(&mut self, calls: Vec<(u64, ShardSet, ShardRead)>, found: &mut Found) -> Result<Reads> {
-        let outcomes = join_all(calls.iter().map(|(node, shards, read)| self.race(*node, *shards, read))).await;
+    async fn round(&mut self, calls: Vec<Call>, found: &mut Found) -> Result<Reads> {
+        let outcomes = join_all(calls.iter().map(|call| self.race(call))).await;
         let mut left = Vec::new();
-        for ((node, shards, read), outcome) in calls.into_iter().zip(outcomes) {
+        for (call, outcome) in calls.into_iter().zip(outcomes) {
+            // Bounded, because a live replica may fail every read.
+            self.heard_at = self.heard_at.max((*call.heard_at()).min(self.answered_at + PAGE_TIME_MAX));
+            let Call { node, shards, read, .. } = call;
             match outcome {
                 Outcome::Response(Some(ShardResponse::Answer(answer))) => {
                     sometimes("a replica answers a read of another node");
-                    self.answered_at = now();
+                    (self.answered_at, self.heard_at) = (now(), now());
                     found.push((node, answer.found));
                     left.extend(answer.rest.map(|rest| (shards & rest.shards(), rest)));
                 }
                 Outcome::Hedged(results) => {
                     self.local.client.suspect(node);
-                    self.answered_at = now();
+                    (self.answered_at, self.heard_at) = (now(), now());
                     found.extend(results);
                 }
                 Outcome::Late => return Err(Error::DeadlineExceeded),
@@ -147,33 +165,38 @@ impl Routing<'_> {
         Ok(left)
     }
 
-    /// Asks `node`, and other replicas too if it is slow.
-    async fn race(&self, node: u64, shards: ShardSet, read: &ShardRead) -> Outcome {
-        let mut asked = pin!(self.ask(node, shards, read));
-        if let Either::Left((outcome, _)) = select(&mut asked, pin!(sleep(self.patience))).await {
-            return outcome;
-        }
-        // A planted bug: the work of a slow replica is given up.
-        if mutant("slow-replica-is-taken-for-dead") {
-            return Outcome::Response(None);
-        }
-        match select(asked, self.hedge(node, shards, read)).await {
-            Either::Left((Outcome::Response(None), hedge)) => {
-                hedge.await.map_or(Outcome::Response(None), Outcome::Hedged)
+    /// Asks a replica, and other replicas too for as long as it is slow.
+    async fn race(&self, call: &Call) -> Outcome {
+        let mut asked = pin!(self.ask(call));
+        loop {
+            if let Either::Left((outcome, _)) = select(&mut asked, pin!(sleep(self.patience))).await {
+                return outcome;
             }
-            Either::Left((outcome, _)) => outcome,
-            Either::Right((Some(found), _)) => Outcome::Hedged(found),
-            Either::Right((None, asked)) => asked.await,
+            // A planted bug: the work of a slow replica is given up.
+            if mutant("slow-replica-is-taken-for-dead") {
+                return Outcome::Response(None);
+            }
+            match select(&mut asked, self.hedge(call)).await {
+                Either::Left((Outcome::Response(None), hedge)) => {
+                    return hedge.await.map_or(Outcome::Response(None), Outcome::Hedged);
+                }
+                Either::Left((outcome, _)) => return outcome,
+                Either::Right((Some(found), _)) => return Outcome::Hedged(found),
+                // A planted bug: the others get one attempt, and then the slow replica uses up the read's time.
+                Either::Right((None, asked)) if mutant("failed-hedge-is-not-repeated") => return asked.await,
+                Either::Right((None, _)) => {}
+            }
         }
     }
 
-    /// Runs a whole read without the replica `slow`. `None` once each of the others has failed.
-    fn hedge<'f>(&'f self, slow: u64, shards: ShardSet, read: &'f ShardRead) -> BoxFuture<'f, Option<Found>> {
+    /// Runs a whole read without the replica of `slow`. `None` once each of the others has failed.
+    fn hedge<'f>(&'f self, slow: &'f Call) -> BoxFuture<'f, Option<Found>> {
         Box::pin(async move {
+            let heard_at = *slow.heard_at();
             // A read that is slow everywhere should not occupy all replicas at once.
-            let mut routing = Routing { patience: 4 * self.patience, ..self.clone() };
-            routing.failed.insert(slow);
-            let (mut left, mut found) = (vec![(shards, read.clone())], Vec::new());
+            let mut routing = Routing { patience: 4 * self.patience, heard_at, ..self.clone() };
+            routing.failed.insert(slow.node);
+            let (mut left, mut found) = (vec![(slow.shards, slow.read.clone())], Vec::new());
             while !left.is_empty() {
                 let calls = routing.assign(&left).ok()?;
                 left = routing.round(calls, &mut found).await.ok()?;
@@ -182,42 +205,41 @@ impl Routing<'_> {
         })
     }
 
-    /// Waits for the response of `node` for as long as it shows that it can answer.
-    async fn ask(&self, node: u64, shards: ShardSet, read: &ShardRead) -> Outcome {
-        let request = ShardRequest::Read { shards, at: self.at, read: read.clone() };
+    /// Waits for the response of a replica for as long as it shows that it can answer.
+    async fn ask(&self, call: &Call) -> Outcome {
+        let request = ShardRequest::Read { shards: call.shards, at: self.at, read: call.read.clone() };
         let deadline = self.deadline.unwrap_or_else(|| now() + PAGE_TIME_MAX);
-        let call = async {
+        let response = async {
             loop {
-                match self.local.call(node, &request, deadline).await {
+                match self.local.call(call.node, &request, deadline).await {
                     Some(ShardResponse::Refused(ShardRefusal::Behind)) if now() < deadline => sleep(RETRY_PAUSE).await,
                     response => return response,
                 }
             }
         };
-        let mut heard_at = self.answered_at;
-        let response = match select(pin!(call), pin!(self.until_silent(node, &mut heard_at))).await {
+        let response = match select(pin!(response), pin!(self.until_silent(call))).await {
             Either::Left((response, _)) => response,
             Either::Right(_) => {
-                self.local.client.suspect(node);
+                self.local.client.suspect(call.node);
                 None
             }
         };
-        let is_late = response.is_none() && heard_at > self.answered_at && now() >= deadline;
+        let is_late = response.is_none() && *call.heard_at() > self.heard_at && now() >= deadline;
         if is_late { Outcome::Late } else { Outcome::Response(response) }
     }
 
-    /// Returns once `node` has not reported for [`SILENCE_MAX`] that it has the reader's version.
-    async fn until_silent(&self, node: u64, heard_at: &mut Instant) {
+    /// Returns once a replica has not reported for [`SILENCE_MAX`] that it has the reader's version.
+    async fn until_silent(&self, call: &Call) {
         let probe = ShardRequest::Report { index: self.index };
         loop {
-            let silent_at = *heard_at + SILENCE_MAX;
+            let silent_at = *call.heard_at() + SILENCE_MAX;
             sleep(PROBE_INTERVAL.min(silent_at.saturating_duration_since(now()))).await;
             if now() >= silent_at {
                 return;
             }
-            let response = self.local.call(node, &probe, silent_at).await;
+            let response = self.local.call(call.node, &probe, silent_at).await;
             if matches!(response, Some(ShardResponse::Report(report)) if report.index >= self.index) {
-                *heard_at = now();
+                *call.heard_at() = now();
             }
         }
     }
@@ -249,8 +271,14 @@ impl Routing<'_> {
     }
 
     fn deadline(&self) -> Instant {
-        let silent_until = self.answered_at + SILENCE_MAX;
+        let silent_until = self.heard_at + SILENCE_MAX;
         self.deadline.map_or(silent_until, |deadline| deadline.min(silent_until))
+    }
+}
+
+impl Call {
+    fn heard_at(&self) -> MutexGuard<'_, Instant> {
+        self.heard_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

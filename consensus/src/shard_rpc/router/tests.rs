@@ -19,22 +19,31 @@ enum Replica {
     /// It has not applied the version, and says so.
     Behind,
     Silent,
+    /// Its first reads fail after this time, and later ones are answered after a moment.
+    Fails(usize, Duration),
 }
 
 const PROMPT: Replica = Replica::AnswersAfter(Duration::ZERO);
 
 impl Replica {
-    async fn respond(self, request: ShardRequest, report: ShardReport) -> ShardResponse {
-        match (self, request) {
+    /// `reads` counts those that it was sent, including this one.
+    async fn respond(self, request: ShardRequest, report: ShardReport, reads: usize) -> Option<ShardResponse> {
+        let time = match (self, request) {
             (Replica::Silent, _) => pending().await,
-            (Replica::Behind, ShardRequest::Report { .. }) => ShardResponse::Report(ShardReport { index: 0, ..report }),
-            (Replica::Behind, _) => ShardResponse::Refused(ShardRefusal::Behind),
-            (Replica::AnswersAfter(_), ShardRequest::Report { .. }) => ShardResponse::Report(report),
-            (Replica::AnswersAfter(time), _) => {
-                sleep(time).await;
-                ShardResponse::Answer(ReadPage { found: ReadResult::Rows(Vec::new()), rest: None })
+            (Replica::Behind, ShardRequest::Report { .. }) => {
+                return Some(ShardResponse::Report(ShardReport { index: 0, ..report }));
             }
-        }
+            (Replica::Behind, _) => return Some(ShardResponse::Refused(ShardRefusal::Behind)),
+            (_, ShardRequest::Report { .. }) => return Some(ShardResponse::Report(report)),
+            (Replica::Fails(count, time), _) if reads <= count => {
+                sleep(time).await;
+                return None;
+            }
+            (Replica::Fails(..), _) => RETRY_PAUSE,
+            (Replica::AnswersAfter(time), _) => time,
+        };
+        sleep(time).await;
+        Some(ShardResponse::Answer(ReadPage { found: ReadResult::Rows(Vec::new()), rest: None }))
     }
 }
 
@@ -63,8 +72,9 @@ async fn read_from(replicas: &[Replica], deadline: Option<Instant>) -> (Result<V
     let local = node(Box::new(move |peer, request, deadline| {
         let request = ShardRequest::decode(&request).unwrap();
         record.lock().unwrap().extend(matches!(request, ShardRequest::Read { .. }).then_some(peer));
-        let response = replicas[peer as usize - 2].respond(request, report.clone());
-        Box::pin(async move { Some(crate::progress::with_deadline(deadline, response).await?.encode()) })
+        let reads = record.lock().unwrap().iter().filter(|asked| **asked == peer).count();
+        let response = replicas[peer as usize - 2].respond(request, report.clone(), reads);
+        Box::pin(async move { Some(crate::progress::with_deadline(deadline, response).await??.encode()) })
     }));
     let read = ShardRead::Get { space: Space::Document, keys: Vec::new() };
     let found = local.read((&snapshot, Version(1)), (ShardSet::ALL, read), deadline).await;
@@ -86,6 +96,19 @@ async fn a_read_passes_replicas_that_are_silent_or_behind() {
 }
 
 #[tokio::test]
+async fn a_replica_that_failed_is_asked_again_while_another_is_silent() {
+    let (used, _) = read_from(&[Replica::Silent, Replica::Fails(2, Duration::ZERO)], None).await;
+    assert_eq!(used.unwrap(), [3]);
+}
+
+#[tokio::test]
+#[ignore = "make long"]
+async fn long_a_read_is_retried_after_a_slow_replica_fails() {
+    let (used, asked) = read_from(&[Replica::Fails(1, SILENCE_MAX + 2 * PROBE_INTERVAL)], None).await;
+    assert_eq!((used.unwrap(), asked), (vec![2], vec![2, 2]));
+}
+
+#[tokio::test]
 #[ignore = "make long"]
 async fn long_a_read_waits_for_a_live_replica_and_not_for_others() {
     let slow = [Replica::AnswersAfter(SILENCE_MAX + 2 * PROBE_INTERVAL)];
@@ -101,7 +124,9 @@ async fn long_a_read_waits_for_a_live_replica_and_not_for_others() {
 
 #[test]
 #[cfg(debug_assertions)]
-fn the_planted_bug_is_detected() {
+fn planted_bugs_are_detected() {
     let test = "shard_rpc::router::tests::a_slow_replica_is_asked_once_and_its_answer_is_used";
     vivarium_storage::runtime::mutation_testing::assert_killed("slow-replica-is-taken-for-dead", test);
+    let test = "shard_rpc::router::tests::a_replica_that_failed_is_asked_again_while_another_is_silent";
+    vivarium_storage::runtime::mutation_testing::assert_killed("failed-hedge-is-not-repeated", test);
 }
