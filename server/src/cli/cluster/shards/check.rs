@@ -2,6 +2,7 @@
 //!
 //! It needs only fields that the last release has too, and so can guard the upgrade from it.
 
+use super::layout::ShardNode;
 use super::{Layout, MoveProgress};
 use crate::cli::cluster::status::fetch_cluster;
 use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
@@ -10,13 +11,18 @@ use crate::terminal::{CliError, Exit};
 use serde::Deserialize;
 use std::time::{Duration, Instant};
 use vivarium_consensus::VOTERS_MAX;
+use vivarium_storage::runtime::mutant;
 
 const CLUSTER: &str = "{ cluster { leader members { node part diskAlarms } } }";
+/// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
+const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The state of a cluster, as one node sees it.
 pub(super) struct Check {
     pub membership: Membership,
     pub layout: Layout,
+    /// The last entry that any node had applied when the check began.
+    pub applied_index: u64,
 }
 
 /// The control plane's `Cluster`.
@@ -35,9 +41,22 @@ pub(super) struct Member {
 }
 
 impl Check {
-    /// Fetches the state from a server.
+    /// Fetches the state from a server, and gives its nodes a moment to reach the most advanced one.
+    #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
     pub fn fetch(client: &Client) -> Result<Check, CliError> {
-        Ok(Check { membership: fetch_cluster(client, CLUSTER)?, layout: Layout::fetch(client)? })
+        let mut check = Check::of(fetch_cluster(client, CLUSTER)?, Layout::fetch(client)?);
+        let began = Instant::now();
+        while check.lagging().next().is_some() && began.elapsed() < CATCH_UP_TIME_MAX {
+            std::thread::sleep(POLL_INTERVAL);
+            check.layout = Layout::fetch(client)?;
+        }
+        Ok(check)
+    }
+
+    /// The state at a first look.
+    pub fn of(membership: Membership, layout: Layout) -> Check {
+        let applied_index = layout.nodes.iter().filter_map(ShardNode::applied).max().unwrap_or_default();
+        Check { membership, layout, applied_index }
     }
 
     /// Fetches the state until the cluster is complete, or `time_max` has passed. Tolerates a server that is starting.
@@ -87,6 +106,7 @@ impl Check {
         let mut problems = Vec::from_iter(leader.is_none().then(|| "No leader is known.".to_owned()));
         let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
         problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
+        problems.extend(self.lagging().map(|(node, lag)| format!("Node {node} is behind; entries to apply: {lag}.")));
         for Member { node, part, disk_alarms } in members {
             if disk_alarms.iter().any(|alarm| alarm.ends_with("_STALLED")) {
                 problems.push(format!("The disk of node {node} is stalled."));
@@ -109,6 +129,17 @@ impl Check {
             problems.push("Shards are moving.".to_owned());
         }
         problems
+    }
+
+    /// The nodes that have not reached `applied_index`, and by how many entries.
+    fn lagging(&self) -> impl Iterator<Item = (&str, u64)> {
+        let lags = self
+            .layout
+            .nodes
+            .iter()
+            .filter_map(|node| Some((node.node.as_str(), self.applied_index.saturating_sub(node.applied()?))));
+        // A planted bug: a node counts however far it is behind.
+        lags.filter(|(_, lag)| *lag > 0 && !mutant("check-ignores-lag"))
     }
 
     fn voters(&self) -> usize {

@@ -162,6 +162,11 @@ impl ShardNode {
         bytes(self.copied_bytes.as_deref()).filter(|_| !self.copying.is_empty())
     }
 
+    /// The last entry that it has applied, if it responded.
+    pub fn applied(&self) -> Option<u64> {
+        number(self.applied_index.as_deref())
+    }
+
     fn state(&self) -> String {
         let arrived = self.copied().map(|bytes| format!(" ({bytes} so far)")).unwrap_or_default();
         let states = [

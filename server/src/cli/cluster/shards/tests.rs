@@ -15,6 +15,7 @@ fn node(number: u8, holds: Range<u8>, target: Range<u8>) -> ShardNode {
         store_bytes: Some("3145728".into()),
         copied_bytes: Some("2048".into()),
         written_rows: Some("900".into()),
+        applied_index: Some("700".into()),
         ..ShardNode::default()
     }
 }
@@ -92,14 +93,15 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
         };
         let membership = Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() };
         let nodes = (1..=parts.len() as u8).map(|number| node(number, 0..64, 0..64)).collect();
-        let mut check = Check { membership, layout: Layout { settled: true, ..layout(nodes) } };
+        let mut check = Check::of(membership, Layout { settled: true, ..layout(nodes) });
         change(&mut check);
         check.verdict().map_or_else(|failure| failure.message, str::to_owned) + "\n"
     };
     let three = &["VOTER"; 3];
     let verdicts = [
         verdict(three, &|check| check.membership.members[1].disk_alarms = vec!["LOG_STALLED".into()]),
-        verdict(three, &|_| ()),
+        verdict(three, &|check| check.layout.nodes[0].applied_index = Some("200".into())),
+        verdict(three, &|check| check.layout.nodes[0].applied_index = Some("900".into())),
         verdict(&[&["VOTER"; 7][..], &["LEARNER"]].concat(), &|_| ()),
         verdict(three, &|check| (check.layout.settled, check.layout.paused) = (false, true)),
         verdict(three, &|check| check.layout.replicas = Some(1)),
@@ -111,6 +113,7 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
     ];
     insta::assert_snapshot!(verdicts.concat(), @r"
     Do not stop another node. The disk of node 2 is stalled.
+    Do not stop another node. Node 1 is behind; entries to apply: 500.
     The cluster is complete: one node may be stopped.
     The cluster is complete: one node may be stopped.
     The cluster is complete: one node may be stopped.
@@ -121,4 +124,11 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
     Do not stop another node. No leader is known. Node 2 is unreachable.
     Do not stop another node. Shards with too few replicas: 2. Shards are moving.
     ");
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_of_the_check_is_detected() {
+    let test = "cli::cluster::shards::tests::the_check_names_each_reason_not_to_stop_a_node";
+    vivarium_storage::runtime::mutation_testing::assert_killed("check-ignores-lag", test);
 }
