@@ -34,6 +34,8 @@ pub enum Disk {
     Sound,
     /// Faults were injected, so errors are expected.
     Faulty,
+    /// As `Faulty`, and it may fall below its reserve. Only real disks have one.
+    Small,
 }
 
 /// The interpretation of a response.
@@ -83,10 +85,28 @@ pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
         Some(Violation::new("workload", "bad-request", detail()))
     } else if codes.contains(&"INTERNAL_SERVER_ERROR") && disk == Disk::Sound {
         Some(Violation::new("certificate", "internal-error", detail()))
+    } else if codes.contains(&"DISK_FULL") && (disk != Disk::Small || !action.is_mutation()) {
+        Some(Violation::new("certificate", "wrongly-refused", detail()))
     } else {
         None
     };
     let refused = codes.iter().all(|code| DEFINITE_FAILURES.contains(code) || schema_says_no(code));
     let end = if refused { End::Refused(reply) } else { End::Lost(format!("{:?}", reply.errors)) };
     Classification { end, violation }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::workload::Workload;
+
+    #[test]
+    fn only_a_write_to_a_small_disk_may_find_it_full() {
+        let errors = vec![("DISK_FULL".to_owned(), String::new())];
+        let reply = Reply { data: serde_json::Value::Null, errors, version: None };
+        let is_accepted = |action: Action, disk| judge(&action, reply.clone(), disk).violation.is_none();
+        let disks = [Disk::Sound, Disk::Faulty, Disk::Small];
+        assert_eq!(disks.map(|disk| is_accepted(Workload::Set.probe(1), disk)), [false, false, true]);
+        assert!(!is_accepted(Workload::Set.read_probe(), Disk::Small));
+    }
 }

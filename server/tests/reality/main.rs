@@ -89,7 +89,7 @@ fn inject_all(cluster: &Cluster, recorder: &Recorder, seed: u64, lists: &[&[Faul
 /// A whole run: clients work during `scenario`; then an audit, SIGKILL of all nodes, another audit, and the checkers.
 fn run_and_check(deployment: Deployment, load: Load, seed: u64, scenario: impl FnOnce(&Cluster, &Recorder)) {
     let recorder = Recorder::new(&format!("{}-{seed}", load.name));
-    let disk = if deployment.disks.is_empty() { Disk::Sound } else { Disk::Faulty };
+    let disk = if deployment.disks.is_empty() { Disk::Sound } else { Disk::Small };
     let cluster = Cluster::bootstrap(deployment);
     let _history_guard = HistoryGuard(&recorder);
     recorder.note(&format!("{} clients of each of {:?}, seed {seed}", load.clients, load.workloads));

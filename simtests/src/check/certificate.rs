@@ -170,6 +170,7 @@ fn check_refusal(
 ) -> Result<(), Violation> {
     let Some(ended) = call.ended else { return Ok(()) };
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
+    // `answer::judge` has reported a full disk where none can be.
     if codes == ["TRANSACTION_CONFLICT"] || codes == ["DISK_FULL"] || answer::refuses_version(&call.action, reply) {
         return Ok(());
     }
