@@ -5,7 +5,7 @@ use super::harness::pause;
 use super::harness::slow::FsyncDelay;
 use super::recorder::Recorder;
 use super::run::Load;
-use super::{CONFIG, NODES, constrained_deployment, mount_disks, run_and_check};
+use super::{CONFIG, NODES, constrained_deployment, mount_disks, replacement, run_and_check};
 use serde_json::json;
 use std::time::{Duration, Instant};
 use vivarium_simtests::rng::Rng;
@@ -16,11 +16,17 @@ const HANG: FsyncDelay = FsyncDelay { log_ms: 600_000, store_ms: 600_000 };
 const LEFT_BYTES: u64 = 32 << 20;
 const PUT: &str = "mutation { putKv(bucket: \"disks\", key: \"key\", value: 1) { __typename } }";
 
-/// One run, on nodes with small disks whose fsyncs can be delayed.
+/// One run, on nodes with small disks whose fsyncs can be delayed. A larger cluster has shards, and ends with a
+/// replacement of all nodes.
 pub fn round(deployment: Deployment, load: Load, seed: u64) {
     deployment.test_dir.write("vivarium.toml", &format!("{CONFIG}stall_ms_max = 12000\n"));
     let mut rng = Rng::stream(seed, "disks");
-    run_and_check(deployment, load.stretched(3), seed, |cluster, recorder| {
+    let has_shards = deployment.nodes > NODES;
+    let load = load.stretched(if has_shards { 3 + replacement::STRETCH } else { 3 });
+    run_and_check(deployment, load, seed, |cluster, recorder| {
+        if has_shards {
+            cluster.spread(replacement::REPLICAS);
+        }
         let all = cluster.members();
         fill(cluster, recorder, *rng.pick(&all), Duration::from_millis(rng.between(300, 3000)));
         let any = *rng.pick(&all);
@@ -35,6 +41,9 @@ pub fn round(deployment: Deployment, load: Load, seed: u64) {
         recorder.check_log(leader, &message);
         cluster.delay_fsync(leader, FsyncDelay::default());
         cluster.serve(leader);
+        if has_shards {
+            replacement::replace_all(cluster, recorder);
+        }
     });
 }
 

@@ -266,8 +266,9 @@ fn privileged_an_isolated_leader_answers_no_read_and_no_write_while_another_one_
     cluster.stop_and_check(&[1, 2, 3]);
 }
 
-/// Runs rounds until the time is up, each with its own seed: all faults, two at a time. Two rounds in five have shards,
-/// and end with a replacement of all nodes. `VIVARIUM_BINARY` names another build for the nodes, such as a release.
+/// Runs rounds until the time is up, each with its own seed: all faults, two at a time, and in every fifth round
+/// disks that hang and fill. Half of the rounds have shards, and end with a replacement of all nodes. `VIVARIUM_BINARY`
+/// names another build for the nodes, such as a release.
 #[test]
 #[ignore = "needs root, and runs as long as VIVARIUM_REALITY_SECONDS says, from seed VIVARIUM_REALITY_SEED: make reality"]
 fn rounds_for_as_long_as_is_asked() {
@@ -280,7 +281,7 @@ fn rounds_for_as_long_as_is_asked() {
         }
         let load = run::ALL[seed as usize % run::ALL.len()];
         let authority = (seed % 2 == 0).then(Authority::new);
-        let has_shards = matches!(seed % 5, 2 | 4);
+        let has_shards = matches!(seed % 10, 2 | 4 | 5 | 7 | 9);
         let nodes = if has_shards { replacement::NODES } else { NODES };
         let mut deployment =
             Deployment { nodes, network: Some(Network::create(nodes)), authority, ..constrained_deployment(load) };
