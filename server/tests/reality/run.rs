@@ -181,7 +181,10 @@ impl Run<'_> {
 
     fn verify(&self, node: usize) {
         let body = json!({ "query": "{ verify { problems } }" });
-        let reply = post(&self.cluster.endpoint(node).unwrap(), "/admin/graphql", &[], &body, TIMEOUT).unwrap();
+        let since = Instant::now();
+        let reply = post(&self.cluster.endpoint(node).unwrap(), "/admin/graphql", &[], &body, TIMEOUT);
+        self.recorder.note(&format!("node {node} took {} ms to verify", since.elapsed().as_millis()));
+        let reply = reply.unwrap_or_else(|error| panic!("node {node} does not verify: {error}"));
         assert_eq!(reply.json()["data"]["verify"]["problems"], json!([]), "node {node}: {}", reply.text());
     }
 
