@@ -235,14 +235,22 @@ impl Machine {
         Ok(PendingStart { drive, opened })
     }
 
-    /// Boots to run a forced recovery instead of a node.
+    /// Boots to run a forced recovery instead of a node, with copies of the disks `others` beside its own.
     ///
     /// # Errors
     /// When the disk cannot be made.
-    pub fn recover(&mut self) -> Result<oneshot::Receiver<Result<(), String>>, Violation> {
+    pub fn recover(&mut self, others: &[Disk]) -> Result<oneshot::Receiver<Result<(), String>>, Violation> {
         let (_, start_options) = self.boot(Start::Member { address: self.address() }, None)?;
+        let mut dirs = Vec::new();
+        for (nth, disk) in others.iter().enumerate() {
+            let dir = self.config.base.join(format!("survivor-{}-{nth}", self.generation));
+            let image = disk.image(Policy::KEEP, &mut self.images);
+            let put = interpose::unrecorded(|| image.put(&dir));
+            put.map_err(|error| Violation::new("harness", "image", error.to_string()))?;
+            dirs.push(dir);
+        }
         let (result, answer) = oneshot::channel();
-        self.spawn(node::recover(start_options, result));
+        self.spawn(node::recover(start_options, dirs, result));
         Ok(answer)
     }
 
@@ -296,6 +304,11 @@ impl Machine {
             status: Arc::clone(&self.status),
         };
         Ok((drive, start_options))
+    }
+
+    /// Its disk, while it is down.
+    pub fn disk(&self) -> &Disk {
+        &self.disk
     }
 
     /// The log on its disk, while it is down.

@@ -10,7 +10,7 @@ use crate::{Error, Result};
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_storage::runtime::{self, Instant, now};
+use vivarium_storage::runtime::{self, Instant, mutant, now};
 
 /// A node of a cluster, as another one sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -179,7 +179,8 @@ pub(crate) async fn cancel_drain(node: &Arc<RunningNode>, id: u64, deadline: Ins
         if is_drained {
             return Err(Error::Refused(format!("node {id} has handed over all its shards, and is being removed")));
         }
-        member.is_leaving = false;
+        // A planted bug: the cancellation is only acknowledged.
+        member.is_leaving = mutant("cancelled-drain-goes-on");
         Ok(())
     };
     update_shard_map(node, deadline, keep).await?;

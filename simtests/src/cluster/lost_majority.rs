@@ -9,6 +9,7 @@ use crate::check::status::StatusChecker;
 use crate::check::{Violation, muted_checkers, oracles};
 use crate::nemesis::resolve;
 use crate::plan::LostMajority;
+use crate::simfs::Disk;
 use crate::timeline;
 use crate::trace;
 use madsim::time::sleep;
@@ -52,7 +53,7 @@ impl Cluster {
             .take((self.members.len() - 1) / 2)
             .collect();
         self.begin_epoch(survivor)?;
-        self.force_recovery(survivor, lost.after_changes).await?;
+        self.force_recovery(survivor, &[], lost.after_changes).await?;
         self.until_alone(survivor).await?;
         for index in lost_places {
             let term = self.slots[index].machine.log_on_disk().hard_state.term;
@@ -81,18 +82,28 @@ impl Cluster {
         if given_up > 0 {
             sometimes("acknowledged commits are lost with their majority");
         }
+        self.keep_only(survivor);
+        Ok(())
+    }
+
+    /// Makes the survivor the only member, and discards all observations of terms and logs.
+    pub(super) fn keep_only(&mut self, survivor: usize) {
         self.stats.terms = self.stats.terms.max(self.statuses.terms_led());
         self.monitor.forget();
         (self.statuses, self.isolation) = (StatusChecker::default(), IsolationChecker::default());
         self.members = BTreeSet::from([survivor]);
-        Ok(())
     }
 
     /// Runs the operator's command, restarting it after a power failure. The power fails once more right after it.
-    async fn force_recovery(&mut self, survivor: usize, after_changes: u64) -> Result<(), Violation> {
+    pub(super) async fn force_recovery(
+        &mut self,
+        survivor: usize,
+        others: &[Disk],
+        after_changes: u64,
+    ) -> Result<(), Violation> {
         let since = now();
         let machine = &mut self.slots[survivor].machine;
-        let mut result = machine.recover()?;
+        let mut result = machine.recover(others)?;
         if let Some(drive) = machine.drive().filter(|_| after_changes > 0) {
             drive.cut_after(after_changes);
         }
@@ -113,7 +124,7 @@ impl Cluster {
                     sometimes("the power goes while a survivor is recovered");
                     let policy = machine.draw_policy();
                     machine.crash(Some(policy));
-                    result = machine.recover()?;
+                    result = machine.recover(others)?;
                 }
             }
         }
@@ -123,7 +134,7 @@ impl Cluster {
         Ok(())
     }
 
-    async fn until_alone(&mut self, survivor: usize) -> Result<(), Violation> {
+    pub(super) async fn until_alone(&mut self, survivor: usize) -> Result<(), Violation> {
         let since = now();
         loop {
             self.poll()?;

@@ -10,6 +10,7 @@ mod isolated_faults;
 mod isolated_revocation;
 mod lost_majority;
 mod membership;
+mod procedures;
 mod set_up;
 mod shards;
 mod wiped_folder;
@@ -164,6 +165,7 @@ impl Cluster {
         self.revoke_behind_partition().await?;
         self.run_epilogue().await?;
         self.settle_shards().await?;
+        self.follow_procedure().await?;
         timeline::stage("audit");
         self.audit().await?;
         self.check_resources().await?;

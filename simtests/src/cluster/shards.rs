@@ -127,7 +127,11 @@ impl Cluster {
     }
 
     /// Retries a request to a healed cluster until it succeeds.
-    async fn insist(&mut self, what: &str, mut is_done: impl AsyncFnMut(NodeHandle) -> bool) -> Result<(), Violation> {
+    pub(super) async fn insist(
+        &mut self,
+        what: &str,
+        mut is_done: impl AsyncFnMut(NodeHandle) -> bool,
+    ) -> Result<(), Violation> {
         let since = now();
         while now() - since < SETTLE_TIME_MAX {
             if let Some(handle) = self.serving_member(None)

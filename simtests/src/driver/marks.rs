@@ -15,6 +15,7 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
         Profile::Found => &["founding"],
         Profile::Shards if runs >= LONG => &["shards", "long_shard_runs"],
         Profile::Shards => &["shards"],
+        Profile::Procedures => &["procedures"],
         Profile::Rot => &["rot"],
         Profile::Machine => &["machine"],
         Profile::Swarm if runs >= LONG => &["node", "workloads", "clusters", "members", "machine", "long_runs"],

@@ -148,18 +148,19 @@ pub async fn run_node(start_options: StartOptions, ready: oneshot::Sender<Result
     }
 }
 
-/// Makes the node in a folder the only voter of its cluster, as `cluster recover --force` does. "Nothing to recover"
-/// means that an earlier attempt succeeded.
-pub async fn recover(start_options: StartOptions, result: oneshot::Sender<Result<(), String>>) {
+/// Makes the node in a folder the only voter of its cluster, as `cluster recover --force` does with the folders
+/// `others`. "Nothing to recover", or that they are from before a recovery, means that an earlier attempt succeeded.
+pub async fn recover(start_options: StartOptions, others: Vec<PathBuf>, result: oneshot::Sender<Result<(), String>>) {
     let runtime = Runtime::seeded(start_options.seed);
     runtime.skew(start_options.skew_micros);
     let options = start_options.options(runtime);
-    let answer = match vivarium_consensus::recover(&options, true).await {
+    let is_done = |reason: &str| reason.contains("nothing to recover") || reason.contains("before a recovery");
+    let answer = match vivarium_consensus::recover_with(&options, &others, true).await {
         Ok(report) => {
             trace::event("node", &format!("recovered: {report:?}"), &[]);
             Ok(())
         }
-        Err(vivarium_consensus::Error::Refused(reason)) if reason.contains("nothing to recover") => Ok(()),
+        Err(vivarium_consensus::Error::Refused(reason)) if is_done(&reason) => Ok(()),
         Err(error) => Err(error.to_string()),
     };
     // The receiver is dropped after a power failure.

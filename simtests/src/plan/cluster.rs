@@ -5,7 +5,7 @@
 use super::bursts::Bursts;
 use super::founding::{self, Founding};
 use super::sharding::{self, Sharding};
-use super::{BURST_MS, Profile};
+use super::{BURST_MS, Procedure, Profile};
 use crate::defaults::is_default;
 use crate::nemesis::{
     Fault, FaultGenerator, IsolatedFault, Target, calls, clock, disk, machine, membership, partition, process,
@@ -48,6 +48,9 @@ pub struct Cluster {
     /// Faults that are injected one at a time after the cluster has healed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub isolated_faults: Vec<IsolatedFault>,
+    /// What an operator does before the audit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub procedure: Option<Procedure>,
 }
 
 /// The fault rates of Raft messages until the cluster is healed, per thousand.
@@ -209,7 +212,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
             let mut on = || rng.chance(1, 2);
             FaultKinds { messages: on(), partitions: on(), pauses: on(), crashes: true, ..FaultKinds::default() }
         }
-        Profile::Shards => {
+        Profile::Shards | Profile::Procedures => {
             let mut on = || rng.chance(1, 2);
             let (messages, partitions, crashes, pauses) = (on(), on(), on(), on());
             let (disks, broken_minority, membership) = (on(), on(), on());
@@ -234,7 +237,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         Profile::Partition | Profile::Recover => *rng.pick(&[3, 3, 5]),
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
         Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
-        Profile::Shards => *rng.pick(&[4, 4, 4, 5, 5, 6, 7]),
+        Profile::Shards | Profile::Procedures => *rng.pick(&[4, 4, 4, 5, 5, 6, 7]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),
         Profile::Swarm => *rng.pick(&[1, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5, 6, 7]),
         _ => *rng.pick(&[1, 3, 3, 3, 5]),
@@ -247,7 +250,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
     let machine_faults =
         if has_machine_faults { draw_machine_faults(nodes, bursts, &mut machine_rng) } else { Vec::new() };
     let (sharding, shard_faults) = match profile {
-        Profile::Shards => sharding::draw(nodes, bursts, &mut Rng::stream(seed, "shards")),
+        Profile::Shards | Profile::Procedures => sharding::draw(nodes, bursts, &mut Rng::stream(seed, "shards")),
         _ => (None, Vec::new()),
     };
     Some(Cluster {
@@ -266,6 +269,7 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
         founding: (profile == Profile::Found).then(|| founding::draw(nodes, &mut Rng::stream(seed, "founding"))),
         faults: schedule([draw_faults(enabled, nodes, bursts, &mut rng), machine_faults, shard_faults].concat()),
         isolated_faults: if has_machine_faults { machine::draw_isolated(&mut machine_rng) } else { Vec::new() },
+        procedure: (profile == Profile::Procedures).then(|| Procedure::draw(seed)),
     })
 }
 

@@ -5,11 +5,13 @@
 mod bursts;
 mod cluster;
 mod founding;
+mod procedure;
 mod sharding;
 mod text;
 
 pub use cluster::{BrokenMinority, Calls, Cluster, LostMajority, Messages, ScheduledFault};
 pub use founding::{FaultKind, Founding, FoundingFault, Stage};
+pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
 use crate::defaults::is_default;
@@ -67,6 +69,8 @@ pub enum Profile {
     Found,
     /// More nodes than replicas: shards move while nodes come, go and fail.
     Shards,
+    /// As `shards`; then all nodes are replaced, a drain is cancelled, or several survivors are recovered.
+    Procedures,
     /// Several nodes; each kind of fault is on or off.
     Cluster,
 }
@@ -87,6 +91,7 @@ impl Profile {
             | Profile::Recover
             | Profile::Found
             | Profile::Shards
+            | Profile::Procedures
             | Profile::Cluster => true,
         }
     }
@@ -222,9 +227,10 @@ impl Plan {
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => profile,
         };
+        let has_shards = matches!(profile, Profile::Shards | Profile::Procedures);
         let workload = match options.workload {
             None if is_swarm => *rng.pick(&Workload::of_swarm()),
-            None if profile == Profile::Shards => *rng.pick(<Workload as clap::ValueEnum>::value_variants()),
+            None if has_shards => *rng.pick(<Workload as clap::ValueEnum>::value_variants()),
             given => given.unwrap_or_default(),
         };
         let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));
@@ -261,8 +267,8 @@ impl Plan {
                 && (options.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),
             acknowledged_min: if is_founding { 0 } else { (total / 8).max(2) },
             knobs: Knobs {
-                buggify: (is_swarm || profile == Profile::Shards) && Rng::stream(seed, "buggify").chance(4, 5),
-                sharding: (profile == Profile::Shards).then(|| ShardingKnobs::draw(&mut Rng::stream(seed, "zones"))),
+                buggify: (is_swarm || has_shards) && Rng::stream(seed, "buggify").chance(4, 5),
+                sharding: has_shards.then(|| ShardingKnobs::draw(&mut Rng::stream(seed, "zones"))),
                 ..draw_knobs(profile, workload, &mut Rng::stream(seed, "knobs"))
             },
             images: Images { count: images / if cluster.is_some() { CLUSTER_IMAGES_PART } else { 1 } },
@@ -412,9 +418,15 @@ mod tests {
     #[test]
     fn a_plan_survives_being_kept_as_text() {
         for seed in 0..50 {
-            for profile in
-                [Profile::Mix, Profile::Cluster, Profile::Recover, Profile::Found, Profile::Shards, Profile::Swarm]
-            {
+            for profile in [
+                Profile::Mix,
+                Profile::Cluster,
+                Profile::Recover,
+                Profile::Found,
+                Profile::Shards,
+                Profile::Procedures,
+                Profile::Swarm,
+            ] {
                 let plan = Plan::draw(seed, &of(profile));
                 assert_eq!(Plan::parse(&plan.print()).unwrap(), plan, "seed {seed}");
             }

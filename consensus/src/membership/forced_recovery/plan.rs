@@ -144,6 +144,10 @@ impl<'a> Plan<'a> {
                     Payload::Command(_) if index > committed && mutant("forced-recovery-drops-log-tail") => {
                         Payload::Nothing
                     }
+                    // A planted bug: what one survivor has applied is assumed to be in the shards of all.
+                    Payload::Command(_) if index < committed && mutant("recovery-skips-lagging-entries") => {
+                        Payload::Nothing
+                    }
                     payload => payload,
                 };
                 Entry::without_waiter(index, term, payload)
