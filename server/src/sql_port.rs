@@ -12,14 +12,12 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 use vivarium_http::config::Settings;
 use vivarium_http::{HttpService, SqlGuard, Tls};
-use vivarium_sql::port::{Options, Port};
+use vivarium_sql::port::{Port, STACK_BYTES};
 
 /// The backoff after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 /// How long cancelled sessions may take to notify their clients.
 const ABORT_WAIT_MAX: Duration = Duration::from_secs(1);
-/// Syntax trees are dropped by recursion. Only the pages that are touched take memory.
-const STACK_BYTES: usize = 16 << 20;
 
 /// A bound socket, and what its connections need.
 pub struct SqlListener {
@@ -43,19 +41,12 @@ impl SqlListener {
     /// Serves until the service stops, then lets open transactions finish for at most `http.drain_ms_max`.
     pub async fn serve(self, service: HttpService) {
         let sql = &self.settings.sql;
-        let millis = |millis: usize| Duration::from_millis(u64::from(u32::try_from(millis).unwrap_or(u32::MAX)));
-        let options = Options {
-            sessions_max: sql.connections_max,
-            message_bytes_max: sql.message_bytes_max,
-            arrival_max: self.settings.http.arrival_max(),
-            idle_max: millis(sql.idle_ms_max),
-            idle_in_transaction_max: millis(sql.idle_in_transaction_ms_max),
-            transaction_max: millis(sql.transaction_ms_max),
-        };
+        let options = sql.port_options(&self.settings.http);
         let port = Arc::new(Port::new(options, Handle::current(), service.state().node().runtime().clone()));
         let threads_max = u32::try_from(sql.sockets_max()).unwrap_or(u32::MAX);
         let acceptor = Acceptor { port, threads: Arc::new(Semaphore::new(threads_max as usize)), service };
         if let Ok(address) = self.socket.local_addr() {
+            acceptor.service.announce_sql_port(address);
             tracing::info!(%address, "serving SQL");
         }
         loop {

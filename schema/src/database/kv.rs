@@ -4,14 +4,18 @@ use super::authorize::Authorization;
 use super::fingerprint::{Fingerprint, hash};
 use super::transact::{Attempt, Committed, TransactOptions};
 use super::{Database, mutate};
+use crate::auth::Scope;
 use crate::kv::{self, Change, Operation, Outcome, Request, Response, Write, Written};
 use crate::{ApiError, Code, Session, TransactionError};
 use vivarium_consensus::{self as consensus, Error, IdempotencyKey, ReadLimit};
-use vivarium_storage::Version;
+use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{self, BoxFuture, Instant};
+use vivarium_storage::{Space, Version};
 
 /// Separates these idempotency keys from those of mutations, whose stored responses have a different format.
 const KEY_SUFFIX: u8 = b'k';
+/// The buckets that one call lists. Each takes a seek.
+const BUCKETS_MAX: usize = 1_000;
 
 impl Database {
     /// Runs one key-value operation under the caller's bucket rules.
@@ -38,6 +42,34 @@ impl Database {
                     }
                 },
             }
+        })
+    }
+
+    /// The names of the buckets that have a key, ascending: the first 1,000 that follow `after`. A key that has expired
+    /// counts until it is deleted.
+    ///
+    /// # Errors
+    /// The caller is no admin; node errors.
+    pub fn buckets<'f>(
+        &'f self,
+        session: &'f Session,
+        after: &'f str,
+    ) -> BoxFuture<'f, Result<Vec<String>, TransactionError>> {
+        Box::pin(async move {
+            if !after.is_empty() {
+                kv::check_bucket(after)?;
+            }
+            let mut attempt = self.begin_admin_read(session, Scope::Database).await?;
+            attempt.transaction.read_only();
+            let mut names: Vec<String> = Vec::new();
+            while names.len() < BUCKETS_MAX {
+                let range = kv::layout::buckets_after(self.id(), names.last().map_or(after, String::as_str));
+                let scan = Scan { range, reverse: false, limit: 1 };
+                let first = attempt.transaction.scan_rows(Space::KeyValue, &scan).await?.pop();
+                let Some((pair, _)) = first else { break };
+                names.push(kv::layout::bucket_of(&pair)?);
+            }
+            Ok(names)
         })
     }
 }

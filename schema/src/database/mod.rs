@@ -1,5 +1,6 @@
 //! One database: the entry point for every request and every control-plane call.
 
+mod access_report;
 mod account_record;
 mod authenticate;
 mod authorize;
@@ -56,6 +57,7 @@ use vivarium_storage::engine::catalog_key;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Error as StorageError, Space, Version, runtime};
 
+pub use access_report::AccessReport;
 pub use cancellation::Cancellation;
 pub use counters::Counters;
 pub use databases::Databases;

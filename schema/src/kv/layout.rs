@@ -5,13 +5,25 @@
 
 use super::Entry;
 use vivarium_consensus::Transaction;
-use vivarium_storage::{Cell, DatabaseId, Error, Key, Result, Space};
+use vivarium_storage::{Cell, DatabaseId, Error, Key, KeyRange, Result, Space};
 
 const FORMAT: u8 = 1;
 const DATABASE_BYTES: usize = 4;
 
 pub(super) fn pair_key(database: DatabaseId, bucket: &str, key: &str) -> Key {
     [&database.0.to_be_bytes(), bucket.as_bytes(), &[0], key.as_bytes()].concat().into()
+}
+
+/// The pairs of all buckets whose names follow `after`.
+pub(crate) fn buckets_after(database: DatabaseId, after: &str) -> KeyRange {
+    let database = database.0.to_be_bytes();
+    KeyRange { start: [&database, after.as_bytes(), &[1]].concat().into(), end: KeyRange::prefix(&database).end }
+}
+
+/// The bucket in the key of a pair.
+pub(crate) fn bucket_of(pair: &[u8]) -> Result<String> {
+    let name = pair.get(DATABASE_BYTES..).and_then(|rest| rest.split(|byte| *byte == 0).next());
+    name.and_then(|name| String::from_utf8(name.to_vec()).ok()).ok_or_else(|| corrupt(pair))
 }
 
 pub(super) fn pair_value(entry: &Entry) -> Vec<u8> {

@@ -20,7 +20,7 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "status" | "cluster" | "shards") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
-        | ("Query", "runningOperations")
+        | ("Query", "buckets" | "runningOperations")
         | ("Mutation", "cancelOperation")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
         | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")

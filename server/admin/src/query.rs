@@ -5,7 +5,7 @@ use super::cluster::Cluster;
 use super::collections::{Collection, Index};
 use super::context::{database_of, session_of};
 use super::cost::OperationCost;
-use super::error::unexpected;
+use super::error::{refused, unexpected};
 use super::mail_warning::MailWarning;
 use super::mutation::{Change, DiffSchemaResult, InvalidSchema, SchemaDiff, SchemaProgress};
 use super::status::{Status, Verification};
@@ -81,6 +81,11 @@ impl CoreQuery {
     async fn collections(&self, context: &Context<'_>) -> async_graphql::Result<Vec<Collection>> {
         let collections = database_of(context)?.collections().await.map_err(|error| unexpected(&error))?;
         Ok(collections.into_iter().map(Collection::new).collect())
+    }
+
+    /// The names of the buckets that have a key, ascending; at most 1,000, which follow `after`.
+    async fn buckets(&self, context: &Context<'_>, after: Option<String>) -> async_graphql::Result<Vec<String>> {
+        database_of(context)?.buckets(session_of(context)?, &after.unwrap_or_default()).await.map_err(refused)
     }
 
     /// All indexes, those of relations included.

@@ -40,10 +40,7 @@ impl ImportParams {
     /// # Errors
     /// When they are invalid.
     pub fn options(&self) -> Result<ReadOptions, String> {
-        match &self.options {
-            Some(text) => serde_json::from_str(text).map_err(|error| format!("The options are invalid: {error}.")),
-            None => Ok(ReadOptions::default()),
-        }
+        read_options(self.options.as_deref())
     }
 
     /// Resolves the target collection.
@@ -178,6 +175,14 @@ pub(crate) fn read(file: Bytes, catalog: &Catalog, params: &ImportParams) -> Res
         }
     }
     Ok(preview)
+}
+
+/// Parses the parameter `options`.
+pub(crate) fn read_options(text: Option<&str>) -> Result<ReadOptions, String> {
+    match text {
+        Some(text) => serde_json::from_str(text).map_err(|error| format!("The options are invalid: {error}.")),
+        None => Ok(ReadOptions::default()),
+    }
 }
 
 /// `time-zone` to `timeZone`.

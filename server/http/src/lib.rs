@@ -13,6 +13,7 @@ mod metrics;
 mod query_stats;
 pub mod redact;
 mod running;
+mod schema_proposal;
 mod sentence;
 mod state;
 pub mod text_file;

@@ -4,6 +4,8 @@ use std::io::{self, Cursor, ErrorKind, Read};
 
 /// More than the longest magic number.
 const MAGIC_BYTES: u64 = 8;
+const GZIP: &[u8] = &[0x1f, 0x8b];
+const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 
 /// Decompresses the input if it is compressed. Truncation yields [`ErrorKind::UnexpectedEof`], corruption
 /// [`ErrorKind::InvalidData`].
@@ -13,14 +15,18 @@ const MAGIC_BYTES: u64 = 8;
 pub fn decompress(mut bytes: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
     let mut mark = Vec::new();
     bytes.by_ref().take(MAGIC_BYTES).read_to_end(&mut mark)?;
-    let begins = |with: &[u8]| mark.starts_with(with);
-    let (is_gzip, is_zstd) = (begins(&[0x1f, 0x8b]), begins(&[0x28, 0xb5, 0x2f, 0xfd]));
+    let (is_gzip, is_zstd) = (mark.starts_with(GZIP), mark.starts_with(ZSTD));
     let bytes = Cursor::new(mark).chain(bytes);
     Ok(match () {
         () if is_gzip => Box::new(Decompressor(flate2::read::MultiGzDecoder::new(bytes))),
         () if is_zstd => Box::new(Decompressor(zstd::Decoder::new(bytes)?)),
         () => Box::new(bytes),
     })
+}
+
+/// Whether [`decompress`] would change these bytes.
+pub(crate) fn is_compressed(bytes: &[u8]) -> bool {
+    bytes.starts_with(GZIP) || bytes.starts_with(ZSTD)
 }
 
 struct Decompressor<R>(R);

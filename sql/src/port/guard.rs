@@ -10,8 +10,8 @@ use vivarium_schema::{ApiError, Database, Session};
 use vivarium_sql_engine::SqlState;
 
 /// A stream of plaintext in both directions.
-pub trait Stream: Read + Write {}
-impl<T: Read + Write> Stream for T {}
+pub trait Stream: Read + Write + Send {}
+impl<T: Read + Write + Send> Stream for T {}
 
 /// A slot of admission control, which is held until it is dropped.
 pub type Permit = Box<dyn Send>;

@@ -6,14 +6,16 @@ mod guard;
 pub(crate) mod message;
 mod running;
 mod scram;
+mod script;
 pub(crate) mod startup;
 pub(crate) mod wire;
 
 pub use guard::{Client, Guard, Permit, Stream};
 pub use running::RunningStatement;
 pub(crate) use running::StatementText;
+pub use script::{Script, ScriptAnswer};
 pub use vivarium_sql_engine::SqlState;
-pub use wire::Socket;
+pub use wire::{Departure, Socket};
 
 use crate::scan::SchemaCache;
 use crate::session::Session;
@@ -30,6 +32,8 @@ use vivarium_sql_engine::Error;
 use vivarium_storage::runtime::{self, Runtime};
 use wire::{SessionError, Wire};
 
+/// The stack of a session's thread. Syntax trees are dropped by recursion. Only the pages that are touched take memory.
+pub const STACK_BYTES: usize = 16 << 20;
 /// How long the last message of a connection may take to send.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
 
@@ -69,7 +73,8 @@ pub(crate) struct Backend {
     /// It is waiting for its client outside a transaction, so shutdown may close it immediately.
     pub is_idle: AtomicBool,
     is_signed_in: AtomicBool,
-    pub socket: Socket,
+    /// `None` for a script.
+    socket: Option<Socket>,
 }
 
 impl Port {
@@ -81,8 +86,9 @@ impl Port {
 
     /// Serves one connection on this thread, until it ends.
     pub fn serve(self: &Arc<Port>, stream: TcpStream, guard: Arc<dyn Guard>) {
-        let backend = self.register(Socket::new(stream));
-        let mut wire = Wire::new(backend.socket.clone(), &self.options);
+        let socket = Socket::new(stream);
+        let backend = self.register(Some(socket.clone()));
+        let mut wire = Wire::new(socket, &self.options);
         let served = catch_unwind(AssertUnwindSafe(|| {
             let Some(signed_in) = startup::run(self, &backend, &*guard, &mut wire)? else { return Ok(()) };
             Session::new(self, &backend, guard.clone(), signed_in, &mut wire)?.run()
@@ -95,7 +101,7 @@ impl Port {
             Ok(Err(SessionError::Failed(error) | SessionError::Fatal(error))) => error,
             Err(_) => {
                 wire.output.truncate(0);
-                Error::new(SqlState::INTERNAL_ERROR, "the server failed").with_hint("Its log has the reason.")
+                panicked()
             }
         };
         guard.failed(error.code);
@@ -115,7 +121,7 @@ impl Port {
     /// Ends idle sessions now, and the others when their transaction ends.
     pub fn stop(&self) {
         self.stopping.store(true, SeqCst);
-        self.backends().values().filter(|each| each.is_idle.load(SeqCst)).for_each(|each| each.socket.stop_reading());
+        self.backends().values().filter(|each| each.is_idle.load(SeqCst)).for_each(|each| each.stop_reading());
     }
 
     /// Cancels all statements, and stops sessions from reading further ones.
@@ -123,7 +129,7 @@ impl Port {
         for backend in self.backends().values() {
             backend.cancelled.store(true, SeqCst);
             backend.is_idle.store(true, SeqCst);
-            backend.socket.stop_reading();
+            backend.stop_reading();
         }
     }
 
@@ -131,7 +137,7 @@ impl Port {
         self.stopping.load(SeqCst)
     }
 
-    fn register(&self, socket: Socket) -> Arc<Backend> {
+    fn register(&self, socket: Option<Socket>) -> Arc<Backend> {
         let mut backends = self.backends();
         // Clients read the id as a positive `int4`.
         let mut ids = std::iter::repeat_with(|| (self.runtime.random() >> 33) as u32);
@@ -176,6 +182,16 @@ impl Port {
     fn backends(&self) -> MutexGuard<'_, BTreeMap<u32, Arc<Backend>>> {
         lock(&self.backends)
     }
+}
+
+impl Backend {
+    fn stop_reading(&self) {
+        self.socket.iter().for_each(Socket::stop_reading);
+    }
+}
+
+fn panicked() -> Error {
+    Error::new(SqlState::INTERNAL_ERROR, "the server failed").with_hint("Its log has the reason.")
 }
 
 pub(crate) fn shutting_down() -> Error {

@@ -6,15 +6,19 @@ use super::message::{Message, Output};
 use super::{Options, Stream, lock};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use vivarium_sql_engine::{Error, SqlState};
-use vivarium_storage::runtime::{self, Instant};
+use vivarium_storage::runtime::{self, Instant, mutant};
 
 /// The size of one read.
 const READ_BYTES: usize = 16 << 10;
 /// The longest message before sign-in, as in PostgreSQL.
 const STARTUP_BYTES_MAX: usize = 10_000;
+/// A `Sync`. No message is shorter.
+const SYNC: [u8; 5] = [b'S', 0, 0, 0, 4];
+/// The deadline of reads that do not wait.
+const PROBE_MAX: Duration = Duration::from_secs(1);
 
 /// Why processing a message failed.
 #[derive(Debug)]
@@ -37,17 +41,28 @@ impl From<Error> for SessionError {
 #[derive(Clone)]
 pub struct Socket(Arc<(TcpStream, Mutex<Instant>)>);
 
+/// Tells whether a client has left. Does not wait.
+pub type Departure = Arc<dyn Fn() -> bool + Send + Sync>;
+
 /// One connection.
 pub(crate) struct Wire {
     /// What has not been sent yet.
     pub output: Output,
-    socket: Socket,
+    /// Only for the connection's own thread.
+    pub has_left: Departure,
+    link: Arc<Mutex<Link>>,
+    arrival_max: Duration,
+    message_bytes_max: usize,
+}
+
+/// The stream and what it has received. A running statement shares it, to look for the end of its client.
+struct Link {
+    /// `None` for a script, which has no connection of its own.
+    socket: Option<Socket>,
     stream: Box<dyn Stream>,
     input: Box<[u8]>,
     /// The part of `input` that has been received but not consumed.
     unread: std::ops::Range<usize>,
-    arrival_max: Duration,
-    message_bytes_max: usize,
 }
 
 impl Socket {
@@ -59,17 +74,6 @@ impl Socket {
     pub(super) fn stop_reading(&self) {
         // It fails only if the client has gone already.
         let _ = self.0.0.shutdown(Shutdown::Read);
-    }
-
-    /// Whether the client has closed the connection, and sent nothing that is still unread. Does not wait. Only for the
-    /// connection's own thread, because the socket is non-blocking meanwhile.
-    pub(crate) fn has_hung_up(&self) -> bool {
-        let stream = &self.0.0;
-        let peeked = stream.set_nonblocking(true).and_then(|()| stream.peek(&mut [0]));
-        match stream.set_nonblocking(false).and(peeked) {
-            Ok(bytes) => bytes == 0,
-            Err(error) => !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted),
-        }
     }
 
     fn set_deadline(&self, deadline: Instant) {
@@ -102,15 +106,19 @@ impl Write for Socket {
 
 impl Wire {
     pub(super) fn new(socket: Socket, options: &Options) -> Wire {
-        Wire {
-            output: Output::default(),
-            stream: Box::new(socket.clone()),
-            socket,
-            input: vec![0; READ_BYTES].into(),
-            unread: 0..0,
-            arrival_max: options.arrival_max,
-            message_bytes_max: options.message_bytes_max,
-        }
+        let link = Link::new(Box::new(socket.clone()), Some(socket));
+        let probed = Arc::clone(&link);
+        Wire::over(link, Arc::new(move || lock(&probed).has_left()), options)
+    }
+
+    /// A wire without a connection, whose owner reads the output.
+    pub(super) fn detached(has_left: Departure, options: &Options) -> Wire {
+        Wire::over(Link::new(Box::new(io::empty()), None), has_left, options)
+    }
+
+    fn over(link: Arc<Mutex<Link>>, has_left: Departure, options: &Options) -> Wire {
+        let Options { arrival_max, message_bytes_max, .. } = *options;
+        Wire { output: Output::default(), has_left, link, arrival_max, message_bytes_max }
     }
 
     /// Continues in TLS.
@@ -118,25 +126,26 @@ impl Wire {
         &mut self,
         start: impl FnOnce(Socket) -> io::Result<Box<dyn Stream>>,
     ) -> Result<(), SessionError> {
+        let mut link = lock(&self.link);
         // A man in the middle could have injected these bytes to pass them off as encrypted.
-        if !self.unread.is_empty() {
+        if !link.unread.is_empty() {
             return Err(violation("received unencrypted data after the request for TLS"));
         }
-        self.stream = start(self.socket.clone()).map_err(|_| SessionError::Closed)?;
+        let socket = link.socket.clone().ok_or(SessionError::Closed)?;
+        link.stream = start(socket).map_err(|_| SessionError::Closed)?;
         Ok(())
     }
 
     /// Reads a message without a type byte: the first of a connection.
     pub(super) fn read_startup(&mut self, deadline: Instant) -> Result<Vec<u8>, SessionError> {
-        self.socket.set_deadline(deadline);
-        self.read_body(STARTUP_BYTES_MAX, "PostgreSQL's protocol")
+        self.link_until(deadline).read_body(STARTUP_BYTES_MAX, "PostgreSQL's protocol")
     }
 
     /// Reads a message of the sign-in.
     pub(super) fn read_password(&mut self, deadline: Instant) -> Result<Vec<u8>, SessionError> {
-        self.socket.set_deadline(deadline);
-        match self.take(1)?[0] {
-            b'p' => self.read_body(STARTUP_BYTES_MAX, "PostgreSQL's protocol"),
+        let mut link = self.link_until(deadline);
+        match link.take(1)?[0] {
+            b'p' => link.read_body(STARTUP_BYTES_MAX, "PostgreSQL's protocol"),
             b'X' => Err(SessionError::Closed),
             _ => Err(violation("expected a password message")),
         }
@@ -144,34 +153,72 @@ impl Wire {
 
     /// Reads the next message; `None` if none has started by `deadline`.
     pub(crate) fn read(&mut self, deadline: Instant) -> Result<Option<Message>, SessionError> {
-        if self.unread.is_empty() {
-            self.socket.set_deadline(deadline);
-            if !self.fill()? {
-                return Ok(None);
-            }
+        let mut link = self.link_until(deadline);
+        if link.unread.is_empty() && !link.fill()? {
+            return Ok(None);
         }
-        self.socket.set_deadline(runtime::now() + self.arrival_max);
-        let tag = self.input[self.unread.start];
-        self.unread.start += 1;
-        Ok(Some(Message { tag, body: self.read_body(self.message_bytes_max, "sql.message_bytes_max")? }))
+        link.set_deadline(runtime::now() + self.arrival_max);
+        let tag = link.unread()[0];
+        link.unread.start += 1;
+        Ok(Some(Message { tag, body: link.read_body(self.message_bytes_max, "sql.message_bytes_max")? }))
     }
 
     /// The type of the next message, if it has arrived.
     pub(crate) fn peek(&self) -> Option<u8> {
-        self.input[self.unread.clone()].first().copied()
+        lock(&self.link).unread().first().copied()
     }
 
-    /// Whether nothing but a `Sync` has arrived and is unread.
-    pub(crate) fn has_only_sync(&self) -> bool {
-        matches!(self.input[self.unread.clone()], [] | [b'S', 0, 0, 0, 4])
+    /// Whether nothing but a `Sync` and a `Terminate` has arrived and is unread.
+    pub(crate) fn has_no_further_work(&self) -> bool {
+        matches!(lock(&self.link).after_sync(), [] | [b'X', ..])
     }
 
     /// Sends the output.
     pub(crate) fn flush(&mut self, deadline: Instant) -> Result<(), SessionError> {
-        self.socket.set_deadline(deadline);
-        let sent = self.stream.write_all(self.output.bytes()).and_then(|()| self.stream.flush());
+        let mut link = self.link_until(deadline);
+        let sent = link.stream.write_all(self.output.bytes()).and_then(|()| link.stream.flush());
+        drop(link);
         self.output.truncate(0);
         sent.map_err(|_| SessionError::Closed)
+    }
+
+    fn link_until(&self, deadline: Instant) -> MutexGuard<'_, Link> {
+        let link = lock(&self.link);
+        link.set_deadline(deadline);
+        link
+    }
+}
+
+impl Link {
+    fn new(stream: Box<dyn Stream>, socket: Option<Socket>) -> Arc<Mutex<Link>> {
+        Arc::new(Mutex::new(Link { socket, stream, input: vec![0; READ_BYTES].into(), unread: 0..0 }))
+    }
+
+    fn set_deadline(&self, deadline: Instant) {
+        if let Some(socket) = &self.socket {
+            socket.set_deadline(deadline);
+        }
+    }
+
+    fn unread(&self) -> &[u8] {
+        &self.input[self.unread.clone()]
+    }
+
+    fn after_sync(&self) -> &[u8] {
+        self.unread().strip_prefix(&SYNC).unwrap_or(self.unread())
+    }
+
+    /// Whether the client has ended the session or the stream, and asked for nothing before that. It has to read,
+    /// because a `Terminate` or TLS's `close_notify` stands before the end of the socket.
+    fn has_left(&mut self) -> bool {
+        let Some(socket) = self.socket.clone() else { return false };
+        socket.set_deadline(runtime::now() + PROBE_MAX);
+        let mut filled = socket.0.0.set_nonblocking(true).map(|()| true).map_err(|_| SessionError::Closed);
+        while matches!(filled, Ok(true)) && self.after_sync().len() < SYNC.len() {
+            filled = self.fill();
+        }
+        let is_terminated = self.after_sync().first() == Some(&b'X') && !mutant("sql-terminate-is-not-noticed");
+        socket.0.0.set_nonblocking(false).is_err() || filled.is_err() || is_terminated
     }
 
     fn read_body(&mut self, bytes_max: usize, limit: &str) -> Result<Vec<u8>, SessionError> {
@@ -196,15 +243,17 @@ impl Wire {
         Ok(bytes)
     }
 
-    /// Reads some bytes. False at the deadline.
+    /// Reads some bytes behind the few that are unread. False at the deadline.
     fn fill(&mut self) -> Result<bool, SessionError> {
+        self.input.copy_within(self.unread.clone(), 0);
+        self.unread = 0..self.unread.len();
         loop {
-            match self.stream.read(&mut self.input).map_err(|error| error.kind()) {
+            match self.stream.read(&mut self.input[self.unread.end..]).map_err(|error| error.kind()) {
                 Err(ErrorKind::Interrupted) => {}
                 Err(ErrorKind::WouldBlock | ErrorKind::TimedOut) => return Ok(false),
                 Ok(0) | Err(_) => return Err(SessionError::Closed),
                 Ok(count) => {
-                    self.unread = 0..count;
+                    self.unread.end += count;
                     return Ok(true);
                 }
             }

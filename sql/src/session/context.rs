@@ -3,7 +3,7 @@
 use super::settings::Settings;
 use super::sqlstate::{cancelled_by_admin, of_abort, of_failure, timed_out};
 use crate::catalog::{SessionUser, SystemCatalog};
-use crate::port::{Backend, Guard, Permit, Port, RunningStatement, StatementText, lock};
+use crate::port::{Backend, Departure, Guard, Permit, Port, RunningStatement, StatementText, lock};
 use crate::scan::Schema;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -30,6 +30,7 @@ pub(crate) struct Context {
     pub user: String,
     pub(super) backend: Arc<Backend>,
     pub(super) guard: Arc<dyn Guard>,
+    pub(super) has_left: Departure,
     pub(super) settings: Mutex<Settings>,
     pub(super) turn: Mutex<Turn>,
     /// The system catalogs of the schema that was used last.
@@ -203,7 +204,7 @@ impl Context {
         let (mut turn, now) = (lock(&self.turn), runtime::now());
         if let Some(probe_at) = turn.probe_at.as_mut().filter(|probe_at| now > **probe_at) {
             *probe_at = now + PROBE_INTERVAL;
-            if self.backend.socket.has_hung_up() {
+            if (self.has_left)() {
                 return Err(Error::new(SqlState::QUERY_CANCELED, "canceling statement because the client has left"));
             }
         }

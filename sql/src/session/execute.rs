@@ -3,7 +3,7 @@
 use super::portal::{Lifetime, PortalState, StatementResult, Tag};
 use super::statement::{Plan, Statement};
 use super::transaction::Block;
-use super::{Session, SessionStep};
+use super::{ScriptLimits, Session, SessionStep};
 use crate::port::message::Formats;
 use crate::port::wire::SessionError;
 use crate::scan::TableSource;
@@ -116,7 +116,7 @@ impl Session<'_> {
     }
 
     pub(super) fn refuse_if_read_only(&self) -> Result<()> {
-        if self.context.settings().is_read_only() {
+        if self.context.settings().is_read_only() || self.script.is_some_and(ScriptLimits::refuses_writes) {
             return Err(Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, "cannot write in a read-only transaction"));
         }
         Ok(())
@@ -178,7 +178,7 @@ impl Session<'_> {
     /// Whether a statement only reads, and no commit that the client has already asked for depends on it.
     fn is_useless_without_client(&self, syntax: &ast::Statement) -> bool {
         use ast::Statement::{Copy, Explain, Fetch, Query};
-        let is_last = self.steps.iter().all(|step| matches!(step, SessionStep::End)) && self.wire.has_only_sync();
+        let is_last = self.steps.iter().all(|step| matches!(step, SessionStep::End)) && self.wire.has_no_further_work();
         matches!(syntax, Query(_) | Explain { .. } | Fetch { .. } | Copy { to: true, .. })
             && is_last
             && (self.transaction.block != Block::None || !self.transaction.has_changes())

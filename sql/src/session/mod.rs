@@ -11,6 +11,7 @@ pub(crate) mod functions;
 mod portal;
 mod replay;
 mod schema_change;
+mod script;
 mod settings;
 pub(crate) mod sqlstate;
 mod statement;
@@ -18,6 +19,7 @@ mod transaction;
 mod utility;
 
 pub(crate) use context::Context;
+pub(crate) use script::ScriptLimits;
 
 use crate::port::message::{Fields, Formats, Message, Severity};
 use crate::port::startup::SignedIn;
@@ -56,6 +58,8 @@ pub(crate) struct Session<'w> {
     is_skipping: bool,
     /// The values of [`REPORTED`] that were last sent to the client.
     reported: [Option<String>; REPORTED.len()],
+    /// Set if it runs one text, and keeps all output for its caller.
+    script: Option<ScriptLimits>,
 }
 
 /// A unit of work.
@@ -87,6 +91,7 @@ impl<'w> Session<'w> {
             database_name: startup.database,
             user: startup.user,
             backend: backend.clone(),
+            has_left: wire.has_left.clone(),
             guard,
         };
         Ok(Session {
@@ -100,6 +105,7 @@ impl<'w> Session<'w> {
             replay: None,
             is_skipping: false,
             reported: Default::default(),
+            script: None,
         })
     }
 
@@ -118,32 +124,33 @@ impl<'w> Session<'w> {
                     message => SessionStep::Message(Rc::new(message)),
                 },
             };
-            if self.is_skipping && !matches!(step, SessionStep::End) {
-                continue;
-            }
-            self.record(&step);
-            let result = self.perform(&step);
-            let code = match &result {
-                Ok(()) => None,
-                Err(SessionError::Failed(error) | SessionError::Fatal(error)) => Some(error.code),
-                Err(SessionError::Closed) => Some(SqlState::QUERY_CANCELED),
-            };
-            let is_cancelled = self.context.leave(code);
-            match result {
-                // Neither the server nor the client should retry it.
-                Err(SessionError::Failed(_)) if is_cancelled && code == Some(SqlState::SERIALIZATION_FAILURE) => {
-                    self.fail(sqlstate::cancelled_by_admin())?;
-                }
-                Err(SessionError::Failed(error)) if self.replay_after(&error) => continue,
-                Err(SessionError::Failed(error)) => self.fail(error)?,
-                result => result?,
-            }
-            if matches!(step, SessionStep::End) {
-                self.ready()?;
-            } else {
-                self.send_if_large()?;
-            }
+            self.take_step(&step)?;
         }
+    }
+
+    /// Performs a step, and reports its error or prepares its retry.
+    fn take_step(&mut self, step: &SessionStep) -> Result<(), SessionError> {
+        if self.is_skipping && !matches!(step, SessionStep::End) {
+            return Ok(());
+        }
+        self.record(step);
+        let result = self.perform(step);
+        let code = match &result {
+            Ok(()) => None,
+            Err(SessionError::Failed(error) | SessionError::Fatal(error)) => Some(error.code),
+            Err(SessionError::Closed) => Some(SqlState::QUERY_CANCELED),
+        };
+        let is_cancelled = self.context.leave(code);
+        match result {
+            // Neither the server nor the client should retry it.
+            Err(SessionError::Failed(_)) if is_cancelled && code == Some(SqlState::SERIALIZATION_FAILURE) => {
+                self.fail(sqlstate::cancelled_by_admin())?;
+            }
+            Err(SessionError::Failed(error)) if self.replay_after(&error) => return Ok(()),
+            Err(SessionError::Failed(error)) => self.fail(error)?,
+            result => result?,
+        }
+        if matches!(step, SessionStep::End) { self.ready() } else { self.send_if_large() }
     }
 
     fn perform(&mut self, step: &SessionStep) -> Result<(), SessionError> {
@@ -188,11 +195,16 @@ impl<'w> Session<'w> {
         if statements.is_empty() {
             self.wire.output.message(b'I', &[]);
         }
+        self.queue(statements, text);
+        Ok(())
+    }
+
+    /// Makes the statements of a text the next steps.
+    fn queue(&mut self, statements: Vec<sqlparser::ast::Statement>, text: &str) {
         let script = StatementText::new(text);
         for (position, syntax) in statements.into_iter().enumerate().rev() {
             self.steps.push_front(SessionStep::Statement(Rc::new(Statement::simple(syntax, script.at(position)))));
         }
-        Ok(())
     }
 
     fn simple(&mut self, statement: &Rc<Statement>) -> Result<(), SessionError> {
@@ -200,7 +212,10 @@ impl<'w> Session<'w> {
         if let Some(columns) = outcome.columns() {
             self.wire.output.row_description(columns, &Formats::default());
         }
-        let sent = self.send_rows(&mut outcome, &Formats::default(), usize::MAX)?;
+        let sent = match self.script {
+            Some(limits) => self.send_first_rows(&mut outcome, limits)?,
+            None => self.send_rows(&mut outcome, &Formats::default(), usize::MAX)?,
+        };
         self.complete_simple(&outcome, sent)
     }
 
@@ -317,6 +332,9 @@ impl<'w> Session<'w> {
 
     /// Sends the output. After that, the transaction can no longer be replayed.
     fn send(&mut self) -> Result<(), SessionError> {
+        if self.script.is_some() {
+            return Ok(());
+        }
         self.replay = None;
         let wait_max = self.context.port.options.arrival_max;
         self.wire.flush(self.context.deadline().max(runtime::now() + wait_max))

@@ -1,8 +1,10 @@
 //! The settings of the SQL port.
 
-use super::{Settings, SettingsError, parse_address};
+use super::{HttpSettings, Settings, SettingsError, parse_address};
 use serde::Deserialize;
 use std::net::SocketAddr;
+use std::time::Duration;
+use vivarium_sql::port::Options;
 
 /// `[sql]`.
 #[derive(Clone, Debug, Deserialize)]
@@ -45,6 +47,19 @@ impl SqlSettings {
     /// If it is malformed.
     pub fn address(&self) -> Result<Option<SocketAddr>, SettingsError> {
         self.listen.as_deref().map(parse_address).transpose()
+    }
+
+    /// The limits of sessions.
+    pub fn port_options(&self, http: &HttpSettings) -> Options {
+        let millis = |millis: usize| Duration::from_millis(u64::from(u32::try_from(millis).unwrap_or(u32::MAX)));
+        Options {
+            sessions_max: self.connections_max,
+            message_bytes_max: self.message_bytes_max,
+            arrival_max: http.arrival_max(),
+            idle_max: millis(self.idle_ms_max),
+            idle_in_transaction_max: millis(self.idle_in_transaction_ms_max),
+            transaction_max: millis(self.transaction_ms_max),
+        }
     }
 
     /// Whether other machines can reach the port.

@@ -8,12 +8,15 @@ use super::response::{HttpError, respond};
 use super::service::HttpService;
 use super::{body, guard};
 use crate::auth::Caller;
+use bytes::Bytes;
 use poem::http::{HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use vivarium_schema::{Code, OperationKind};
 
 /// Enough for an SDL document with thousands of collections.
 const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Enough for what a person types or pastes.
+const POSTED_BYTES_MAX: usize = 1 << 20;
 
 /// Answers a request to the control plane.
 pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: Request) -> Result<Response, HttpError> {
@@ -42,6 +45,25 @@ pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: R
         tracing::debug!(request_id, message = %error.message, "control plane error");
     }
     Ok(respond(StatusCode::OK, ResponseMediaType::Json, answer.body, request_id))
+}
+
+/// Reads the JSON that an admin posts to another route. Returns it with the caller, confirmed and as `Vivarium-As` says.
+pub async fn read_posted(
+    context: &RequestContext<'_>,
+    mut caller: Caller,
+    request: &mut Request,
+) -> Result<(Caller, Bytes), HttpError> {
+    if request.method() != Method::POST {
+        let methods = context.route.methods();
+        let message = format!("{} only accepts {methods}.", context.route.path);
+        let refusal = HttpError::new(StatusCode::METHOD_NOT_ALLOWED, Code::BadUserInput, message);
+        return Err(refusal.with_header(header::ALLOW, HeaderValue::from_static(methods)));
+    }
+    require_json(request.headers())?;
+    let body = body::read(request, POSTED_BYTES_MAX, context.service.options().http.arrival_max()).await;
+    let body = body.map_err(|error| body_refusal(error, POSTED_BYTES_MAX))?;
+    guard::confirm(context, &mut caller).await?;
+    Ok((guard::view_as(context, request, caller)?, body))
 }
 
 fn has_error(answer: &AdminResponse, code: &str) -> bool {

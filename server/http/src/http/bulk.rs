@@ -12,6 +12,7 @@ use super::service::HttpService;
 use super::{body, guard};
 use crate::auth::Caller;
 use crate::import_preview::{self, ImportParams};
+use crate::schema_proposal::{self, ProposalParams};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use poem::http::{HeaderValue, Method, StatusCode, header};
@@ -169,19 +170,40 @@ pub async fn upload(context: &RequestContext<'_>, mut caller: Caller, request: R
     Ok(response::json(StatusCode::OK, &summary, context.request_id))
 }
 
+/// Proposes a schema for the start of a file.
+pub async fn infer(context: &RequestContext<'_>, mut request: Request) -> Result<Response, HttpError> {
+    require_file(&request)?;
+    let params: ProposalParams =
+        request.params().map_err(|error| HttpError::bad_request(format!("Specify the file: {error}.")))?;
+    let file = read_file(context.service, &mut request).await?;
+    let _slot = context.service.admission().admit().await?;
+    // Even a small file may unpack to the whole bound.
+    let proposal = offload(Duration::MAX, Box::pin(async move { schema_proposal::propose(file.into(), &params) }));
+    Ok(response::json(StatusCode::OK, &proposal.await.map_err(HttpError::bad_request)?, context.request_id))
+}
+
 /// Reads an uploaded file and its parameters.
 async fn file(service: &HttpService, mut request: Request) -> Result<(Bytes, ImportParams), HttpError> {
-    only_post(&request)?;
+    require_file(&request)?;
+    let params = request
+        .params()
+        .map_err(|error| HttpError::bad_request(format!("Specify the collection and file: {error}.")))?;
+    Ok((read_file(service, &mut request).await?, params))
+}
+
+async fn read_file(service: &HttpService, request: &mut Request) -> Result<Bytes, HttpError> {
+    let body = body::read(request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
+    body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))
+}
+
+fn require_file(request: &Request) -> Result<(), HttpError> {
+    only_post(request)?;
     let media = request.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes);
     if media != Some(b"application/octet-stream") {
         let message = "The body must be a file. Send it with Content-Type: application/octet-stream.";
         return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, Code::BadUserInput, message));
     }
-    let params = request
-        .params()
-        .map_err(|error| HttpError::bad_request(format!("Specify the collection and file: {error}.")))?;
-    let body = body::read(&mut request, FILE_BYTES_MAX, service.options().http.arrival_max()).await;
-    Ok((body.map_err(|error| body_refusal(error, FILE_BYTES_MAX))?, params))
+    Ok(())
 }
 
 fn only_post(request: &Request) -> Result<(), HttpError> {

@@ -9,8 +9,8 @@ use super::response::{self, HttpError};
 use super::route::{Handler, Route};
 use super::service::{HttpService, text};
 use super::{
-    account, admin, backup, bulk, cors, graphql, guard, health, host, kv, path_prefix, playground, response_memory,
-    rest, schema, stream, websocket,
+    access, account, admin, backup, bulk, cors, graphql, guard, health, host, kv, path_prefix, playground,
+    response_memory, rest, schema, sql, stream, websocket,
 };
 use crate::auth::Caller;
 use poem::http::{HeaderValue, StatusCode, header};
@@ -140,10 +140,13 @@ async fn handle(context: &RequestContext<'_>, caller: Caller, request: Request) 
         Handler::Session => account::session(context, &caller).await,
         Handler::Account(action) => account::handle(context, &caller, action, request).await,
         Handler::Admin => admin::handle(context, caller, request).await,
+        Handler::Sql => sql::handle(context, caller, request).await,
+        Handler::Access => access::handle(context, caller, request).await,
         Handler::Import => bulk::import(context, caller, request).await,
         Handler::ImportChanges => bulk::change(context, caller, request).await,
         Handler::ImportFile => bulk::upload(context, caller, request).await,
         Handler::ImportPreview => bulk::read(context, &caller, request).await,
+        Handler::ImportInfer => bulk::infer(context, request).await,
         Handler::ImportRun => bulk::run(context, caller, request).await,
         Handler::Restore => bulk::restore(context, caller, request).await,
         Handler::Export => bulk::export(service.database(&caller)?, &caller.session, &request, request_id).await,

@@ -277,7 +277,11 @@ pub fn hold(context: &RequestContext<'_>, caller: &Caller, database: &Database) 
     })
 }
 
-fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Caller) -> Result<Caller, HttpError> {
+/// Applies `Vivarium-As` to the caller's session. [`confirm`] cannot follow, because it would check the other identity.
+///
+/// # Errors
+/// 400 for a malformed header; 403 unless the caller is an admin.
+pub fn view_as(context: &RequestContext<'_>, request: &Request, mut caller: Caller) -> Result<Caller, HttpError> {
     let Some((view_as, text)) = credential::view_as(request.headers())? else { return Ok(caller) };
     if !caller.has(Privilege::Admin) {
         audit_refusal(context, &caller);

@@ -1,6 +1,7 @@
 //! The HTTP layer, the only folder that uses poem. It decodes, limits and responds; it makes no decisions about data.
 
 mod accept;
+mod access;
 mod account;
 mod admin;
 mod admission;
@@ -37,6 +38,7 @@ mod route;
 mod schema;
 mod server;
 mod service;
+mod sql;
 mod sql_guard;
 mod stream;
 mod supervision;

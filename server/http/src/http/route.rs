@@ -29,10 +29,13 @@ const ROUTES: &[(&str, Privilege, Handler)] = &[
     ("/auth/verify", Privilege::Any, Handler::Account(AccountAction::Verify)),
     // Each field requires a privilege of its own as well.
     ("/admin/graphql", Privilege::Operator, Handler::Admin),
+    ("/admin/sql", Privilege::Admin, Handler::Sql),
+    ("/admin/access", Privilege::Admin, Handler::Access),
     ("/admin/import", Privilege::Admin, Handler::Import),
     ("/admin/import/changes", Privilege::Admin, Handler::ImportChanges),
     ("/admin/import/file", Privilege::Admin, Handler::ImportFile),
     ("/admin/import/read", Privilege::Admin, Handler::ImportPreview),
+    ("/admin/import/infer", Privilege::Admin, Handler::ImportInfer),
     ("/admin/import/run", Privilege::Admin, Handler::ImportRun),
     ("/admin/restore", Privilege::Admin, Handler::Restore),
     ("/admin/export", Privilege::Admin, Handler::Export),
@@ -60,10 +63,13 @@ pub enum Handler {
     Session,
     Account(AccountAction),
     Admin,
+    Sql,
+    Access,
     Import,
     ImportChanges,
     ImportFile,
     ImportPreview,
+    ImportInfer,
     ImportRun,
     Restore,
     Export,
@@ -137,7 +143,7 @@ impl Route {
     /// For `Allow`.
     pub fn methods(self) -> &'static str {
         match self.handler {
-            Handler::Graphql => "GET, HEAD, POST",
+            Handler::Graphql | Handler::Sql => "GET, HEAD, POST",
             Handler::Kv => "GET, HEAD, POST, PUT, DELETE",
             Handler::Rest(Resource::Records) => "GET, HEAD, POST, PUT, PATCH, DELETE",
             Handler::Rest(Resource::Collections | Resource::Databases) => "GET, HEAD, POST, DELETE",
@@ -167,10 +173,10 @@ impl Route {
 
     /// Whether responses are compressed. Those of `/auth` are not: their length could reveal a token.
     pub fn is_compressed(self) -> bool {
-        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Admin | Handler::Rest(_))
+        matches!(self.handler, Handler::Graphql | Handler::Schema | Handler::Admin | Handler::Sql | Handler::Rest(_))
     }
 
-    /// Whether `Vivarium-As` applies.
+    /// Whether the guard applies `Vivarium-As`. The routes of admins do that themselves, once they have their body.
     pub fn takes_view_as(self) -> bool {
         matches!(self.handler, Handler::Graphql | Handler::Kv | Handler::Schema | Handler::Session)
             || matches!(self.handler, Handler::Rest(Resource::Records | Resource::OpenApi))

@@ -9,14 +9,16 @@ use super::persisted::PersistedQueries;
 use super::request_id::RequestIds;
 use super::response::HttpError;
 use super::response_memory::ResponseMemory;
+use super::sql::SqlConsole;
 use crate::auth::{AttemptLog, Caller, PasswordPool, Providers, RateLimiter, SlowLane};
-use crate::config::{HttpSettings, RateLimitSettings, Settings};
+use crate::config::{HttpSettings, RateLimitSettings, Settings, SqlSettings};
 use crate::metrics::{Counters, Metrics};
 use crate::query_stats::QueryStats;
 use crate::running::RunningOperations;
 use crate::state::AppState;
 use poem::Response;
 use poem::http::{HeaderValue, StatusCode, header};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -31,6 +33,8 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 pub struct ServiceOptions {
     /// Request limits.
     pub http: HttpSettings,
+    /// The limits of SQL sessions.
+    pub sql: SqlSettings,
     /// The longest that an operation may run.
     pub operation_max: Duration,
     /// Limits of callers other than admins.
@@ -48,6 +52,7 @@ impl ServiceOptions {
     pub fn of(settings: &Settings) -> ServiceOptions {
         ServiceOptions {
             http: settings.http.clone(),
+            sql: settings.sql.clone(),
             operation_max: Duration::from_millis(settings.limits.timeout_ms),
             rate_limits: settings.rate_limits.clone(),
             cors: Cors {
@@ -89,6 +94,7 @@ struct Inner {
     limiter: RateLimiter,
     attempts: AttemptLog,
     persisted_queries: PersistedQueries,
+    sql_console: SqlConsole,
 }
 
 impl HttpService {
@@ -119,6 +125,7 @@ impl HttpService {
             limiter: RateLimiter::default(),
             attempts: AttemptLog::default(),
             persisted_queries: PersistedQueries::default(),
+            sql_console: SqlConsole::default(),
             options,
         };
         HttpService { inner: Arc::new(inner) }
@@ -194,6 +201,13 @@ impl HttpService {
     }
     pub(super) fn persisted_queries(&self) -> &PersistedQueries {
         &self.inner.persisted_queries
+    }
+    pub(super) fn sql_console(&self) -> &SqlConsole {
+        &self.inner.sql_console
+    }
+    /// Notes the address of the SQL port, which admins can ask for.
+    pub fn announce_sql_port(&self, address: SocketAddr) {
+        self.inner.sql_console.address.get_or_init(|| address);
     }
     pub(super) fn handlers(&self) -> &Handlers {
         &self.inner.handlers

@@ -4,6 +4,7 @@
 
 use super::context::RequestContext;
 use super::response::HttpError;
+use super::route::Route;
 use super::service::HttpService;
 use super::{Tls, client_address, guard};
 use crate::auth::Caller;
@@ -34,6 +35,8 @@ pub struct SqlGuard {
     id: String,
     signed_in: OnceLock<(Caller, Database)>,
     statement: Mutex<Option<Listed>>,
+    /// Set if the statements came in an HTTP request, whose guard has admitted the caller.
+    route: Option<Route>,
 }
 
 impl SqlGuard {
@@ -52,11 +55,31 @@ impl SqlGuard {
             id: service.request_ids().take(None),
             signed_in: OnceLock::new(),
             statement: Mutex::default(),
+            route: None,
+        }
+    }
+
+    /// The guard of the statements in an HTTP request, which counts as a connection.
+    pub(super) fn of_request(context: &RequestContext<'_>, caller: Caller, database: Database) -> SqlGuard {
+        context.service.metrics().sql.connections.inc();
+        SqlGuard {
+            service: context.service.clone(),
+            handle: Handle::current(),
+            tls: None,
+            is_private: true,
+            origin: context.origin,
+            address: context.address,
+            id: context.request_id.to_owned(),
+            signed_in: OnceLock::from((caller, database)),
+            statement: Mutex::default(),
+            route: Some(context.route),
         }
     }
 
     fn context(&self, database: Arc<str>) -> RequestContext<'_> {
-        RequestContext::of_sql(&self.service, database, &self.id, self.origin, self.address)
+        let mut context = RequestContext::of_sql(&self.service, database, &self.id, self.origin, self.address);
+        context.route = self.route.unwrap_or(context.route);
+        context
     }
 
     fn statement(&self) -> MutexGuard<'_, Option<Listed>> {
@@ -130,7 +153,7 @@ impl Guard for SqlGuard {
 
     fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError> {
         let (caller, database) = self.signed_in.get().expect("statements follow the sign-in");
-        if !caller.session.is_revocable() && self.keyless().is_none() {
+        if self.route.is_none() && !caller.session.is_revocable() && self.keyless().is_none() {
             return Err(ApiError::new(Code::Unauthenticated, "The database has a key now: connect again with one."));
         }
         guard::charge(&self.context(Arc::clone(&caller.database_name)), caller, database).map_err(failure)?;

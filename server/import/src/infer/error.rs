@@ -1,7 +1,9 @@
 //! Why no schema is proposed.
 
+use super::input_file::InputFile;
+use crate::read::ReadOptions;
+use clap::{Args, Command};
 use std::io;
-use std::path::Path;
 
 /// Why no schema is proposed. Each variant holds the complete message.
 #[derive(Debug, thiserror::Error)]
@@ -18,7 +20,15 @@ pub enum InferError {
 }
 
 impl InferError {
-    pub(super) fn unreadable(path: &Path, error: &io::Error) -> InferError {
-        InferError::Unreadable(format!("Cannot read {}: {error}.", path.display()))
+    /// The first option that the message proposes, without its dashes.
+    pub fn option(&self) -> Option<String> {
+        let (message, options) = (self.to_string(), ReadOptions::augment_args(Command::new("infer")));
+        let names = options.get_arguments().filter_map(|option| option.get_long());
+        let proposed = names.filter_map(|name| Some((message.find(&format!(" --{name}"))?, name)));
+        proposed.min().map(|(_, name)| name.to_owned())
+    }
+
+    pub(super) fn unreadable(file: &InputFile, error: &io::Error) -> InferError {
+        InferError::Unreadable(format!("Cannot read {}: {error}.", file.display()))
     }
 }

@@ -5,8 +5,10 @@
 mod declaration;
 mod error;
 mod hint;
+mod input_file;
 mod names;
 mod preamble;
+mod sample;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -14,8 +16,10 @@ mod titles;
 mod values;
 
 pub use error::InferError;
+pub use sample::{Extent, Inferred, infer_from_start};
 
 use super::read::{ReadOptions, RowError, Stop, stem};
+use input_file::InputFile;
 use std::path::PathBuf;
 use survey::FileSurvey;
 use values::Form;
@@ -40,8 +44,13 @@ pub fn infer(files: &[PathBuf], collection: Option<&str>, options: &ReadOptions)
             surveys.push(FileSurvey::new(name));
             surveys.len() - 1
         });
-        surveys[at].add(file, options)?;
+        surveys[at].add(&InputFile { path: file.clone(), content: None }, options)?;
     }
+    propose(surveys, options)
+}
+
+/// The SDL for files that have been read.
+fn propose(surveys: Vec<FileSurvey>, options: &ReadOptions) -> Result<String, InferError> {
     let mut sdl = String::new();
     for mut survey in surveys {
         let refused = |stem: &str, reason: &str| InferError::Refused(format!("{stem}: {reason}"));

@@ -2,6 +2,7 @@
 
 use super::InferError;
 use super::declaration::{self, is_id};
+use super::input_file::InputFile;
 use super::preamble::Preamble;
 use super::titles::DataTitles;
 use super::values::{Values, member};
@@ -9,9 +10,6 @@ use crate::read::{self, FileFormat, InputError, ReadOptions, Reading, RowError, 
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, Read};
-use std::path::{Path, PathBuf};
 use vivarium_catalog::Catalog;
 
 /// The column limit. Beyond it, member names are assumed to be data.
@@ -25,7 +23,7 @@ pub struct FileSurvey {
     /// The name that the importer looks for.
     pub stem: String,
     /// The files.
-    pub files: Vec<PathBuf>,
+    pub files: Vec<InputFile>,
     /// How many rows they have.
     pub rows: u64,
     /// The values of each column, by title.
@@ -48,8 +46,8 @@ impl FileSurvey {
     ///
     /// # Errors
     /// When it cannot be read under any schema.
-    pub fn add(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
-        self.files.push(file.to_owned());
+    pub fn add(&mut self, file: &InputFile, options: &ReadOptions) -> Result<(), InferError> {
+        self.files.push(file.clone());
         if read::format(&file.display().to_string(), options) == Ok(FileFormat::Jsonl) {
             return self.add_objects(file, options);
         }
@@ -63,7 +61,7 @@ impl FileSurvey {
         added.map_err(|error| preamble.and_then(|preamble| preamble.better_header(&titles)).map_or(error, ask))
     }
 
-    fn add_table(&mut self, file: &Path, titles: &[String], options: &ReadOptions) -> Result<(), InferError> {
+    fn add_table(&mut self, file: &InputFile, titles: &[String], options: &ReadOptions) -> Result<(), InferError> {
         let titles = renamed(titles, options);
         let mut data_titles = DataTitles::of(&titles, options).map_err(|error| refusal(file, &error))?;
         let catalog = declaration::texts(&titles);
@@ -87,9 +85,9 @@ impl FileSurvey {
         data_titles.end().map_err(|error| refusal(file, &error))
     }
 
-    fn add_objects(&mut self, file: &Path, options: &ReadOptions) -> Result<(), InferError> {
+    fn add_objects(&mut self, file: &InputFile, options: &ReadOptions) -> Result<(), InferError> {
         let (catalog, name) = (declaration::texts(&[]), file.display().to_string());
-        let objects = read::objects(&|| bytes(file), &name, (&catalog, &catalog.collections[0]), options);
+        let objects = read::objects(&|| file.open(), &name, (&catalog, &catalog.collections[0]), options);
         let mut objects = split(file, objects)?.map_err(|error| refusal(file, &error))?;
         if options.records.is_none() && self.place.is_none() {
             self.place.clone_from(&objects.place);
@@ -140,7 +138,7 @@ impl FileSurvey {
 }
 
 /// A table's column titles.
-fn header(file: &Path, options: &ReadOptions) -> Result<Vec<String>, InferError> {
+fn header(file: &InputFile, options: &ReadOptions) -> Result<Vec<String>, InferError> {
     let titles: Vec<String> = match split(file, reading(file, &declaration::texts(&[]), options))? {
         Ok(reading) => reading.columns().iter().map(|column| column.title.clone()).collect(),
         Err(error) if error.header.is_empty() => return Err(refusal(file, &error)),
@@ -153,11 +151,11 @@ fn header(file: &Path, options: &ReadOptions) -> Result<Vec<String>, InferError>
 }
 
 /// The first records of a table, unless the user has said where its header is.
-fn preamble(file: &Path, options: &ReadOptions) -> Result<Option<Preamble>, InferError> {
+fn preamble(file: &InputFile, options: &ReadOptions) -> Result<Option<Preamble>, InferError> {
     if options.skip.is_some() || options.has_no_header() {
         return Ok(None);
     }
-    let samples = split(file, read::samples(&|| bytes(file), &file.display().to_string(), options))?;
+    let samples = split(file, read::samples(&|| file.open(), &file.display().to_string(), options))?;
     Ok(Preamble::of(samples.map_err(|error| refusal(file, &error))?))
 }
 
@@ -182,20 +180,20 @@ fn explicit(title: &str, options: &ReadOptions) -> Option<String> {
 }
 
 /// Begins to read a file into the first collection of a catalog.
-pub fn open(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Result<Rows, InputError>, InferError> {
-    split(file, reading(file, catalog, options).and_then(|reading| reading.rows(bytes(file)?)))
+pub fn open(
+    file: &InputFile,
+    catalog: &Catalog,
+    options: &ReadOptions,
+) -> Result<Result<Rows, InputError>, InferError> {
+    split(file, reading(file, catalog, options).and_then(|reading| reading.rows(file.open()?)))
 }
 
-fn reading(file: &Path, catalog: &Catalog, options: &ReadOptions) -> Result<Reading, Stop> {
-    Reading::of(&|| bytes(file), &file.display().to_string(), (catalog, &catalog.collections[0]), options)
-}
-
-fn bytes(file: &Path) -> io::Result<Box<dyn Read + Send>> {
-    Ok(Box::new(File::open(file)?))
+fn reading(file: &InputFile, catalog: &Catalog, options: &ReadOptions) -> Result<Reading, Stop> {
+    Reading::of(&|| file.open(), &file.display().to_string(), (catalog, &catalog.collections[0]), options)
 }
 
 /// Separates a file that cannot be read from one that the options or the schema do not fit.
-fn split<T>(file: &Path, read: Result<T, Stop>) -> Result<Result<T, InputError>, InferError> {
+fn split<T>(file: &InputFile, read: Result<T, Stop>) -> Result<Result<T, InputError>, InferError> {
     match read {
         Ok(read) => Ok(Ok(read)),
         Err(Stop::Input(input_error)) => Ok(Err(input_error)),
@@ -204,7 +202,7 @@ fn split<T>(file: &Path, read: Result<T, Stop>) -> Result<Result<T, InputError>,
 }
 
 /// The failure for a file that cannot be read as it is.
-pub fn refusal(file: &Path, error: &InputError) -> InferError {
+pub fn refusal(file: &InputFile, error: &InputError) -> InferError {
     let kind =
         if error.option == Some("format") && error.place.is_none() { InferError::Usage } else { InferError::Refused };
     // The reader's message would mention the survey's placeholder fields.
@@ -222,7 +220,7 @@ pub fn refusal(file: &Path, error: &InputError) -> InferError {
 }
 
 /// The failure for a row.
-pub fn failure(file: &Path, error: RowError) -> InferError {
+pub fn failure(file: &InputFile, error: RowError) -> InferError {
     match error {
         RowError::Unreadable(error) => InferError::unreadable(file, &error),
         RowError::Invalid(problem, _) | RowError::Ambiguous(problem, _) => {

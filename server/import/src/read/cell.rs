@@ -172,7 +172,7 @@ impl CellType {
             CellType::List(one) => {
                 let read =
                     |item: Option<String>| item.map_or(Ok(Value::Null), |item| one.read(&item, options, notation));
-                Value::Array(elements(text)?.into_iter().map(read).collect::<Result<_, _>>()?)
+                Value::Array(elements(text, options)?.into_iter().map(read).collect::<Result<_, _>>()?)
             }
             CellType::OwnId if GlobalId::parse(text).is_some() => text.into(),
             CellType::OwnId => {
@@ -290,9 +290,12 @@ fn boolean(text: &str) -> Option<bool> {
     BOOLEANS.iter().find_map(|(yes, no)| if text == *yes { Some(true) } else { (text == *no).then_some(false) })
 }
 
-/// The elements of a list as PostgreSQL writes an array, or a single one. `None` is null.
-pub fn elements(text: &str) -> Result<Vec<Option<String>>, InputError> {
+/// The elements of a list as PostgreSQL writes an array, with the given separator, or a single one. `None` is null.
+pub fn elements(text: &str, options: &ReadOptions) -> Result<Vec<Option<String>>, InputError> {
     let Some(inner) = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {
+        if let Some(separator) = options.list_separator {
+            return separated(text, separator);
+        }
         if text.contains([';', '|', ',']) {
             return Err(InputError::invalid(LIST));
         }
@@ -319,7 +322,16 @@ pub fn elements(text: &str) -> Result<Vec<Option<String>>, InputError> {
     Ok(items)
 }
 
-const LIST: &str = "Write a list as JSON, [\"red\",\"blue\"], or as {red,blue}.";
+const LIST: &str = "Write a list as JSON, [\"red\",\"blue\"], or as {red,blue}; or pass --list-separator.";
+
+/// The trimmed elements of a list with this separator.
+fn separated(text: &str, separator: char) -> Result<Vec<Option<String>>, InputError> {
+    let element = |item: &str| match item.trim() {
+        "" => Err(InputError::invalid(format!("\"{text}\" has an empty element."))),
+        item => Ok(Some(item.to_owned())),
+    };
+    text.split(separator).map(element).collect()
+}
 
 /// A name's letters and digits in lowercase, so that `Sample Number` matches `sampleNumber`.
 pub fn normalize_name(name: &str) -> String {
@@ -403,6 +415,10 @@ mod tests {
         assert_eq!(read(&list, "[\"a\"]"), "[\"a\"]");
         assert_eq!(read(&list, "{red,\"a,\\\"b\",NULL,\"\"}"), "[\"red\",\"a,\\\"b\",null,\"\"]");
         assert_eq!([read(&list, "{}"), read(&list, "red"), read(&list, "red;blue")], ["[]", "[\"red\"]", "wrong"]);
+        let options = ReadOptions { list_separator: Some(';'), ..ReadOptions::default() };
+        let separated = |text| list.read(text, &options, &Notation::of(&options)).ok().map(|list| list.to_string());
+        assert_eq!([separated("a,b; c").unwrap(), separated("{a,b}").unwrap()], [r#"["a,b","c"]"#, r#"["a","b"]"#]);
+        assert_eq!(separated("a;;b"), None);
         assert_eq!(read(&CellType::Text { required: true }, " NA"), "\" NA\"");
     }
 

@@ -95,7 +95,7 @@ impl Evidence {
                 }
             }
             CellType::List(one) if !text.starts_with('[') => {
-                let items = elements(text).unwrap_or_default();
+                let items = elements(text, options).unwrap_or_default();
                 items.iter().flatten().for_each(|item| self.add(one, item, line, options));
             }
             CellType::List(one) if !one.is_named() => {}

@@ -14,6 +14,10 @@ pub struct ReadOptions {
     #[arg(long, value_name = "CHARACTER", value_parser = delimiter, help_heading = "File format")]
     #[serde(deserialize_with = "delimiter_of_text")]
     pub delimiter: Option<char>,
+    /// The character between the elements of a list in one cell, as in red;blue
+    #[arg(long, value_name = "CHARACTER", value_parser = delimiter, help_heading = "File format")]
+    #[serde(deserialize_with = "delimiter_of_text")]
+    pub list_separator: Option<char>,
     /// A cell value that means null; '' for empty cells. May be repeated
     #[arg(long, value_name = "WORD", help_heading = "File format")]
     pub null: Vec<String>,

@@ -5,5 +5,6 @@ mod cluster;
 mod databases;
 mod keys;
 mod privileges;
+mod routes;
 mod shards;
 mod users;

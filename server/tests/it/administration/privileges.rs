@@ -17,6 +17,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "schemaProgress { step }",
             "api { version }",
             "collections { name }",
+            "buckets",
             "indexes { name }",
             "costliestOperations { calls }",
             "runningOperations { id }",

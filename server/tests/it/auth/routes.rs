@@ -6,14 +6,18 @@ use serde_json::json;
 use std::io::{Read, Write};
 use vivarium_schema::auth::TokenKind;
 
-const CLOSED: [(&str, &str); 10] = [
+const CLOSED: [(&str, &str); 14] = [
     ("POST", "/admin/graphql"),
     ("GET", "/metrics"),
     ("POST", "/admin/import"),
     ("POST", "/admin/import/changes"),
     ("POST", "/admin/import/file"),
     ("POST", "/admin/import/read"),
+    ("POST", "/admin/import/infer"),
     ("POST", "/admin/import/run"),
+    ("POST", "/admin/sql"),
+    ("GET", "/admin/sql"),
+    ("POST", "/admin/access"),
     ("POST", "/admin/restore"),
     ("GET", "/admin/export?collection=Note"),
     ("GET", "/admin/backup"),
@@ -69,15 +73,12 @@ fn each_role_reaches_its_routes_only() {
             status == 403
         })
     };
-    assert_eq!(forbidden(&app.admin), [false; 10]);
-    assert_eq!(forbidden(&sign_up(&app, ADA)), [true; 10]);
-    assert_eq!(forbidden(&key(r#"name: "ci", roles: ["importer"]"#)), [true; 10]);
-    assert_eq!(
-        forbidden(&key(r#"name: "owner", roles: ["admin"]"#)),
-        [false, true, false, false, false, false, false, false, false, false]
-    );
+    assert_eq!(forbidden(&app.admin), [false; 14]);
+    assert_eq!(forbidden(&sign_up(&app, ADA)), [true; 14]);
+    assert_eq!(forbidden(&key(r#"name: "ci", roles: ["importer"]"#)), [true; 14]);
+    assert_eq!(forbidden(&key(r#"name: "owner", roles: ["admin"]"#)), CLOSED.map(|(_, path)| path == "/metrics"));
     let monitor = key(r#"name: "monitor", roles: ["monitor"], cluster: true"#);
-    assert_eq!(forbidden(&monitor), [false, false, true, true, true, true, true, true, true, true]);
+    assert_eq!(forbidden(&monitor), CLOSED.map(|(_, path)| !["/admin/graphql", "/metrics"].contains(&path)));
     refused(&app.post("/admin/graphql", Some(&monitor), &query("{ schema { version } }")), 200, "FORBIDDEN");
 }
 
@@ -119,7 +120,7 @@ fn a_body_that_arrives_after_a_revocation_is_refused() {
     let headers =
         [("authorization", bearer.as_str()), ("content-type", "application/json"), ("expect", "100-continue")];
     let body = query("{ __typename }").to_string();
-    let admitted = ["/graphql", "/admin/graphql", "/admin/import"].map(|path| {
+    let admitted = ["/graphql", "/admin/graphql", "/admin/import", "/admin/sql", "/admin/access"].map(|path| {
         let (mut stream, whole) = (app.connect(), request("POST", path, &headers, body.as_bytes()));
         stream.write_all(&whole[..whole.len() - body.len()]).unwrap();
         let mut interim = [0; 25];

@@ -1,0 +1,142 @@
+//! Which rules admit which records for one caller, so that an admin can see why a record is shown.
+//!
+//! Invariant: it evaluates the filters of the caller's own policy, so it agrees with what the caller can do.
+
+use super::Database;
+use crate::access::PUBLIC;
+use crate::api::literal;
+use crate::catalog::{AccessOperation, Rule};
+use crate::view::{BoundRule, View};
+use crate::{ApiError, Code, GlobalId, Session, TransactionError, did_you_mean};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use vivarium_consensus::ReadLimit;
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{CollectionId, DocumentId};
+
+/// The records of one call, which are held in memory together.
+const RECORDS_MAX: usize = 1_000;
+
+/// The rules of a collection, and what they allow one caller.
+#[derive(Debug, Serialize)]
+pub struct AccessReport {
+    /// No rule applies to the caller, which may do everything.
+    admin: bool,
+    rules: Vec<ListedRule>,
+    records: Vec<RecordAccess>,
+}
+
+#[derive(Debug, Serialize)]
+struct ListedRule {
+    /// Its position among the rules of the type, from 1.
+    number: usize,
+    roles: Vec<String>,
+    operations: Vec<&'static str>,
+    #[serde(rename = "where")]
+    filter: Option<String>,
+    /// The caller has one of its roles, and all values that it needs.
+    applies: bool,
+}
+
+/// The numbers of the rules that allow each operation on one record.
+#[derive(Debug, Serialize)]
+struct RecordAccess {
+    id: String,
+    exists: bool,
+    read: Vec<usize>,
+    update: Vec<usize>,
+    delete: Vec<usize>,
+}
+
+impl Database {
+    /// The rules that admit records for a session. The report shows hidden rules and records: it is only for admins.
+    ///
+    /// # Errors
+    /// `BAD_USER_INPUT` for an unknown collection, a malformed id, or too many; those of [`Database::authenticate`].
+    pub fn explain_access<'f>(
+        &'f self,
+        session: &'f Session,
+        collection: &'f str,
+        ids: &'f [String],
+    ) -> BoxFuture<'f, Result<AccessReport, TransactionError>> {
+        Box::pin(async move {
+            let (parsed, deadline) = (parse_ids(ids)?, self.default_deadline());
+            let (caller, mut transaction) = self.authorize_newest(session, deadline).await?;
+            transaction.read_only();
+            transaction.limit_reads(ReadLimit { rows_max: self.limits().rows_read_max, deadline });
+            let catalog = &caller.schema.catalog;
+            let Some(declared) = catalog.collection_named(collection) else {
+                let known = Vec::from_iter(catalog.collections.iter().map(|each| each.name.as_str()));
+                let message = format!("There is no collection {collection:?}.{}", did_you_mean(collection, known));
+                return Err(ApiError::new(Code::BadUserInput, message).into());
+            };
+            let bound = caller.policy().map(|policy| policy.of(declared.id).rules.as_slice()).unwrap_or_default();
+            let own = Vec::from_iter(parsed.iter().filter(|id| id.collection == declared.id).map(|id| id.document));
+            let matched = matching_rules(caller.view(self, &mut transaction), declared.id, bound, &own).await?;
+            let record = |id: &GlobalId| {
+                RecordAccess::new(*id, matched.get(&id.document).filter(|_| id.collection == declared.id))
+            };
+            Ok(AccessReport {
+                admin: caller.policy().is_none(),
+                rules: (1..).zip(&declared.rules).map(|(number, rule)| ListedRule::new(number, rule, bound)).collect(),
+                records: parsed.iter().map(record).collect(),
+            })
+        })
+    }
+}
+
+impl ListedRule {
+    fn new(number: usize, rule: &Rule, bound: &[BoundRule]) -> ListedRule {
+        ListedRule {
+            number,
+            roles: if rule.roles.is_empty() { vec![PUBLIC.to_owned()] } else { rule.roles.clone() },
+            operations: rule.operations.iter().map(|operation| operation.name()).collect(),
+            filter: rule.filter.as_ref().map(literal),
+            applies: bound.iter().any(|each| each.number == number),
+        }
+    }
+}
+
+impl RecordAccess {
+    /// `matched` is `None` if there is no such record.
+    fn new(id: GlobalId, matched: Option<&Vec<&BoundRule>>) -> RecordAccess {
+        let allowing = |operation: AccessOperation| -> Vec<usize> {
+            let rules = matched.into_iter().flatten().filter(|rule| rule.operations.contains(&operation));
+            rules.map(|rule| rule.number).collect()
+        };
+        let read = allowing(AccessOperation::Read);
+        let is_hidden = read.is_empty() && !mutant("access-report-writes-hidden-records");
+        let [update, delete] = [AccessOperation::Update, AccessOperation::Delete]
+            .map(|operation| if is_hidden { Vec::new() } else { allowing(operation) });
+        RecordAccess { id: id.to_string(), exists: matched.is_some(), read, update, delete }
+    }
+}
+
+/// For each of the records that exists, the rules whose `where` it satisfies.
+async fn matching_rules<'r>(
+    mut view: View<'_>,
+    collection: CollectionId,
+    rules: &'r [BoundRule],
+    ids: &[DocumentId],
+) -> Result<BTreeMap<DocumentId, Vec<&'r BoundRule>>, TransactionError> {
+    let records = view.without_rules().visible(collection, ids).await?;
+    let mut matched = vec![Vec::new(); records.len()];
+    for rule in rules {
+        let matches = match &rule.filter {
+            Some(condition) => view.evaluate(&condition.filter, &records).await?,
+            None => vec![true; records.len()],
+        };
+        for (rules, is_match) in matched.iter_mut().zip(matches) {
+            rules.extend(is_match.then_some(rule));
+        }
+    }
+    Ok(records.iter().map(|record| record.id).zip(matched).collect())
+}
+
+fn parse_ids(ids: &[String]) -> Result<Vec<GlobalId>, ApiError> {
+    if ids.len() > RECORDS_MAX {
+        return Err(ApiError::new(Code::BadUserInput, format!("Send at most {RECORDS_MAX} ids at a time.")));
+    }
+    let malformed = |at: usize| ApiError::new(Code::BadUserInput, format!("ids[{at}] is not the id of a record."));
+    ids.iter().enumerate().map(|(at, id)| GlobalId::parse(id).ok_or_else(|| malformed(at))).collect()
+}
