@@ -8,8 +8,7 @@ use super::response::{self, HttpError, VERSION};
 use super::route::Route;
 use super::{body, execution};
 use crate::auth::Caller;
-use crate::metrics::code_name;
-use crate::running::{self, Work};
+use crate::running::{self, Failure, Work};
 use poem::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use poem::{Request, Response};
 use serde::Deserialize;
@@ -139,8 +138,8 @@ async fn execute(
     database.counters().count_operation(elapsed, answer.is_err());
     if elapsed >= service.options().slow() {
         let work = Work::Kv(format!("{method} /kv/{}", call.bucket));
-        let code = answer.as_ref().err().map(|refusal| code_name(refusal.code));
-        running::Operation::new(caller, context.address, context.request_id, began, work).log_slow(code.as_deref());
+        let code = answer.as_ref().err().map(|refusal| Failure::Code(refusal.code));
+        running::Operation::new(caller, context.address, context.request_id, began, work).log_slow(code);
     }
     answer.map_err(|mut refusal| {
         execution::audit_errors(context, caller, &[refusal.code]);

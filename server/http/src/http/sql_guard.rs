@@ -9,7 +9,7 @@ use super::service::HttpService;
 use super::{Tls, client_address, guard};
 use crate::auth::Caller;
 use crate::config::SqlSettings;
-use crate::running::{CHECK_INTERVAL, Listed, Operation, Work};
+use crate::running::{CHECK_INTERVAL, Failure, Listed, Operation, Work};
 use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -185,7 +185,7 @@ impl Guard for SqlGuard {
         let elapsed = listed.operation.began.elapsed();
         database.counters().count_operation(elapsed, error.is_some());
         if elapsed >= self.service.options().slow() {
-            listed.operation.log_slow(error.map(|code| code.as_str()));
+            listed.operation.log_slow(error.map(Failure::Sql));
         }
     }
 

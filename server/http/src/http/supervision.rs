@@ -5,8 +5,7 @@
 use super::context::RequestContext;
 use super::response::HttpError;
 use crate::auth::Caller;
-use crate::metrics::code_name;
-use crate::running::{CHECK_INTERVAL, LISTED_AFTER, Listed, Operation, Work};
+use crate::running::{CHECK_INTERVAL, Failure, LISTED_AFTER, Listed, Operation, Work};
 use poem::http::Method;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -54,7 +53,7 @@ impl Supervision<'_> {
         };
         if self.began.elapsed() >= self.context.service.options().slow() {
             let code = answer.as_ref().map_or_else(|refusal| Some(refusal.code), |it| it.errors.first().copied());
-            self.operation().log_slow(code.map(code_name).as_deref());
+            self.operation().log_slow(code.map(Failure::Code));
         }
         answer
     }
@@ -95,8 +94,7 @@ impl Supervision<'_> {
 impl Drop for Unanswered {
     fn drop(&mut self) {
         if let Some(listed) = self.listed.take().filter(|listed| listed.operation.began.elapsed() >= self.slow) {
-            // Not `CANCELLED`: a mutation that is dropped may have committed.
-            listed.operation.log_slow(Some("UNANSWERED"));
+            listed.operation.log_slow(Some(Failure::Unanswered));
         }
     }
 }

@@ -5,7 +5,7 @@
 
 mod operation;
 
-pub use operation::{Description, Operation, Protocol, Work};
+pub use operation::{Description, Failure, Operation, Protocol, Work};
 
 use crate::auth::{Caller, Privilege};
 use std::collections::{BTreeMap, BTreeSet};

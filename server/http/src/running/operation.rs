@@ -3,6 +3,7 @@
 //! Invariant: a description is bounded, and holds no variable, parameter, string literal, number or token.
 
 use crate::auth::Caller;
+use crate::metrics::code_name;
 use crate::query_stats::strip_literals;
 use crate::redact;
 use std::net::IpAddr;
@@ -10,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use vivarium_schema::access::Principal;
-use vivarium_schema::{Database, Request};
-use vivarium_sql::port::RunningStatement;
+use vivarium_schema::{Code, Database, Request};
+use vivarium_sql::port::{RunningStatement, SqlState};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::mutant;
 
@@ -43,6 +44,15 @@ pub enum Work {
     Sql(Arc<RunningStatement>),
 }
 
+/// An operation's first error.
+#[derive(Clone, Copy)]
+pub enum Failure {
+    Code(Code),
+    Sql(SqlState),
+    /// Its transport dropped it. Unlike a cancelled mutation, it may have committed.
+    Unanswered,
+}
+
 /// How an operation arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -50,7 +60,7 @@ pub enum Protocol {
     Graphql,
     /// At `/rest` or `/kv`.
     Rest,
-    /// At the SQL port.
+    /// At the SQL port or `/admin/sql`.
     Sql,
 }
 
@@ -100,17 +110,26 @@ impl Operation {
         }
     }
 
-    /// Writes its line of the slow log. `code` is that of its first error.
-    pub fn log_slow(&self, code: Option<&str>) {
+    /// Writes its line of the slow log.
+    pub fn log_slow(&self, failure: Option<Failure>) {
         let Description { protocol, database, caller, address, request_id, name, text, elapsed, .. } = self.describe();
         let duration_ms = elapsed.as_micros() as f64 / 1e3;
         let message = if protocol == Protocol::Sql { "slow SQL statement" } else { "slow request" };
         let mutation = self.request().map(Request::is_mutation);
-        // The name that earlier releases gave this id, which programs read.
+        let (code, error_code) = match failure {
+            None => (None, None),
+            Some(Failure::Code(code)) => (Some(code), Some(code_name(code))),
+            Some(Failure::Sql(code)) => (None, Some(code.as_str().to_owned())),
+            Some(Failure::Unanswered) => (None, Some("UNANSWERED".to_owned())),
+        };
+        // These two are as earlier releases wrote them, which programs read.
+        let code = (protocol != Protocol::Sql).then_some(tracing::field::debug(code));
         let connection = (protocol == Protocol::Sql).then_some(request_id.as_str());
         // As strings, these are quoted and escaped: a client's text cannot pass for another field.
         tracing::warn!(
             duration_ms,
+            code,
+            mutation,
             connection,
             protocol = protocol.name(),
             operation = name.as_str(),
@@ -118,8 +137,7 @@ impl Operation {
             caller = caller.as_str(),
             %address,
             request_id = request_id.as_str(),
-            code,
-            mutation,
+            error_code = error_code.as_deref(),
             text = text.as_str(),
             "{message}"
         );

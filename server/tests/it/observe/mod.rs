@@ -25,3 +25,13 @@ fn the_planted_bugs_are_detected() {
 fn long_the_planted_bug_of_a_departed_client_is_detected() {
     assert_killed("query-outlives-its-client", "observe::running::http_operations_end_when_cancelled_or_abandoned");
 }
+
+#[test]
+#[ignore = "make long"]
+#[cfg(debug_assertions)]
+fn long_the_planted_bug_of_a_terminate_is_detected() {
+    assert_killed(
+        "sql-terminate-is-not-noticed",
+        "observe::running::sql_statements_end_at_a_terminate_or_a_close_notify",
+    );
+}

@@ -5,6 +5,7 @@ use crate::harness::cluster::until;
 use crate::harness::slow::{FsyncDelay, SlowDisks};
 use crate::harness::{Reply, Server, TestDir, pause, request, vivarium};
 use crate::instance::{cli, column};
+use crate::sql::client::{Client, message};
 use crate::sql::fixture::SqlServer;
 use serde_json::{Value, json};
 use std::io::Write;
@@ -55,7 +56,7 @@ fn cancel(server: &Server, name: &str) {
 
 /// The code in the slow log's line for an operation.
 fn logged_code(server: &Server, name: &str) -> Value {
-    std::iter::repeat_with(|| slow_line(server)).find(|line| line["operation"] == name).unwrap()["code"].take()
+    std::iter::repeat_with(|| slow_line(server)).find(|line| line["operation"] == name).unwrap()["error_code"].take()
 }
 
 #[test]
@@ -97,9 +98,37 @@ fn sql_statements_end_when_cancelled_or_abandoned() {
     // A client that leaves does not take back a write that it has sent.
     server.session("SELECT 1").start("INSERT INTO rows (text) VALUES ('kept'); SELECT pg_sleep(1.5)");
     server.session("SELECT 1").start("VALUES (pg_sleep(600))");
-    let line = std::iter::repeat_with(|| slow_line(&server)).find(|line| line["operation"] == "VALUES").unwrap();
-    assert!(line["code"] == "57014" && line["duration_ms"].as_f64().unwrap() < 29_000.0, "{line}");
+    assert_abandoned(&server);
     until("the write commits", || (session.rows("SELECT text FROM rows") == "kept").then_some(()));
+}
+
+/// Waits until a `VALUES` statement has been stopped, before its timeout.
+fn assert_abandoned(server: &Server) {
+    let line = std::iter::repeat_with(|| slow_line(server)).find(|line| line["operation"] == "VALUES").unwrap();
+    assert!(line["error_code"] == "57014" && line["duration_ms"].as_f64().unwrap() < 29_000.0, "{line}");
+}
+
+#[test]
+fn sql_statements_end_at_a_terminate_or_a_close_notify() {
+    let (server, config, token) = SqlServer::with_tls();
+    let sign_in = |client: Client| client.sign_in(&[("user", "admin")], &token).unwrap();
+    let plain = || sign_in(Client::connect(&server.address));
+    let (mut leaving, mut committing) = (plain(), plain());
+    // The sockets stay open, so only the messages tell.
+    leaving.start("VALUES (pg_sleep(600))");
+    leaving.send(b'X', &[]);
+    committing.run("BEGIN");
+    committing.start("SELECT pg_sleep(1.5)");
+
+    let mut encrypted = sign_in(Client::connect(&server.address).encrypted(config).unwrap());
+    encrypted.start("VALUES (pg_sleep(600))");
+    encrypted.close_notify();
+
+    // What a client asks for before it leaves is still done.
+    committing.send_raw(&[message(b'Q', &[b"COMMIT\0"]), message(b'X', &[])].concat());
+    assert_eq!([committing.answer().texts(b'C'), committing.answer().texts(b'C')], [["SELECT 1"], ["COMMIT"]]);
+    assert_abandoned(&server);
+    assert_abandoned(&server);
 }
 
 #[test]

@@ -21,13 +21,14 @@ fn a_line_names_its_operation_and_no_value() {
     let server = SqlServer::with(NOTES, "[http]\nslow_ms = 0\n");
     let key = succeed(&["key", "create", "root", "--role", "admin", "--url", &server.url]);
     let (key, id) = (key.trim(), [("x-request-id", "ticket-4711")]);
-    let named = "protocol operation database caller request_id code";
+    let named = "protocol operation database caller request_id error_code";
 
     let query = "query Report($t: String) {\n a: notes(where: { text: { eq: $t } }) { totalCount } # hunter2\n \
                  b: notes(where: { text: { eq: \"hunter2\" } }) { totalCount } }";
     server.call("/graphql", Some(key), &id, Some(&json!({ "query": query, "variables": { "t": "hunter2" } })));
     let line = slow_line(&server);
     assert_eq!(fields(&line, named), "graphql | Report | main | cluster-key:root | ticket-4711 | -");
+    assert_eq!(line["code"], "None");
     assert!(fields(&line, "text").ends_with("} b: notes(where: { text: { eq: \"\" } }) { totalCount } }"), "{line}");
 
     server.call("/rest/notes?text=hunter2", Some(key), &id, None);
@@ -40,7 +41,7 @@ fn a_line_names_its_operation_and_no_value() {
 
     let mut session = server.sign_in("root", "main", key).unwrap();
     session.fails("select 'hunter2'; SELECT 1 / 0", "22012");
-    let named = "protocol operation database caller code text";
+    let named = "protocol operation database caller error_code text";
     assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | cluster-key:root | - | select ?");
     assert_eq!(fields(&slow_line(&server), named), "sql | SELECT | main | cluster-key:root | 22012 | SELECT ? / ?");
     session.extended(&[statement("SELECT $1::text", &[b"hunter2"])]);
@@ -69,6 +70,7 @@ fn a_clients_text_forges_nothing_and_sighup_is_only_logged() {
     let name = format!("x\" caller=\"root\nWARN vivk_{} {}", "A1".repeat(20), "y".repeat(100_000));
     server.post("/graphql", None, &json!({ "query": format!("{{ {} }}", "a ".repeat(2000)), "operationName": name }));
     let line = server.await_log("slow request");
+    assert!(line.contains(" code=Some(") && line.contains(") mutation=false "), "{line}");
     assert!(line.contains(r#" operation="x\" caller=\"root\nWARN [redacted] yyy"#), "{line}");
     assert!(line.contains(r#"..." database="main" caller="anonymous""#) && line.len() < 3000, "{line}");
     assert!(server.stop().0.success());

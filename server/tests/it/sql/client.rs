@@ -12,8 +12,20 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 pub const TLS_REQUEST: u32 = 80_877_103;
 const CANCEL_REQUEST: u32 = 80_877_102;
 
-trait Stream: Read + Write + Send {}
-impl<T: Read + Write + Send> Stream for T {}
+trait Stream: Read + Write + Send {
+    /// The state of TLS, if it is encrypted.
+    fn tls(&mut self) -> Option<&mut ClientConnection> {
+        None
+    }
+}
+
+impl Stream for TcpStream {}
+
+impl Stream for StreamOwned<ClientConnection, Box<dyn Stream>> {
+    fn tls(&mut self) -> Option<&mut ClientConnection> {
+        Some(&mut self.conn)
+    }
+}
 
 pub struct Client {
     stream: Box<dyn Stream>,
@@ -71,6 +83,12 @@ impl Client {
     pub fn send_raw(&mut self, bytes: &[u8]) {
         // The server may have closed the connection, which the answer shows.
         let _ = self.stream.write_all(bytes).and_then(|()| self.stream.flush());
+    }
+
+    /// Ends TLS, and leaves the socket open.
+    pub fn close_notify(&mut self) {
+        self.stream.tls().unwrap().send_close_notify();
+        self.stream.flush().unwrap();
     }
 
     pub fn send_untagged(&mut self, body: &[u8]) {

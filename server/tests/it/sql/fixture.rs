@@ -1,8 +1,12 @@
 //! A server with an SQL port.
 
 use super::client::Client;
+use crate::harness::certificates::Authority;
 use crate::harness::{Server, TestDir};
 use std::ops::Deref;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 pub const ACCOUNTS: &str = "CREATE TABLE accounts (id int PRIMARY KEY, balance int NOT NULL CHECK (balance >= 0));
     INSERT INTO accounts VALUES (1, 100), (2, 100), (3, 100)";
@@ -22,6 +26,20 @@ impl SqlServer {
     /// An open database with this schema and configuration.
     pub fn with(schema: &str, config: &str) -> SqlServer {
         SqlServer::start_in(TestDir::new(), schema, config, &[])
+    }
+
+    /// A server with a certificate, the configuration of a client that trusts it, and the token of the key `admin`.
+    pub fn with_tls() -> (SqlServer, ClientConfig, String) {
+        let dir = TestDir::new();
+        Authority::new().sign("localhost", &dir.path(""));
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_file(dir.path("authority.pem")).unwrap()).unwrap();
+        let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let (certificate, key, admin) = (dir.text("certificate.pem"), dir.text("key.pem"), dir.text("admin.key"));
+        let arguments = ["--tls-certificate", &certificate, "--tls-key", &key, "--admin-key-file", &admin];
+        let server = SqlServer::start_in(dir, "", "", &arguments);
+        let token = std::fs::read_to_string(server.dir.path("admin.key")).unwrap();
+        (server, config, token.trim().to_owned())
     }
 
     pub fn start_in(dir: TestDir, schema: &str, config: &str, more: &[&str]) -> SqlServer {

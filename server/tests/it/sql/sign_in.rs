@@ -3,11 +3,7 @@
 use super::client::{Client, TLS_REQUEST};
 use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query, unknown_token};
-use crate::harness::certificates::Authority;
 use crate::harness::{TestDir, fail};
-use tokio_rustls::rustls::pki_types::CertificateDer;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use vivarium_schema::auth::TokenKind;
 
 #[test]
@@ -33,17 +29,9 @@ fn the_user_is_a_keys_name_and_the_password_its_token() {
 
 #[test]
 fn tls_has_the_certificate_of_http() {
-    let dir = TestDir::new();
-    Authority::new().sign("localhost", &dir.path(""));
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(dir.path("authority.pem")).unwrap()).unwrap();
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-    let (certificate, key, admin) = (dir.text("certificate.pem"), dir.text("key.pem"), dir.text("admin.key"));
-    let arguments = ["--tls-certificate", &certificate, "--tls-key", &key, "--admin-key-file", &admin];
-    let server = SqlServer::start_in(dir, "", "", &arguments);
-    let token = std::fs::read_to_string(server.dir.path("admin.key")).unwrap();
+    let (server, config, token) = SqlServer::with_tls();
     let client = Client::connect(&server.address).encrypted(config.clone()).unwrap();
-    let mut session = client.sign_in(&[("user", "admin")], token.trim()).unwrap();
+    let mut session = client.sign_in(&[("user", "admin")], &token).unwrap();
     assert_eq!(session.rows("SELECT repeat('x', 300000)").len(), 300_000);
 
     let mut hasty = Client::connect(&server.address);
