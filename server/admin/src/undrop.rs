@@ -38,6 +38,8 @@ pub struct RestoreReport {
     links: BigInt,
     /// What could not come back.
     losses: Vec<RestoreLoss>,
+    /// Data is missing that `losses` cannot count, or the declarations stay closed. `notes` has the reasons.
+    incomplete: bool,
     /// What else differs from before.
     notes: Vec<String>,
 }
@@ -123,6 +125,7 @@ impl From<reinstate::RestoreReport> for RestoreReport {
             values: report.values.into(),
             links: report.links.into(),
             losses: report.losses.into_iter().map(loss).collect(),
+            incomplete: report.incomplete,
             notes: report.notes,
         }
     }

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use vivarium_schema::counted;
 use vivarium_schema::database::reinstate::RestoreReport;
 
-const REPORT: &str = "names declared records existing values links losses { coordinate reason count ids detail } notes";
+const REPORT: &str =
+    "names declared records existing values links losses { coordinate reason count ids detail } incomplete notes";
 /// The ids that are printed for each loss. `--json` has more.
 const PRINTED_MAX: usize = 5;
 
@@ -135,14 +136,15 @@ fn parse_report(mut report: Value) -> Option<RestoreReport> {
     serde_json::from_value(report).ok()
 }
 
-/// Fails if some data could not come back, as an import does after rejected lines.
+/// Fails if some data could not come back or stays closed, as an import does after rejected lines.
 pub(super) fn fail_for_losses(report: &RestoreReport) -> Result<(), CliError> {
     let lost: u64 = report.losses.iter().map(|loss| loss.count).sum();
-    if lost == 0 {
-        return Ok(());
-    }
-    let message = format!("{lost} of the records, values and links could not come back. The report has the reasons.");
-    Err(CliError::new(Exit::Refused, message))
+    let shortfall = match lost {
+        0 if report.incomplete => "The result is incomplete".to_owned(),
+        0 => return Ok(()),
+        _ => format!("{lost} of the records, values and links could not come back"),
+    };
+    Err(CliError::new(Exit::Refused, format!("{shortfall}. The report has the reasons.")))
 }
 
 /// "10 records, 190 values and 380 links".
@@ -178,4 +180,17 @@ pub(super) fn render(report: &RestoreReport) -> String {
         }
     }
     lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_incomplete_result_fails_and_a_note_does_not() {
+        let noted = RestoreReport { notes: vec!["The users are signed out.".to_owned()], ..RestoreReport::default() };
+        assert!(fail_for_losses(&noted).is_ok());
+        let failure = fail_for_losses(&RestoreReport { incomplete: true, ..noted });
+        assert!(matches!(failure, Err(CliError { exit: Exit::Refused, .. })));
+    }
 }

@@ -110,7 +110,7 @@ async fn write(
         if matches!(task, Task::Records { .. }) {
             return Err(stuck(&format!("The history of {name} has ended")));
         }
-        job.report.note(format!(
+        job.report.fall_short(format!(
             "The history of {name} has ended, so some of its data is missing: restore it from a backup."
         ));
         job.has_gaps = true;
@@ -152,7 +152,7 @@ async fn write(
         (Task::Records { .. }, None) => return Err(stuck(&format!("{name} was dropped meanwhile"))),
         (Task::Values(_), Some(types)) => Box::pin(copier.values(types, rows)).await?,
         (Task::Links { field, is_chosen, .. }, Some(_)) => copier.links(*field, *is_chosen, &page.links).await?,
-        (_, None) => copier.report.note(format!("{name} was dropped meanwhile.")),
+        (_, None) => copier.report.fall_short(format!("{name} was dropped meanwhile.")),
     }
     let Copier { reviver, new_marks, users, .. } = copier;
     reviver.finish().await?;
@@ -228,7 +228,7 @@ impl<'a> Copier<'a> {
         let Some((object @ Object { owner: Owner::Collection(near), .. }, field)) = counterpart_of(then, key, today)
         else {
             let name = field_of(then, key).map(|(object, field)| object.coordinate(field)).unwrap_or_default();
-            self.report.note(format!("{name} was dropped meanwhile."));
+            self.report.fall_short(format!("{name} was dropped meanwhile."));
             return Ok(());
         };
         let indexes = LinkIndexes::of(near, field);

@@ -200,7 +200,7 @@ fn leave_closed(job: &mut Job, plan: &Plan, cause: &str) {
         job.report.declared.join(", "),
         plan.then.version
     );
-    job.report.note(note);
+    job.report.fall_short(note);
     job.stage = Stage::Clean;
 }
 

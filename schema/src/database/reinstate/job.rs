@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Space, Version, key};
 
 /// The prefix of unfinished imports, here with the collection 0, which no catalog has. Every release deletes and backs
@@ -19,9 +20,6 @@ use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, KeyRange, Spac
 const PREFIX: u8 = 9;
 /// Marks deleted per commit.
 const CLEANED_MAX: usize = 2_000;
-/// Rounds over a cycle of collections with one kind of patience. Each goes one step along references that lead to
-/// newer records.
-const ROUNDS_MAX: u32 = 16;
 /// The undropped fields that are remembered: more than the dropped ones that any history lists.
 const UNDROPPED_MAX: usize = 2_000;
 
@@ -79,11 +77,12 @@ pub(super) struct Position {
     pub(super) round: Round,
 }
 
-/// One pass over collections that refer to each other.
+/// One pass over collections that refer to each other. Every second one begins at the newest records, so that a chain
+/// of references to ever newer records takes two rounds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Round {
     pub(super) patience: Patience,
-    number: u32,
+    number: u64,
     /// Whether it has restored a record, or given one up.
     pub(super) has_decided: bool,
     pub(super) has_waiting: bool,
@@ -170,7 +169,8 @@ impl Job {
     }
 
     pub(super) fn cursor(&self, position: &Position) -> Cursor {
-        Cursor { job: self.id, step: self.step, range: position.range, after: position.after.clone() }
+        let (after, reverse) = (position.after.clone(), position.round.number % 2 == 1);
+        Cursor { job: self.id, step: self.step, range: position.range, after, reverse }
     }
 
     pub(super) fn cancel(&mut self) {
@@ -244,7 +244,10 @@ impl Position {
         }
         let (patience, number) = match round.patience {
             _ if !round.has_waiting => return Stage::at_task(plan, task + 1),
-            patience if round.has_decided && round.number + 1 < ROUNDS_MAX => (patience, round.number + 1),
+            // Each record is decided once, so their number bounds the rounds.
+            patience if round.has_decided && !mutant("restore-takes-a-chain-for-a-cycle") => {
+                (patience, round.number + 1)
+            }
             Patience::All => (Patience::Required, 0),
             Patience::Required | Patience::None => (Patience::None, 0),
         };

@@ -1,6 +1,7 @@
 //! What a restore has brought back, and what it could not.
 
 use serde::{Deserialize, Serialize};
+use vivarium_storage::runtime::mutant;
 
 /// Records named per loss. The report is stored with every page, so it has to stay small.
 const NAMED_MAX: usize = 100;
@@ -24,6 +25,8 @@ pub struct RestoreReport {
     pub links: u64,
     /// What could not come back.
     pub losses: Vec<Loss>,
+    /// Data is missing that `losses` cannot count, or the declarations stay closed. `notes` has the reasons.
+    pub incomplete: bool,
     /// What else differs from before, one sentence each.
     pub notes: Vec<String>,
 }
@@ -78,6 +81,12 @@ impl RestoreReport {
                 self.losses.push(Loss { coordinate: coordinate.to_owned(), reason, count: 1, ids: vec![id], detail })
             }
         }
+    }
+
+    /// Notes why the result is incomplete.
+    pub(super) fn fall_short(&mut self, sentence: String) {
+        self.incomplete |= !mutant("restore-hides-that-it-is-incomplete");
+        self.note(sentence);
     }
 
     pub(super) fn note(&mut self, sentence: String) {

@@ -55,6 +55,8 @@ pub struct Cursor {
     pub(super) range: Range,
     /// The last key of the previous page, without the range's prefix.
     pub(super) after: Option<Vec<u8>>,
+    /// The keys descend.
+    pub(super) reverse: bool,
 }
 
 /// The rows that one task reads.
@@ -160,8 +162,9 @@ impl Source {
             Range::Records(id) | Range::Users(id) => (Space::Document, key::documents(database, id)),
             Range::Links(id) => (Space::Index, KeyRange::prefix(&key::index(database, id))),
         };
-        let prefix = range.start.len();
+        let (prefix, reverse) = (range.start.len(), page.cursor.reverse);
         match &page.cursor.after {
+            Some(after) if reverse => range.end = [&*range.start, after.as_slice()].concat().into(),
             Some(after) => range.start = key::successor(&[&*range.start, after.as_slice()].concat()),
             // Nothing is known about the sizes of these documents.
             None => self.limit = if space == Space::Index { ROWS_MAX } else { 4 },
@@ -171,7 +174,7 @@ impl Source {
             Some(past) => past,
             None => &mut self.newest,
         };
-        let rows = transaction.scan_many(space, &[Scan { range, reverse: false, limit }]).await?.concat();
+        let rows = transaction.scan_many(space, &[Scan { range, reverse, limit }]).await?.concat();
         let (mut bytes, mut taken) = (0, 0);
         for (key, cell) in &rows {
             let id = key::document_id(key)?;

@@ -82,3 +82,43 @@ async fn a_page_that_is_sent_again_changes_nothing() {
     refused(send(db, &backup.page(&once).await.unwrap()).await, Code::PreconditionFailed, "cancelled");
     assert_eq!(counts(&backup.restore(db, &["Tag", "Post.main", "Post.tags"]).await), [0, 3, 3]);
 }
+
+#[tokio::test]
+async fn declarations_that_stay_closed_make_it_incomplete() {
+    let host = Host::open(BLOG).await;
+    let db = &host.main;
+    create(db, "Tag", "red", "").await;
+    let mut backup = Backup::of(&host).await;
+    apply(db, &without(BLOG, &["Tag"])).await;
+    let begun = backup.begin(db, choice(&["Tag"])).await.unwrap();
+    apply(db, &format!("{}\ntype Other @collection {{ id: ID! name: String }}", db.schema().await.unwrap().0)).await;
+    let report = backup.complete(db, begun).await;
+    assert!(report.incomplete && report.losses.is_empty() && report.notes[0].contains("stay closed"), "{report:?}");
+}
+
+#[tokio::test]
+async fn a_chain_of_any_length_and_order_returns() {
+    const STEPS: &str = "type Other @collection { id: ID! name: String }
+        type Step @collection { id: ID! name: String! @unique after: Step @relation(onDelete: CASCADE) }";
+    const COUNT: usize = 36;
+    let host = Host::open(STEPS).await;
+    let db = &host.main;
+    let steps = String::from_iter((0..COUNT).map(|number| format!("{{ name: \"{number}\" }} ")));
+    mutate(db, &format!("createSteps(data: [{steps}])")).await;
+    // Old and new records alternate, so that a round in either direction gets one step further.
+    let name = |at: usize| if at.is_multiple_of(2) { at / 2 } else { COUNT - 1 - at / 2 };
+    let link = |at: usize| {
+        let (own, after) = (name(at), name(at.saturating_sub(1)));
+        format!(
+            "s{at}: updateStep(by: {{ name: \"{own}\" }}, data: {{ after: {{ connect: {{ name: \"{after}\" }} }} }})\n"
+        )
+    };
+    for start in (0..COUNT).step_by(12) {
+        mutate(db, &String::from_iter((start..start + 12).map(link))).await;
+    }
+    apply(db, &STEPS.replace("after: Step", "after: Step!")).await;
+    let mut backup = Backup::of(&host).await;
+    apply(db, &without(STEPS, &["Step"])).await;
+    let report = backup.restore(db, &["Step"]).await;
+    assert_eq!((report.records, losses(&report), report.incomplete), (COUNT as u64, Vec::new(), false));
+}
