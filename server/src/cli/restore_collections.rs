@@ -9,12 +9,13 @@ use super::undrop::{counts, render};
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
+use serde::Deserialize;
 use std::path::Path;
 use tokio::runtime::Runtime;
 use vivarium_consensus::Node;
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
-use vivarium_schema::database::{Databases, MAIN_NAME};
+use vivarium_schema::database::{DatabaseInfo, Databases};
 use vivarium_schema::plan::Limits;
 use vivarium_storage::Version;
 
@@ -67,14 +68,10 @@ impl CollectionArgs {
         (runtime, node): (&Runtime, &Node),
         version: Version,
     ) -> Result<RestoreReport, CliError> {
-        let name = client.database().unwrap_or(MAIN_NAME);
         let _context = runtime.enter();
-        let databases = Databases::new(node.clone(), Limits::default()).list_local();
-        let database =
-            databases.map_err(unreadable)?.into_iter().find(|each| each.name == name && each.dropped_at.is_none());
-        let missing =
-            || format!("Nothing was restored. The backup has no database {name}: choose one with --database.");
-        let database = database.ok_or_else(|| CliError::new(Exit::Usage, missing()))?;
+        let databases = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
+        let target: Target = client.admin_field("{ database { name createdMicros } }", &serde_json::json!({}))?;
+        let database = target.find_in(&databases)?;
         let mut source = runtime.block_on(Source::of_backup(node, database.id, version)).map_err(unreadable)?;
         let choice = Choice { names: self.names.clone(), accept_access: self.accept_access };
         let mut step = RestoreStep::Begin(choice, Box::new(runtime.block_on(source.origin()).map_err(unreadable)?));
@@ -85,6 +82,37 @@ impl CollectionArgs {
             display.show(format!("Brought back {}", counts(&report)));
             step = RestoreStep::Page(runtime.block_on(source.read(cursor)).map_err(unreadable)?);
         }
+    }
+}
+
+/// The database that is restored into.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Target {
+    name: String,
+    /// `None` for `main`.
+    created_micros: Option<String>,
+}
+
+impl Target {
+    /// The same database in a backup, where it may be dropped, and another one may have its name. No other can be the
+    /// source: a database is never renamed or copied, and its ids mean nothing in another.
+    fn find_in<'d>(&self, backup: &'d [DatabaseInfo]) -> Result<&'d DatabaseInfo, CliError> {
+        let (name, created) = (&self.name, self.created_micros.as_deref().unwrap_or("0"));
+        let whole = backup.iter().filter(|each| !each.purging);
+        let found = whole.clone().find(|each| each.name == *name && each.created_at.to_string() == created);
+        found.ok_or_else(|| {
+            let names = Vec::from_iter(whole.map(|each| each.name.as_str()));
+            let same =
+                if names.contains(&name.as_str()) { format!(" Its {name} is another one.") } else { String::new() };
+            let message = format!(
+                "Nothing was restored. The backup has the databases {}, and not this {name}.{same} Collections go back \
+                 into their own database: name it with --database. To copy them into another, restore the backup into \
+                 a new folder, then use `export` and `import`.",
+                names.join(", ")
+            );
+            CliError::new(Exit::Usage, message)
+        })
     }
 }
 

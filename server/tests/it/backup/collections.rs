@@ -62,6 +62,16 @@ fn a_dropped_collection_comes_back_from_history_and_from_a_backup() {
     assert_eq!(run("undrop --cancel").json()["cancelled"], false);
     let actions = run("audit").succeed();
     assert_eq!((actions.matches("restore.begin").count(), actions.matches("restore.end").count()), (2, 2));
+
+    // In this backup the database is dropped, and another one has its name.
+    instance.cli("database drop blog").succeed();
+    instance.cli("database create blog").succeed();
+    instance.cli("backup --out all.backup").succeed();
+    run("restore blog.backup --collection Tag").fail(2, "Its blog is another one");
+    for step in ["drop", "purge", "undrop"] {
+        instance.cli(&format!("database {step} blog")).succeed();
+    }
+    assert_eq!(run("restore all.backup --collection Tag --json").json()["existing"], 10);
 }
 
 #[test]
