@@ -39,6 +39,7 @@ PAGES_WITH_EXAMPLES = [
     ROOT / "README.md",
     DOCS / "tutorial.md",
     *sorted(DOCS.glob("guide/*.md")),
+    DOCS / "reference/admin-routes.md",
     DOCS / "reference/directives.md",
     FILTERS,
 ]

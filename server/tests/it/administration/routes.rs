@@ -88,8 +88,9 @@ INSERT INTO t VALUES (1, 1.5), (2, NULL); SELECT * FROM t ORDER BY n");
     let (stream, listed) = begin("SELECT pg_sleep(600); DELETE FROM t");
     admin(&format!("mutation {{ cancelOperation(id: {}) }}", listed[0]["id"]));
     assert_eq!(outline(&Reply::read(stream).unwrap().json()), " | 57014 0 1:1");
-    drop(begin("SELECT pg_sleep(600)"));
-    let line = std::iter::repeat_with(|| server.await_log("slow SQL")).find(|line| line.contains("console-1")).unwrap();
+    drop(begin("VALUES (pg_sleep(600))"));
+    let line =
+        std::iter::repeat_with(|| server.await_log("slow SQL")).find(|line| line.contains("VALUES (pg_sleep")).unwrap();
     let millis: f64 = line.split("duration_ms=").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap();
     assert!(line.contains("57014") && millis < 29_000.0, "{line}");
     assert_eq!(run("SELECT sum(price) FROM t")["results"][0]["rows"], json!([["21.00"]]));
