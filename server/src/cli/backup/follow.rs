@@ -188,7 +188,7 @@ impl Follower {
         let path = generation.snapshot();
         let stream = clients[0].fetch_backup(&format!("/admin/backup?holder={}", self.holder))?;
         let writer = BackupWriter::open(Some(&path), recipients)?;
-        let (contents, summary) = save(stream, writer, |fault, _| interrupted(&clients[0], &fault))?;
+        let (contents, summary) = save(stream, writer, None, |fault, _| interrupted(&clients[0], &fault))?;
         if self.manifest.as_ref().is_some_and(|earlier| !earlier.has_source_of(&contents)) {
             std::fs::remove_file(&path).map_err(|error| CliError::file("delete", &path, &error))?;
             return Err(CliError::new(Exit::Refused, BackupRefusal::OtherSource.to_string()).into());
