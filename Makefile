@@ -113,7 +113,7 @@ sim-long: ## SEEDS=500: the swarm at full length, and shards, from a seed that t
 		simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 5 --profile shards
 
 REALITY_SECONDS ?= 600
-reality: ## As root, for REALITY_SECONDS=600: real processes under kills, partitions, and slow, full, wiped and unmounted disks
+reality: ## As root, for REALITY_SECONDS=600: real processes, also with shards, under kills, partitions, failing disks and replacement
 	VIVARIUM_REALITY_SECONDS=$(REALITY_SECONDS) cargo test --workspace --locked --test reality -- --ignored --nocapture rounds_
 
 FIRST_RELEASE = d8eba8a
