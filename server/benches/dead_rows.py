@@ -64,7 +64,7 @@ def compare(server: Server, title: str, selection: str, reads: int) -> bool:
     worn, fresh = (statistics.median(costs) for costs in zip(*rounds))
     first = f"{rounds[0][0] / rounds[0][1]:.2f} in the first {reads} reads"
     print(f"{title}: {worn:.0f} µs of CPU, fresh {fresh:.0f} µs: {worn / fresh:.2f} times; {first}", flush=True)
-    return worn <= COST_RATIO_MAX * fresh
+    return bool(worn <= COST_RATIO_MAX * fresh)
 
 
 def queue(sizes: argparse.Namespace) -> bool:
