@@ -45,6 +45,10 @@ impl PreparedOperation {
         request: &Request,
     ) -> Result<PreparedOperation, Vec<ApiError>> {
         let (limits, began) = (&database.inner.limits, runtime::now());
+        // Admins have an API of their own, so no other caller finds such a document in the cache.
+        let is_admin = caller.policy().is_none() || mutant("admin-limits-apply-to-everyone");
+        let raised = (is_admin && request.is_mutation()).then(|| limits.for_admin_mutation());
+        let limits = raised.as_ref().unwrap_or(limits);
         let cache = if mutant("plan-cache-shared-by-roles") { &caller.schema.admin_api } else { &caller.api };
         let (prepared, known) = cache
             .prepare(limits, &request.query, request.operation_name.as_deref())

@@ -9,6 +9,8 @@ pub struct Limits {
     pub aliases_max: usize,
     /// Root fields of an operation.
     pub root_fields_max: usize,
+    /// Root fields and aliases in a mutation of an admin, if that is more than the two limits above.
+    pub admin_writes_max: usize,
     /// Directives in a document.
     pub directives_max: usize,
     /// Tokens in a document.
@@ -50,6 +52,18 @@ impl Limits {
     pub const PAGE_DEFAULT: usize = crate::catalog::limits::PAGE_DEFAULT;
     /// The default number of groups, capped by `page_max`.
     pub const GROUPS_DEFAULT: usize = crate::catalog::limits::GROUPS_DEFAULT;
+
+    /// The limits of an admin's mutation, which may change many records atomically, each with its own `ifVersion`.
+    pub(crate) fn for_admin_mutation(&self) -> Limits {
+        // A field with three variables and their definitions, white space included.
+        const WRITE_TOKENS: usize = 100;
+        Limits {
+            aliases_max: self.aliases_max.max(self.admin_writes_max),
+            root_fields_max: self.root_fields_max.max(self.admin_writes_max),
+            tokens_max: self.tokens_max.max(self.admin_writes_max.saturating_mul(WRITE_TOKENS)),
+            ..self.clone()
+        }
+    }
 }
 
 impl Default for Limits {
@@ -58,6 +72,7 @@ impl Default for Limits {
             depth_max: 15,
             aliases_max: 30,
             root_fields_max: 20,
+            admin_writes_max: 1_000,
             directives_max: 50,
             tokens_max: 15_000,
             page_max: 1_000,

@@ -78,6 +78,7 @@ pub(super) struct LimitsFile {
     depth_max: Option<usize>,
     aliases_max: Option<usize>,
     root_fields_max: Option<usize>,
+    admin_writes_max: Option<usize>,
     directives_max: Option<usize>,
     tokens_max: Option<usize>,
     page_max: Option<usize>,
@@ -107,6 +108,7 @@ impl LimitsFile {
         set(&mut limits.depth_max, self.depth_max);
         set(&mut limits.aliases_max, self.aliases_max);
         set(&mut limits.root_fields_max, self.root_fields_max);
+        set(&mut limits.admin_writes_max, self.admin_writes_max);
         set(&mut limits.directives_max, self.directives_max);
         set(&mut limits.tokens_max, self.tokens_max);
         set(&mut limits.page_max, self.page_max);

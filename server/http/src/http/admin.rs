@@ -47,7 +47,7 @@ pub async fn handle(context: &RequestContext<'_>, mut caller: Caller, request: R
     Ok(respond(StatusCode::OK, ResponseMediaType::Json, answer.body, request_id))
 }
 
-/// Reads the JSON that an admin posts to another route. Returns it with the caller, confirmed and as `Vivarium-As` says.
+/// Reads the JSON that an admin posts to another route. Confirms the caller, and applies `Vivarium-As`.
 pub async fn read_posted(
     context: &RequestContext<'_>,
     mut caller: Caller,

@@ -154,6 +154,24 @@ fn sql_and_the_access_report_follow_the_identity_and_the_database() {
 }
 
 #[test]
+fn only_a_mutation_of_an_admin_has_more_root_fields() {
+    let schema = r#"type Note @collection @access(to: [CREATE, READ], role: "public") { id: ID! n: Int }"#;
+    let app = App::start_in(TestDir::new(), schema, "[limits]\nadmin_writes_max = 40\ntokens_max = 1000");
+    let repeated = |field: &str, count: usize| String::from_iter((0..count).map(|at| format!("e{at}: {field} ")));
+    let writes = |count| format!("mutation {{ {} }}", repeated("createNote(data: { n: 1 }) { note { id n } }", count));
+    let (admin, reads) = (Some(app.admin.as_str()), format!("{{ {} }}", repeated("__typename", 40)));
+    for (token, view, operation, code) in [
+        (admin, None, writes(40), ""),
+        (admin, None, writes(41), "QUERY_TOO_COMPLEX"),
+        (admin, None, reads, "QUERY_TOO_COMPLEX"),
+        (admin, Some(("vivarium-as", "role=public")), writes(40), "QUERY_TOO_COMPLEX"),
+        (None, None, writes(40), "QUERY_TOO_COMPLEX"),
+    ] {
+        assert_eq!(app.call("/graphql", token, view.as_slice(), Some(&query(&operation))).code(), code, "{operation}");
+    }
+}
+
+#[test]
 fn an_inferred_schema_takes_its_file() {
     let dir = TestDir::new();
     let server = Server::start(&["--data", &dir.text("data")]);
@@ -178,6 +196,7 @@ fn an_inferred_schema_takes_its_file() {
 fn the_planted_bugs_are_detected() {
     for (bug, test) in [
         ("read-only-script-writes", "sql_runs_as_one_simple_query_and_leaves_nothing_open"),
+        ("admin-limits-apply-to-everyone", "only_a_mutation_of_an_admin_has_more_root_fields"),
         ("access-report-writes-hidden-records", "sql_and_the_access_report_follow_the_identity_and_the_database"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, &format!("administration::routes::{test}"));
