@@ -11,7 +11,7 @@ const POSTS: &str = r#"
 type User @collection @account(login: "email") @access(to: [CREATE], role: "user") { id: ID! email: Email! @unique }
 type Post @collection
   @access(to: [READ], role: "public", where: { state: { eq: "published" } })
-  @access(to: [READ, UPDATE], role: "user", where: { author: { email: { eq: "$user.email" } } })
+  @access(to: [READ, UPDATE], role: "user", where: { author: { id: { eq: "$user.id" } } })
   @access(to: [DELETE], role: "editor") {
   id: ID!
   state: String!
@@ -129,7 +129,7 @@ fn sql_and_the_access_report_follow_the_identity_and_the_database() {
         assert_eq!(Vec::from_iter(report["records"].as_array().unwrap().iter().map(record)).join(" "), records);
         assert_eq!([0, 1, 2].map(|at| report["rules"][at]["applies"] == true), applies);
         assert_eq!(report["admin"], view.is_empty());
-        assert!(report["rules"][1]["where"].as_str().unwrap().contains("$user.email"), "{report}");
+        assert!(report["rules"][1]["where"].as_str().unwrap().contains("$user.id"), "{report}");
     }
     assert_eq!(sql(&ada, "DROP TABLE posts")["error"]["code"], "42501");
     refused(&call("/admin/sql", "role=editr", json!({ "sql": "SELECT 1" })), 400, "BAD_USER_INPUT");

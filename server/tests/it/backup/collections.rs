@@ -71,7 +71,7 @@ fn a_dropped_collection_comes_back_from_history_and_from_a_backup() {
     for step in ["drop", "purge", "undrop"] {
         instance.cli(&format!("database {step} blog")).succeed();
     }
-    assert_eq!(run("restore all.backup --collection Tag --json").json()["existing"], 10);
+    assert_eq!(run("restore all.backup --collection Tag").json()["existing"], 10);
 }
 
 #[test]
