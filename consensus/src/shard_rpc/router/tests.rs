@@ -49,7 +49,7 @@ impl Replica {
 
 /// Reads at node 1, which has no shard, from nodes 2 and up. Returns the nodes whose answers were used, and the nodes
 /// that were sent the read, in order.
-async fn read_from(replicas: &[Replica], deadline: Option<Instant>) -> (Result<Vec<u64>>, Vec<u64>) {
+async fn read_from(replicas: &[Replica], time_max: Option<Duration>) -> (Result<Vec<u64>>, Vec<u64>) {
     let dir = tempfile::TempDir::new().unwrap();
     let store = Store::open(&dir.path().join("store"), StoreOptions::default()).unwrap();
     let map = ShardMap::fully_replicated(2..2 + replicas.len() as u64);
@@ -77,7 +77,7 @@ async fn read_from(replicas: &[Replica], deadline: Option<Instant>) -> (Result<V
         Box::pin(async move { Some(crate::progress::with_deadline(deadline, response).await??.encode()) })
     }));
     let read = ShardRead::Get { space: Space::Document, keys: Vec::new() };
-    let found = local.read((&snapshot, Version(1)), (ShardSet::ALL, read), deadline).await;
+    let found = local.read((&snapshot, Version(1)), (ShardSet::ALL, read), time_max.map(|time| now() + time)).await;
     let asked = asked.lock().unwrap().clone();
     (found.map(|(found, _)| found.into_iter().map(|(node, _)| node).collect()), asked)
 }
@@ -114,7 +114,7 @@ async fn long_a_read_waits_for_a_live_replica_and_not_for_others() {
     let slow = [Replica::AnswersAfter(SILENCE_MAX + 2 * PROBE_INTERVAL)];
     let (used, asked) = read_from(&slow, None).await;
     assert_eq!((used.unwrap(), asked), (vec![2], vec![2]));
-    let (late, _) = read_from(&slow, Some(now() + SILENCE_MAX)).await;
+    let (late, _) = read_from(&slow, Some(SILENCE_MAX)).await;
     assert!(matches!(late, Err(Error::DeadlineExceeded)), "{late:?}");
     let began = now();
     let (failed, _) = read_from(&[Replica::Silent, Replica::Behind], None).await;
