@@ -4,6 +4,7 @@ use super::harness::cluster::Cluster;
 use super::harness::network::Endpoint;
 use super::harness::pause;
 use super::recorder::{Caller, Recorder};
+use super::run::{DONE_MIN, SPAN};
 use std::time::Duration;
 use vivarium_simtests::answer::Disk;
 use vivarium_simtests::client_policy::{ATTEMPTS_MAX, ClientPolicy};
@@ -31,6 +32,8 @@ impl Client<'_> {
     pub fn run(mut self, steps: &[Step], span: Duration) {
         let pauses: u64 = steps.iter().map(|step| step.pause_micros).sum();
         for step in steps {
+            // The faults wait for the first successes, and a stretched run must not delay those.
+            let span = if self.recorder.done() < DONE_MIN { span.min(SPAN) } else { span };
             pause(Duration::from_micros(step.pause_micros).mul_f64(span.as_micros() as f64 / pauses.max(1) as f64));
             if self.recorder.is_stopping() {
                 return;

@@ -22,7 +22,7 @@ const PROBES: usize = 3;
 pub const DONE_MIN: u64 = 20;
 
 /// About as long as one round of faults takes.
-const SPAN: Duration = Duration::from_secs(14);
+pub const SPAN: Duration = Duration::from_secs(14);
 
 /// Which workloads run at once, on one schema, and with how many clients each.
 #[derive(Clone, Copy)]
