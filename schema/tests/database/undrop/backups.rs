@@ -97,28 +97,38 @@ async fn declarations_that_stay_closed_make_it_incomplete() {
 }
 
 #[tokio::test]
-async fn a_chain_of_any_length_and_order_returns() {
+async fn a_chain_in_any_order_returns() {
+    restore_chain(6).await;
+}
+
+#[tokio::test]
+#[ignore = "make long"]
+async fn long_a_chain_of_many_rounds_returns() {
+    restore_chain(60).await;
+}
+
+/// `count` is a multiple of 6.
+async fn restore_chain(count: usize) {
     const STEPS: &str = "type Other @collection { id: ID! name: String }
         type Step @collection { id: ID! name: String! @unique after: Step @relation(onDelete: CASCADE) }";
-    const COUNT: usize = 36;
     let host = Host::open(STEPS).await;
     let db = &host.main;
-    let steps = String::from_iter((0..COUNT).map(|number| format!("{{ name: \"{number}\" }} ")));
+    let steps = String::from_iter((0..count).map(|number| format!("{{ name: \"{number}\" }} ")));
     mutate(db, &format!("createSteps(data: [{steps}])")).await;
     // Old and new records alternate, so that a round in either direction gets one step further.
-    let name = |at: usize| if at.is_multiple_of(2) { at / 2 } else { COUNT - 1 - at / 2 };
+    let name = |at: usize| if at.is_multiple_of(2) { at / 2 } else { count - 1 - at / 2 };
     let link = |at: usize| {
         let (own, after) = (name(at), name(at.saturating_sub(1)));
         format!(
             "s{at}: updateStep(by: {{ name: \"{own}\" }}, data: {{ after: {{ connect: {{ name: \"{after}\" }} }} }})\n"
         )
     };
-    for start in (0..COUNT).step_by(12) {
-        mutate(db, &String::from_iter((start..start + 12).map(link))).await;
+    for start in (0..count).step_by(6) {
+        mutate(db, &String::from_iter((start..start + 6).map(link))).await;
     }
     apply(db, &STEPS.replace("after: Step", "after: Step!")).await;
     let mut backup = Backup::of(&host).await;
     apply(db, &without(STEPS, &["Step"])).await;
     let report = backup.restore(db, &["Step"]).await;
-    assert_eq!((report.records, losses(&report), report.incomplete), (COUNT as u64, Vec::new(), false));
+    assert_eq!((report.records, losses(&report), report.incomplete), (count as u64, Vec::new(), false));
 }

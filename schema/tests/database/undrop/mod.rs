@@ -37,7 +37,7 @@ mod planted_bugs {
         restore_overwrites_later_edits: "backups::missing_records_return_and_existing_ones_stay",
         restore_keeps_an_orphan: "backups::cycles_return_and_a_loss_reaches_all_that_depend_on_it",
         restore_hides_that_it_is_incomplete: "backups::declarations_that_stay_closed_make_it_incomplete",
-        restore_takes_a_chain_for_a_cycle: "backups::a_chain_of_any_length_and_order_returns",
+        restore_takes_a_chain_for_a_cycle: "backups::a_chain_in_any_order_returns",
         restore_repeats_a_page: "backups::a_page_that_is_sent_again_changes_nothing",
     }
 }
