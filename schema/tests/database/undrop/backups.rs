@@ -98,7 +98,7 @@ async fn declarations_that_stay_closed_make_it_incomplete() {
 
 #[tokio::test]
 async fn a_chain_in_any_order_returns() {
-    restore_chain(6).await;
+    restore_chain(12).await;
 }
 
 #[tokio::test]
