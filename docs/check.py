@@ -15,6 +15,7 @@ Each page has its own working folder. Its requests go to the server that it star
     json stream   the next message of the last subscription.
 
 In a response, `<name>` matches any one value, and later requests can use that value as `<name>`.
+In JSON, `<number>` stands without quotes.
 A response may omit `locations`, `path`, and `extensions` or any of its members.
 """
 
@@ -182,8 +183,9 @@ class Reader:
         printed = response.text
         if response.kind != "text":
             try:
-                shown = json.loads(printed)
-                printed, actual = json.dumps(shown), json.dumps(without_omitted(json.loads(actual), shown))
+                shown = json.loads(printed.replace(": <number>", ': "<number>"'))
+                printed = json.dumps(shown).replace('"<number>"', "<number>")
+                actual = json.dumps(without_omitted(json.loads(actual), shown))
             except ValueError as error:
                 raise CheckError(f"not JSON ({error}):\n{actual}") from error
         parts = PLACEHOLDER.split(" ".join(printed.split()))
