@@ -296,7 +296,7 @@ async fn a_lossy_salvage_is_reported_and_requires_force() {
     // As after a power failure: the store is behind its log.
     take(&folder, &["store"]);
     copy(&older, &folder.join("store"));
-    damage_entry(&folder, b"15vvvv");
+    damage_entry(&folder, b"15v");
 
     let Err(refused) = Node::open(cluster.options(1)).await else { panic!("it forgets what it acknowledged") };
     assert!(refused.to_string().contains("vivarium cluster recover --data"), "{refused}");

@@ -66,7 +66,6 @@ impl Prometheus {
             assert!(began.elapsed() < PATIENCE, "{firing:?} fire instead of {wanted:?}");
             pause(POLL_INTERVAL);
         }
-        println!("after {:.0?}: {wanted:?}", began.elapsed());
         self.expected.borrow_mut().extend(wanted);
     }
 
