@@ -29,7 +29,10 @@ PAGE = "tracks(where: { genre: { genreId: { eq: $id } } }, orderBy: { millisecon
 # Each selection with the values of its variable.
 QUERIES = {
     "a track by key": (f"track(by: {{ trackId: $id }}) {{ {TRACK} }}", list(range(1, 3504))),
-    "an artist with albums and tracks": (f"artist(by: {{ artistId: $id }}) {{ artistId name {ALBUMS} }}", list(range(1, 276))),
+    "an artist with albums and tracks": (
+        f"artist(by: {{ artistId: $id }}) {{ artistId name {ALBUMS} }}",
+        list(range(1, 276)),
+    ),
     "a sorted page of a genre": (f"{PAGE} {{ nodes {{ {TRACK} }} }}", [1, 2, 3, 4, 7]),
 }
 ROUNDS, REQUESTS, CONNECTIONS = 21, 800, 16
@@ -69,13 +72,17 @@ def measure(pid: int, port: int, tokens: list[str]) -> None:
                 assert send(port, token, bodies) == expected
                 samples.append((cpu_ns(pid) - before) / REQUESTS / 1000)
         added = statistics.median(user / admin - 1 for admin, user in zip(*micros))
-        print(f"{name}: admin {statistics.median(micros[0]):.0f} µs, user {statistics.median(micros[1]):.0f} µs, {added:+.0%}")
+        print(
+            f"{name}: admin {statistics.median(micros[0]):.0f} µs, user {statistics.median(micros[1]):.0f} µs, {added:+.0%}"
+        )
 
 
 def main(binary: str, chinook: Path, folder: Path) -> None:
     types = rf"type ({'|'.join(COLLECTIONS)}) (@collection.*) {{"
     schema, config, key = folder / "schema.graphql", folder / "vivarium.toml", folder / "admin.key"
-    schema.write_text(re.sub(types, rf"type \1 \2 {RULE} {{ {TENANT}", (chinook / "schema.graphql").read_text()) + USERS)
+    schema.write_text(
+        re.sub(types, rf"type \1 \2 {RULE} {{ {TENANT}", (chinook / "schema.graphql").read_text()) + USERS
+    )
     config.write_text("[rate_limits]\nuser_requests_per_second = 1000000\n")
     options = [f"--data={folder}/data", f"--schema={schema}", f"--config={config}", f"--admin-key-file={key}"]
     command = [binary, "serve", "--listen=127.0.0.1:0", "--log-filter=error", *options]
@@ -84,7 +91,9 @@ def main(binary: str, chinook: Path, folder: Path) -> None:
             assert server.stdout
             url = server.stdout.readline().split()[-1]
             files = [f"{chinook}/import/{name}.jsonl" for name in COLLECTIONS]
-            subprocess.run([binary, "import", f"--url={url}", f"--key-file={key}", *files], check=True, capture_output=True)
+            subprocess.run(
+                [binary, "import", f"--url={url}", f"--key-file={key}", *files], check=True, capture_output=True
+            )
             account = json.dumps({"email": "user@example.org", "password": "a long password"}).encode()
             sign_up = urllib.request.Request(f"{url}/auth/sign-up", account, {"content-type": "application/json"})
             session = json.load(urllib.request.urlopen(sign_up))["token"]

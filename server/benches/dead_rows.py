@@ -83,9 +83,16 @@ def rewrites(sizes: argparse.Namespace) -> bool:
         server.fill("Item", 100)
         server.fill("Other", 100)
         for _ in range(100):
-            server.call(graphql("mutation { updateItems(where: { number: { gte: 0 } }, increment: { value: 1 }) { __typename } }"))
+            server.call(
+                graphql(
+                    "mutation { updateItems(where: { number: { gte: 0 } }, increment: { value: 1 }) { __typename } }"
+                )
+            )
         total = " { aggregate { value { sum } } }"
-        assert int(json.loads(server.call(graphql(f"{{ items{total} }}")))["data"]["items"]["aggregate"]["value"]["sum"]) == 10_000
+        assert (
+            int(json.loads(server.call(graphql(f"{{ items{total} }}")))["data"]["items"]["aggregate"]["value"]["sum"])
+            == 10_000
+        )
         return compare(server, "sum of 100 records, each rewritten 100 times", total, sizes.reads)
 
 

@@ -24,9 +24,14 @@ from typing import Any
 SCHEMA = "type Row @collection { id: ID! number: Int! @unique kind: Int! @index amount: Int! text: String! }"
 KEYED_READ = "query ($n: Int!) { row(by: { number: $n }) { number kind amount text } }"
 # As many root fields as are allowed, each a full page in an order that no index serves. It runs until a limit ends it.
-LARGEST_READ = "{ " + " ".join(
-    f"p{field}: rows(first: 1000, offset: {100_000 + field}, orderBy: {{ amount: DESC }}) {{ nodes {{ text }} }}" for field in range(20)
-) + " }"
+LARGEST_READ = (
+    "{ "
+    + " ".join(
+        f"p{field}: rows(first: 1000, offset: {100_000 + field}, orderBy: {{ amount: DESC }}) {{ nodes {{ text }} }}"
+        for field in range(20)
+    )
+    + " }"
+)
 LIMIT_CODES = {"DEADLINE_EXCEEDED", "QUERY_TOO_COMPLEX"}
 SAMPLE_SECONDS = 0.05
 
@@ -59,8 +64,20 @@ class Node:
         self.start()
 
     def start(self) -> None:
-        options = ["--data", "data", "--schema", "schema.graphql", "--listen", "127.0.0.1:0", "--log-filter", "error", *self.options]
-        self.process = subprocess.Popen([self.binary, "serve", *options], cwd=self.folder, stdout=subprocess.PIPE, text=True)
+        options = [
+            "--data",
+            "data",
+            "--schema",
+            "schema.graphql",
+            "--listen",
+            "127.0.0.1:0",
+            "--log-filter",
+            "error",
+            *self.options,
+        ]
+        self.process = subprocess.Popen(
+            [self.binary, "serve", *options], cwd=self.folder, stdout=subprocess.PIPE, text=True
+        )
         assert self.process.stdout
         self.address = self.process.stdout.readline().split("http://")[1].strip()
         self.client = Client(self.address)
@@ -75,7 +92,9 @@ class Node:
             return
         with file.open("w") as lines:
             for n in range(self.rows):
-                lines.write(f'{{"number":{n},"kind":{n % 1000},"amount":{n * 7919 % 1_000_003},"text":"{random.getrandbits(256):064x}"}}\n')
+                lines.write(
+                    f'{{"number":{n},"kind":{n % 1000},"amount":{n * 7919 % 1_000_003},"text":"{random.getrandbits(256):064x}"}}\n'
+                )
         began, threads = time.monotonic(), 0
         with subprocess.Popen([self.binary, "import", "--url", f"http://{self.address}", file]) as importer:
             while importer.poll() is None:
@@ -83,7 +102,9 @@ class Node:
                 time.sleep(SAMPLE_SECONDS)
         assert importer.returncode == 0
         peak = f"{self.process_status('VmHWM') // 1024} MiB resident and {threads} threads"
-        print(f"{self.rows:,} records, import: {time.monotonic() - began:.0f} s, the server peaks at {peak}", flush=True)
+        print(
+            f"{self.rows:,} records, import: {time.monotonic() - began:.0f} s, the server peaks at {peak}", flush=True
+        )
         file.unlink()
         filled.touch()
 
@@ -163,13 +184,17 @@ def free_address() -> str:
         return f"127.0.0.1:{listener.getsockname()[1]}"
 
 
-def start_cluster(binary: str, folder: Path, rows: int, cleanup: ExitStack, size: int = 3, schema: str = SCHEMA) -> list[Node]:
+def start_cluster(
+    binary: str, folder: Path, rows: int, cleanup: ExitStack, size: int = 3, schema: str = SCHEMA
+) -> list[Node]:
     nodes: list[Node] = []
     command = ["init"]
     for name in (f"node-{number + 1}" for number in range(size)):
         address = free_address()
         listen = ["--cluster-listen", address]
-        output = subprocess.check_output([binary, "cluster", *command, "--data", folder / name / "data", *listen], text=True)
+        output = subprocess.check_output(
+            [binary, "cluster", *command, "--data", folder / name / "data", *listen], text=True
+        )
         if not nodes:
             command = ["join", "--member", address, "--token", output.strip()]
         nodes.append(Node(binary, folder / name, rows, *listen, schema=schema))

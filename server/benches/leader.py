@@ -46,7 +46,12 @@ SLUGS = count()
 
 def post() -> dict[str, object]:
     author = {"connect": {"number": random.randrange(AUTHORS)}}
-    return {"slug": f"{random.getrandbits(32):08x}-{next(SLUGS)}", "kind": random.randrange(100), "text": "x" * 200, "author": author}
+    return {
+        "slug": f"{random.getrandbits(32):08x}-{next(SLUGS)}",
+        "kind": random.randrange(100),
+        "text": "x" * 200,
+        "author": author,
+    }
 
 
 def cpu_by_thread(node: Node) -> Counter[str]:
@@ -63,7 +68,9 @@ def cpu_by_thread(node: Node) -> Counter[str]:
 def counters(node: Node) -> Counter[str]:
     """The CPU time of a node, and what it has sent to other nodes."""
     threads = cpu_by_thread(node)
-    totals = Counter({"CPU µs": threads.total(), "of it Raft threads": threads["priority"], "applier": threads["applier"]})
+    totals = Counter(
+        {"CPU µs": threads.total(), "of it Raft threads": threads["priority"], "applier": threads["applier"]}
+    )
     sockets = subprocess.check_output(["ss", "-tinpHO", "src", "127.0.0.1"], text=True).splitlines()
     for line in sockets:
         if f"pid={node.process.pid}," in line and line.split()[3] != node.address:
@@ -88,13 +95,21 @@ class Cluster:
         servers = [Server(node.process.pid, int(node.address.rpartition(":")[2]), cleanup) for node in self.nodes]
         self.servers, self.rounds = servers, list[dict[str, dict[str, float]]]()
         authors = [{"number": number} for number in range(AUTHORS)]
-        servers[0].call(graphql("mutation($data: [AuthorCreate!]!) { createAuthors(data: $data) { __typename } }", data=authors))
+        servers[0].call(
+            graphql("mutation($data: [AuthorCreate!]!) { createAuthors(data: $data) { __typename } }", data=authors)
+        )
         for _ in range(WARM_UP_POSTS // WARM_UP_BATCH):
             posts = [post() for _ in range(WARM_UP_BATCH)]
-            servers[0].call(graphql("mutation($data: [PostCreate!]!) { createPosts(data: $data) { __typename } }", data=posts))
+            servers[0].call(
+                graphql("mutation($data: [PostCreate!]!) { createPosts(data: $data) { __typename } }", data=posts)
+            )
         if replicas != "all":
             url = f"http://{self.nodes[0].address}"
-            subprocess.run([binary, "cluster", "shards", "--url", url, "--replicas", replicas, "--wait"], check=True, stdout=subprocess.DEVNULL)
+            subprocess.run(
+                [binary, "cluster", "shards", "--url", url, "--replicas", replicas, "--wait"],
+                check=True,
+                stdout=subprocess.DEVNULL,
+            )
 
     def leader(self) -> Node:
         return self.nodes[int(self.nodes[0].cluster("leader")["leader"]) - 1]
@@ -122,17 +137,21 @@ class Cluster:
         with ExitStack() as counting:
             for node, report in zip(self.nodes, reports):
                 events = "syscalls:sys_enter_fdatasync,syscalls:sys_enter_fsync"
-                counting.enter_context(perf("stat", "-x,", "-e", events, "-p", str(node.process.pid), "-o", str(report)))
+                counting.enter_context(
+                    perf("stat", "-x,", "-e", events, "-p", str(node.process.pid), "-o", str(report))
+                )
             commits = self.load(seconds)
         assert self.leader() is leader, "the leader changed"
         spent = [counters(node) - earlier for node, earlier in zip(self.nodes, before)]
         for totals, report in zip(spent, reports):
             totals["fsyncs"] = sum(map(int, re.findall(r"^(\d+),", report.read_text(), re.MULTILINE)))
         leading = spent.pop(self.nodes.index(leader))
-        self.rounds.append({
-            "leader": {name: total / commits for name, total in leading.items()},
-            "follower": {name: statistics.mean(totals[name] for totals in spent) / commits for name in leading},
-        })
+        self.rounds.append(
+            {
+                "leader": {name: total / commits for name, total in leading.items()},
+                "follower": {name: statistics.mean(totals[name] for totals in spent) / commits for name in leading},
+            }
+        )
 
     def print_medians(self) -> None:
         for role, figures in self.rounds[0].items():
@@ -144,11 +163,15 @@ class Cluster:
         options = ["-e", "cpu-clock", "-F", "1999", "--call-graph", "dwarf,16384", "-m", "64M", "--no-buildid"]
         with perf("record", *options, "-o", samples, "-p", str(self.leader().process.pid)):
             self.load(seconds)
-        stacks = subprocess.check_output(["perf", "script", "--no-inline", "-F", "comm,ip,sym", "-i", samples], text=True)
+        stacks = subprocess.check_output(
+            ["perf", "script", "--no-inline", "-F", "comm,ip,sym", "-i", samples], text=True
+        )
         parts: Counter[str] = Counter()
         in_kernel: Counter[str] = Counter()
         for stack in stacks.strip().split("\n\n"):
-            part = next((name for name, pattern in PARTS.items() if re.search(pattern, stack)), "scheduling and the rest")
+            part = next(
+                (name for name, pattern in PARTS.items() if re.search(pattern, stack)), "scheduling and the rest"
+            )
             parts[part] += 1
             in_kernel[part] += bool(re.match(r".*\n\s+ffff", stack))
         print(f"  the leader's {parts.total()} samples, and their share in the kernel:")
@@ -160,7 +183,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binaries", type=Path, nargs="+")
     parser.add_argument("--nodes", type=int, nargs="+", default=[3, 6], choices=range(2, 8))
-    parser.add_argument("--replicas", nargs="+", default=["all"], choices=["all", "3", "5"], help="measured in turns, as binaries are")
+    parser.add_argument(
+        "--replicas", nargs="+", default=["all"], choices=["all", "3", "5"], help="measured in turns, as binaries are"
+    )
     parser.add_argument("--seconds", type=float, default=10, help="the length of a round, and of the profile")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--profile", action="store_true", help="needs a binary with symbols")

@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from access import cpu_ns
 
@@ -39,7 +39,8 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         # Python's own timeout would add a system call to every read.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", TIMEOUT_S, 0))
-        self.reader = server.cleanup.enter_context(self.socket.makefile("rb", 4096))
+        self.reader: BinaryIO = self.socket.makefile("rb", 4096)
+        server.cleanup.callback(self.reader.close)
 
     def response(self) -> bytes:
         status = self.reader.readline()
@@ -135,7 +136,12 @@ def serve(binary: str) -> Iterator[Server]:
     with ExitStack() as cleanup:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         (folder / "schema.graphql").write_text(SCHEMA)
-        options = ["--listen=127.0.0.1:0", "--log-filter=error", f"--data={folder}/data", f"--schema={folder}/schema.graphql"]
+        options = [
+            "--listen=127.0.0.1:0",
+            "--log-filter=error",
+            f"--data={folder}/data",
+            f"--schema={folder}/schema.graphql",
+        ]
         process = cleanup.enter_context(subprocess.Popen([binary, "serve", *options], stdout=subprocess.PIPE))
         cleanup.callback(process.kill)
         assert process.stdout
@@ -152,14 +158,18 @@ def idle(server: Server, sizes: argparse.Namespace) -> None:
     connected = server.resident_mb()
     for number, connection in enumerate(sockets):
         connection.subscribe(1, WATCH, n=number)
-    print(f"{len(sockets)} distinct live queries: {server.resident_mb() - connected:.0f} MB; their sockets: {connected - empty:.0f} MB")
+    print(
+        f"{len(sockets)} distinct live queries: {server.resident_mb() - connected:.0f} MB; their sockets: {connected - empty:.0f} MB"
+    )
     evaluations, before = server.metric("evaluations_total"), cpu_ns(server.pid)
     time.sleep(sizes.idle_seconds)
     print(f"  idle: {(cpu_ns(server.pid) - before) / sizes.idle_seconds / 1e9:.1%} of a core")
     beside = statistics.median(server.commit_cost("Other", sizes.commits) for _ in range(3))
     assert server.metric("distinct_queries") == len(sockets)
     print(f"  a commit elsewhere: {alone:.0f} µs without them, {beside:.0f} µs with them", end="; ")
-    print(f"{(beside - alone) * 5000 / 1e6:+.1%} of a core at 5,000 commits/s, {server.metric('evaluations_total') - evaluations} evaluations")
+    print(
+        f"{(beside - alone) * 5000 / 1e6:+.1%} of a core at 5,000 commits/s, {server.metric('evaluations_total') - evaluations} evaluations"
+    )
 
 
 def deliver(server: Server, number: int, sockets: list[Connection]) -> list[float]:
@@ -193,7 +203,9 @@ def latency(server: Server, sizes: argparse.Namespace) -> None:
     every = [ms for _ in range(50) for ms in deliver(server, count, sockets)]
     for name, times in [("one", one), ("all", every)]:
         p99 = statistics.quantiles(times, n=100)[98]
-        print(f"mutation to client, concerning {name} of {count} subscribers: median {statistics.median(times):.1f} ms, p99 {p99:.1f} ms")
+        print(
+            f"mutation to client, concerning {name} of {count} subscribers: median {statistics.median(times):.1f} ms, p99 {p99:.1f} ms"
+        )
 
 
 def fanout(server: Server, sizes: argparse.Namespace) -> None:
@@ -204,7 +216,9 @@ def fanout(server: Server, sizes: argparse.Namespace) -> None:
     before = server.metric("evaluations_total")
     last = [deliver(server, 0, sockets)[-1] for _ in range(5)]
     evaluations = (server.metric("evaluations_total") - before) / len(last)
-    print(f"{len(sockets)} equal subscribers: {evaluations:g} evaluation a commit, last client after {statistics.median(last):.0f} ms (worst {max(last):.0f})")
+    print(
+        f"{len(sockets)} equal subscribers: {evaluations:g} evaluation a commit, last client after {statistics.median(last):.0f} ms (worst {max(last):.0f})"
+    )
 
 
 def resume(server: Server, sizes: argparse.Namespace) -> None:
@@ -224,7 +238,9 @@ def resume(server: Server, sizes: argparse.Namespace) -> None:
 def history(server: Server, sizes: argparse.Namespace) -> None:
     for collection in ["Other", "Archive"]:
         server.fill(collection, BATCH)
-    rounds = [(server.commit_cost("Other", sizes.commits), server.commit_cost("Archive", sizes.commits)) for _ in range(5)]
+    rounds = [
+        (server.commit_cost("Other", sizes.commits), server.commit_cost("Archive", sizes.commits)) for _ in range(5)
+    ]
     plain, kept = map(statistics.median, zip(*rounds))
     print(f"CPU of an update: {plain:.0f} µs, with @history {kept:.0f} µs ({kept / plain - 1:+.0%})")
 
@@ -243,7 +259,9 @@ def pages(server: Server, sizes: argparse.Namespace) -> None:
         return server.cpu_micros_each([page] * BATCH)
 
     plain, kept = map(statistics.median, zip(*[(cost("others"), cost("archives")) for _ in range(5)]))
-    print(f"CPU of a page at an earlier version: {plain:.0f} µs, with @history {kept:.0f} µs ({kept / plain:.2f} times)")
+    print(
+        f"CPU of a page at an earlier version: {plain:.0f} µs, with @history {kept:.0f} µs ({kept / plain:.2f} times)"
+    )
 
 
 def kv(server: Server, sizes: argparse.Namespace) -> None:

@@ -33,7 +33,9 @@ def create(posts: int, text_bytes: int) -> bytes:
     def text() -> str:
         return base64.b64encode(random.randbytes(text_bytes * 3 // 4)).decode()
 
-    return graphql(CREATE, data=[{"number": next(NUMBERS), "kind": random.randrange(KINDS), "text": text()} for _ in range(posts)])
+    return graphql(
+        CREATE, data=[{"number": next(NUMBERS), "kind": random.randrange(KINDS), "text": text()} for _ in range(posts)]
+    )
 
 
 def timed(server: Server, request: bytes) -> float:
@@ -54,7 +56,9 @@ class Cluster:
     def connect(self) -> None:
         """The server closes connections that have been idle."""
         self.connections.close()
-        self.servers = [Server(node.process.pid, int(node.address.rpartition(":")[2]), self.connections) for node in self.nodes]
+        self.servers = [
+            Server(node.process.pid, int(node.address.rpartition(":")[2]), self.connections) for node in self.nodes
+        ]
 
     def command(self, *arguments: str) -> None:
         url = f"http://{self.nodes[0].address}"
@@ -74,7 +78,12 @@ class Cluster:
         before = [cpu_ns(server.pid) for server in self.servers]
         for server in self.servers:
             server.cpu_micros_each([request() for _ in range(each)])
-        return max(cpu_ns(server.pid) - earlier for server, earlier in zip(self.servers, before)) / len(self.servers) / each / 1000
+        return (
+            max(cpu_ns(server.pid) - earlier for server, earlier in zip(self.servers, before))
+            / len(self.servers)
+            / each
+            / 1000
+        )
 
     def latencies(self, request: Callable[[], bytes], times: int) -> list[float]:
         return [timed(self.servers[nth % len(self.servers)], request()) for nth in range(times)]
@@ -103,13 +112,17 @@ def compare(binary: str, cleanup: ExitStack) -> None:
     def page() -> bytes:
         return graphql(LIST, kind=random.randrange(KINDS))
 
+    def commit_latency(posts: int, text_bytes: int) -> None:
+        what = f"commit of {posts} records of {text_bytes} bytes, ms"
+        in_turns(what, lambda cluster: cluster.latencies(lambda: create(posts, text_bytes), 60))
+
     in_turns("store of a node, MB", lambda cluster: [cluster.store_mb()])
     in_turns("CPU of the busiest node per read by id, µs", lambda cluster: [cluster.node_micros(cluster.read, 2000)])
     in_turns("CPU of the busiest node per page of 20, µs", lambda cluster: [cluster.node_micros(page, 200)])
     in_turns("read by id, ms", lambda cluster: cluster.latencies(cluster.read, 600))
-    for posts, text_bytes in ((1, 100), (10, 100), (100, 2000)):
-        what = f"commit of {posts} records of {text_bytes} bytes, ms"
-        in_turns(what, lambda cluster: cluster.latencies(lambda: create(posts, text_bytes), 60))
+    commit_latency(1, 100)
+    commit_latency(10, 100)
+    commit_latency(100, 2000)
     what = "CPU of the busiest node per commit of 100 records of 2000 bytes, µs"
     in_turns(what, lambda cluster: [cluster.node_micros(lambda: create(100, 2000), 96 // len(cluster.nodes))])
 
@@ -130,7 +143,9 @@ def copy(binary: str, cleanup: ExitStack) -> None:
     write_while(lambda: time.monotonic() < began + 20)  # Compactions of the fill.
     print(f"a writer alone: {summary(write_while(lambda: time.monotonic() < began + 35))}", flush=True)
     began, url = time.monotonic(), f"http://{cluster.nodes[0].address}"
-    with subprocess.Popen([binary, "cluster", "remove", "2", "--url", url], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as removal:
+    with subprocess.Popen(
+        [binary, "cluster", "remove", "2", "--url", url], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+    ) as removal:
         during = write_while(lambda: removal.poll() is None)
     assert removal.returncode == 0
     print(f"1 GiB moves in {time.monotonic() - began:.0f} s; the writer meanwhile: {summary(during)}", flush=True)

@@ -32,7 +32,9 @@ type Item @collection { id: ID! number: Int! @unique value: Int! @index text: St
 type Session @collection @ttl(field: "expiresAt") { id: ID! token: String! @unique expiresAt: DateTime! @index }
 """
 # Small enough to be full after the warm-up. With the defaults, filling them would look like a leak for hours.
-CONFIG = "[storage]\ncache_bytes = 16777216\nmemtable_bytes = 4194304\nlog_cache_bytes = 4194304\nsegment_bytes = 4194304\n"
+CONFIG = (
+    "[storage]\ncache_bytes = 16777216\nmemtable_bytes = 4194304\nlog_cache_bytes = 4194304\nsegment_bytes = 4194304\n"
+)
 UPDATE = "mutation($n: Int!, $t: String!) { updateItem(by: { number: $n }, data: { text: $t }, increment: { value: 1 }) { __typename } }"
 CREATE = "mutation($data: [SessionCreate!]!) { createSessions(data: $data) { __typename } }"
 OLDEST = "sessions(first: 20, orderBy: { expiresAt: ASC }) { nodes { token } }"
@@ -129,13 +131,17 @@ def soak(node: Node, server: Server, minutes: float) -> tuple[list[list[float]],
             times.append((time.perf_counter() - start) * 1000)
             sent += 1
         micros = (cpu_seconds(server.pid) - cpu) / len(times) * 1e6
-        samples.append([server.resident_mb(), disk_mb(node.folder / "data"), sorted(times)[len(times) * 99 // 100], micros])
+        samples.append(
+            [server.resident_mb(), disk_mb(node.folder / "data"), sorted(times)[len(times) * 99 // 100], micros]
+        )
         print(f"{minutes * nth / SAMPLES:6.2f}" + "".join(f"{value:9.1f}" for value in samples[-1]), flush=True)
     seconds = time.monotonic() - began
     cores = [(cpu_seconds(server.pid) - first_cpu) / seconds, (time.process_time() - own_cpu) / seconds]
     print(f"{sent:,} requests, {sent / seconds:.0f} a second; cores: server {cores[0]:.3f}, client {cores[1]:.3f}")
     left = Client(node.address).query("{ sessions { totalCount } }")["data"]["sessions"]["totalCount"]
-    assert left <= 2 * SESSION_SECONDS * SESSIONS_PER_CREATE * REQUESTS_PER_SECOND / 10, f"{left} sessions have not expired"
+    assert left <= 2 * SESSION_SECONDS * SESSIONS_PER_CREATE * REQUESTS_PER_SECOND / 10, (
+        f"{left} sessions have not expired"
+    )
     assert subscribers.bytes_received, "no subscriber got a message"
     return [list(values) for values in zip(*samples)], sent / seconds
 
@@ -144,7 +150,9 @@ def panel(measure: Measure, values: list[float], minutes: float) -> str:
     """One chart of 400 by 190, with an axis from 0 and the warm-up shaded."""
     unit = 10 ** math.floor(math.log10(max(values) or 1))
     top = next(unit * factor for factor in (1, 2, 3, 4, 6, 8, 10) if unit * factor >= max(values))
-    points = " ".join(f"{50 + 330 * nth / SAMPLES:.1f},{160 - 130 * value / top:.1f}" for nth, value in enumerate(values, 1))
+    points = " ".join(
+        f"{50 + 330 * nth / SAMPLES:.1f},{160 - 130 * value / top:.1f}" for nth, value in enumerate(values, 1)
+    )
     parts = [
         f'<text x="50" y="18" font-weight="bold">{measure.name}</text>',
         f'<rect x="50" y="30" width="{330 * WARM_UP_SAMPLES / SAMPLES:g}" height="130" opacity=".15"/>',
@@ -164,7 +172,9 @@ def plot(series: list[list[float]], minutes: float) -> str:
     )
     style = f'font-family="sans-serif" font-size="13" fill="{INK}"'
     caption = '<text x="400" y="394" text-anchor="middle">minutes; the warm-up is shaded</text>'
-    return f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 800 402" {style}>\n{"".join(panels)}{caption}\n</svg>\n'
+    return (
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 800 402" {style}>\n{"".join(panels)}{caption}\n</svg>\n'
+    )
 
 
 def is_flat(measure: Measure, values: list[float]) -> bool:

@@ -34,7 +34,9 @@ REPORT = "SELECT country, count(*), sum(total) FROM orders JOIN customers c ON c
 
 
 def psql(url: str, text: str) -> str:
-    return subprocess.check_output([PROGRAMS / "psql", "-XAtq", "-v", "ON_ERROR_STOP=1", url, "-c", text], text=True).strip()
+    return subprocess.check_output(
+        [PROGRAMS / "psql", "-XAtq", "-v", "ON_ERROR_STOP=1", url, "-c", text], text=True
+    ).strip()
 
 
 def start_postgres(folder: Path, cleanup: ExitStack) -> str:
@@ -45,7 +47,9 @@ def start_postgres(folder: Path, cleanup: ExitStack) -> str:
         shutil.chown(folder, user)
 
     def run(program: str, *arguments: str) -> None:
-        subprocess.run([PROGRAMS / program, "-D", "data", *arguments], cwd=folder, user=user, check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [PROGRAMS / program, "-D", "data", *arguments], cwd=folder, user=user, check=True, stdout=subprocess.DEVNULL
+        )
 
     run("initdb", "-U", "bench", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync")
     run("pg_ctl", "-l", "log", "-w", "-o", f"-h {host} -p {port} -k {folder} -c wal_level=logical", "start")
@@ -72,7 +76,10 @@ def seconds(action: Callable[[], object]) -> float:
 
 def in_turns(what: str, measures: dict[str, Callable[[], float]]) -> None:
     rounds = [{name: measure() for name, measure in measures.items()} for _ in range(ROUNDS)]
-    print(f"{what}: " + ", ".join(f"{name} {statistics.median(each[name] for each in rounds):.5g}" for name in measures), flush=True)
+    print(
+        f"{what}: " + ", ".join(f"{name} {statistics.median(each[name] for each in rounds):.5g}" for name in measures),
+        flush=True,
+    )
 
 
 def selects_per_second(url: str) -> float:
@@ -93,12 +100,16 @@ def compare_rest(server: Server) -> None:
     def cpu(request: Callable[[int], bytes]) -> Callable[[], float]:
         return lambda: server.cpu_micros_each([request(random.randint(1, ORDERS)) for _ in range(10_000)])
 
-    one = "query($n: Int!) { order(by: { orderId: $n }) { total note } }"
-    page = "query($n: Int!) { orders(where: { orderId: { gte: $n } }, orderBy: { orderId: ASC }, first: 20) { nodes { total note } \
-pageInfo { hasNextPage endCursor } } }"
-    for what, query, path in (("a record", one, "/{}?"), ("a page of 20", page, "?orderId.gte={}&orderBy=orderId&first=20&")):
+    def compare(what: str, query: str, path: str) -> None:
         rest = cpu(lambda n: http("GET", f"/rest/orders{path.format(n)}fields=total,note"))
         in_turns(f"CPU for {what}, µs", {"GraphQL": cpu(lambda n: graphql(query, n=n)), "REST": rest})
+
+    compare("a record", "query($n: Int!) { order(by: { orderId: $n }) { total note } }", "/{}?")
+    page = (
+        "query($n: Int!) { orders(where: { orderId: { gte: $n } }, orderBy: { orderId: ASC }, first: 20) "
+        "{ nodes { total note } pageInfo { hasNextPage endCursor } } }"
+    )
+    compare("a page of 20", page, "?orderId.gte={}&orderBy=orderId&first=20&")
 
 
 def main() -> None:
@@ -112,18 +123,34 @@ def main() -> None:
 
         def importer(name: str, *options: str) -> tuple[int, int, str, list[str]]:
             pid, port, url = start_vivarium(binary, folder / name, cleanup)
-            return pid, port, url, [str(binary), "import", "--url", f"http://127.0.0.1:{port}", "--from", postgres, *options]
+            return (
+                pid,
+                port,
+                url,
+                [str(binary), "import", "--url", f"http://127.0.0.1:{port}", "--from", postgres, *options],
+            )
 
         pid, port, vivarium, command = importer("imported")
         took = seconds(lambda: subprocess.run(command, cwd=folder, check=True, capture_output=True))
         print(f"rows imported per second: {(CUSTOMERS + ORDERS) / took:.0f}", flush=True)
         assert psql(vivarium, REPORT) == psql(postgres, REPORT)
-        in_turns("selects by key per second", {"Vivarium": lambda: selects_per_second(vivarium), "PostgreSQL": lambda: selects_per_second(postgres)})
-        in_turns("join and groups, s", {"Vivarium": lambda: seconds(lambda: psql(vivarium, REPORT)), "PostgreSQL": lambda: seconds(lambda: psql(postgres, REPORT))})
+        in_turns(
+            "selects by key per second",
+            {"Vivarium": lambda: selects_per_second(vivarium), "PostgreSQL": lambda: selects_per_second(postgres)},
+        )
+        in_turns(
+            "join and groups, s",
+            {
+                "Vivarium": lambda: seconds(lambda: psql(vivarium, REPORT)),
+                "PostgreSQL": lambda: seconds(lambda: psql(postgres, REPORT)),
+            },
+        )
         compare_rest(Server(pid, port, cleanup))
 
         _, _, copy, command = importer("followed", "--follow")
-        follower = cleanup.enter_context(subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        follower = cleanup.enter_context(
+            subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        )
         cleanup.callback(follower.terminate)
         assert follower.stdout and any(line.startswith("Following") for line in follower.stdout)
         in_turns("from a commit in PostgreSQL to its copy, s", {"followed": lambda: follow_delay(postgres, copy)})
