@@ -5,6 +5,7 @@ Each scenario starts its own server. The client is one thread on the same machin
 """
 
 import argparse
+import io
 import json
 import resource
 import select
@@ -17,7 +18,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any
 
 from access import cpu_ns
 
@@ -39,8 +40,7 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         # Python's own timeout would add a system call to every read.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", TIMEOUT_S, 0))
-        self.reader: BinaryIO = self.socket.makefile("rb", 4096)
-        server.cleanup.callback(self.reader.close)
+        self.reader = server.cleanup.enter_context(io.BufferedReader(self.socket.makefile("rb", 0), 4096))
 
     def response(self) -> bytes:
         status = self.reader.readline()
