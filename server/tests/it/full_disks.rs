@@ -71,6 +71,13 @@ fn below_the_reserve_only_writes_that_add_data_are_refused() {
     let server = restart(server, ROWS, 8);
     assert_eq!(server.ask(DELETE, json!({ "n": 3 }))["errors"][0]["extensions"]["code"], "DISK_FULL");
     assert_eq!(count(&server), 2);
+
+    // Schema changes answer, although the dropped rows stay until there is room.
+    let mut session = server.session("DROP TABLE rows");
+    server.session("CREATE TABLE later (n integer)");
+    session.fails("SELECT n FROM rows", "42P01");
+    let undrop = json!({ "query": r#"mutation { undrop(names: ["Row"]) { records } }"# });
+    assert_eq!(server.post("/admin/graphql", None, &undrop).code(), "DISK_FULL");
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use super::backfill::{BackfillError, deadline};
 use super::catalog_store::{self, Build, PendingChange};
 use super::progress::ProgressReport;
-use super::runner::{Finished, TRIES_MAX, finish, resume};
+use super::runner::{Finished, TRIES_MAX, finish, full_disk, resume};
 use super::transition;
 use super::validate::{self, Validator};
 use super::{Applied, ApplyOptions, Change, Error, Safety, access, compatibility, diff};
@@ -14,7 +14,7 @@ use crate::database::transact;
 use crate::migrate::Migration;
 use crate::{Catalog, sdl};
 use std::time::Duration;
-use vivarium_consensus::{Consistency, Node};
+use vivarium_consensus::{Consistency, DiskSpace, Node};
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::{self, BoxFuture};
 
@@ -65,9 +65,13 @@ async fn try_apply(
     let deadline = deadline();
     let mut transaction = transact::begin(node, Consistency::Strong, deadline).await?;
     let stored = catalog_store::catalog(&mut transaction, database).await?;
-    if catalog_store::pending(&mut transaction, database).await?.is_some() {
-        return Ok(Attempt::Retry);
-    }
+    // The deletes of earlier changes may have to wait for room. This change then takes them over.
+    let deferred =
+        match (catalog_store::pending(&mut transaction, database).await?, full_disk(node, DiskSpace::Exhausted)) {
+            (None, _) => None,
+            (Some((earlier, _)), Some(full)) if earlier.build.is_none() => Some((earlier, full)),
+            (Some(_), _) => return Ok(Attempt::Retry),
+        };
     let previous = stored.clone().unwrap_or_default();
     let found = previous.version;
     let gone = options.expected_version.filter(|expected| *expected != found);
@@ -119,8 +123,16 @@ async fn try_apply(
         }
         return Ok(Attempt::Done(Applied { version: target.version, changes, backfilled: 0 }));
     }
-    let drop_collections = transition::dropped_collections(&previous, &target);
-    let drop_indexes = transition::dropped_indexes(&previous, &target);
+    let mut drop_collections = transition::dropped_collections(&previous, &target);
+    let mut drop_indexes = transition::dropped_indexes(&previous, &target);
+    if let Some((earlier, full)) = deferred {
+        // A rollback would forget those rows, and a collection that gets its ID back would show them.
+        if builds || options.dropped.is_some() {
+            return Err(full.into());
+        }
+        drop_collections.extend(earlier.drop_collections);
+        drop_indexes.extend(earlier.drop_indexes);
+    }
     let build = builds.then(|| Build {
         actor: options.actor.clone(),
         target: target.clone(),

@@ -23,6 +23,7 @@ mod validate;
 pub(super) use catalog_history::Archived;
 pub(super) use catalog_store::schema_version;
 pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
+pub(super) use runner::full_disk;
 pub(super) use transition::{index_ids, tightened};
 
 use super::{Database, Error};

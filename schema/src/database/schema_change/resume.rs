@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
-use vivarium_consensus::{Consistency, Error as NodeError, Node, Role};
+use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node, Role};
 use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
 use vivarium_storage::{DatabaseId, Version};
 
@@ -146,11 +146,14 @@ struct PendingStatus {
     runner: Option<u64>,
 }
 
-/// The pending change, by a stale local read.
+/// The pending change, by a stale local read. None while only deletes are left, and there is no room for them.
 async fn read_pending(node: &Node, database: DatabaseId) -> Result<Option<PendingStatus>, Error> {
     let mut transaction = transact::begin(node, Consistency::Stale, backfill::deadline()).await?;
     transaction.read_only();
     let Some((work, version)) = catalog_store::pending(&mut transaction, database).await? else { return Ok(None) };
+    if work.build.is_none() && runner::full_disk(node, DiskSpace::Exhausted).is_some() {
+        return Ok(None);
+    }
     let resume_point = catalog_store::resume_point(&mut transaction, database, version).await?;
     let touched = resume_point.map_or(version, |(_, touched)| touched);
     Ok(Some(PendingStatus { work: version, touched, runner: work.runner }))

@@ -11,8 +11,8 @@ use super::{Error, compatibility, transition, validate};
 use crate::catalog::{Catalog, Conversion};
 use crate::database::transact::{self, InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
 use crate::migrate::Migration;
-use vivarium_consensus::{Consistency, Error as NodeError, Node};
-use vivarium_storage::runtime::BoxFuture;
+use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node};
+use vivarium_storage::runtime::{BoxFuture, mutant};
 use vivarium_storage::{DatabaseId, KeyRange, Space, Version, key};
 
 /// Attempts per step, for conflicts with concurrent schema changes.
@@ -46,7 +46,13 @@ pub fn resume<'f>(
     })
 }
 
-/// Runs the pending change until none is left.
+/// The refusal for the fullest disk of the cluster, if it has no more room than `space`.
+pub(in crate::database) fn full_disk(node: &Node, space: DiskSpace) -> Option<NodeError> {
+    let fullest = node.disk_alarms().into_iter().map(|(node, state)| (state.space, node)).max();
+    fullest.filter(|(found, _)| *found >= space).map(|(space, node)| NodeError::DiskFull { node, space })
+}
+
+/// Runs the pending change until none is left, or only deletes for which there is no room.
 pub(super) fn finish<'f>(
     node: &'f Node,
     database: DatabaseId,
@@ -69,6 +75,10 @@ pub(super) fn finish<'f>(
             let Some(build) = &pending.build else {
                 match delete_dropped(&mut backfill, database, &pending).await {
                     Ok(()) => mark_done(node, database, version).await?,
+                    // The change has taken effect. `resume_interrupted` deletes the rest once there is room.
+                    Err(BackfillError::Consensus(NodeError::DiskFull { .. })) if !mutant("drop-waits-for-room") => {
+                        return Ok(invalid.map_or(Finished::Built(backfilled), Finished::RolledBack));
+                    }
                     Err(error) => superseded(error)?,
                 }
                 continue;

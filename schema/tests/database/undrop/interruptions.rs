@@ -3,6 +3,10 @@
 
 use super::*;
 use crate::fixtures::rng::Rng;
+use vivarium_consensus::{DiskSpace, Error as NodeError};
+use vivarium_schema::database::{ApplyOptions, Error};
+use vivarium_storage::Space;
+use vivarium_storage::runtime::{mutant, timeout};
 
 const USERS: usize = 4;
 const TAGS: usize = 7;
@@ -95,4 +99,27 @@ async fn long_a_restored_collection_equals_one_that_was_never_dropped() {
     for seed in 2..60 {
         check(seed).await;
     }
+}
+
+#[tokio::test]
+async fn without_room_for_deletes_a_drop_answers_and_its_rows_go_later() {
+    let (host, admin) = (Host::open(BLOG).await, &Session::admin());
+    let db = &host.main;
+    fill_blog(db).await;
+    let (documents, untagged) = (|| host.cells(Space::Document, &[]).len(), without(BLOG, &["Tag"]));
+    host.node().set_disk_space(DiskSpace::Exhausted);
+    let patience = std::time::Duration::from_secs(if mutant("drop-waits-for-room") { 1 } else { 60 });
+    timeout(patience, apply(db, &untagged)).await.expect("the drop answers");
+
+    let indexed = untagged.replace("text: String", "text: String @index");
+    let failure = db.apply_schema(&indexed, ApplyOptions::default()).await.unwrap_err();
+    assert!(matches!(failure, Error::Consensus(NodeError::DiskFull { .. })), "{failure}");
+    refused(db.undrop(admin, &choice(&["Tag"]), None).await, Code::DiskFull, "Nothing was written");
+    assert_eq!(db.unfinished_restore(admin).await.unwrap(), None);
+    apply(db, "type User @collection { id: ID! name: String! @unique }").await;
+    assert_eq!(documents(), 8);
+
+    host.node().set_disk_space(DiskSpace::Enough);
+    until("the rows of both drops are deleted", || std::future::ready(documents() == 2)).await;
+    assert_eq!(undrop(db, &["Post"]).await.records, 3);
 }
