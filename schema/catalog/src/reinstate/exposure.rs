@@ -2,12 +2,13 @@
 //!
 //! Conditions are compared as text, so a rule that is only written differently is reported too.
 
-use super::{Object, Selection};
+use super::{AbsenceTest, Object, Reach, Selection, absence_tests};
 use crate::Input;
 use crate::access::{Grant, PUBLIC};
-use crate::catalog::{AccessOperation, Catalog, Field, FieldKind, Owner, Rule};
+use crate::catalog::{AccessOperation, Catalog, Field, FieldKind, Owner, Rule, foreign_keys};
 use std::collections::BTreeSet;
 use vivarium_storage::CollectionId;
+use vivarium_storage::runtime::mutant;
 
 /// One sentence for each way. `later` has all declarations of the selection.
 pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<String> {
@@ -44,16 +45,9 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
         for name in replaced_fields(selection, &filters, then, later) {
             found.push(format!("A rule of {} may read {name}, which is another field or has other values.", new.name));
         }
-        // A collection that is declared again stays closed until all is back.
-        let is_open = is_whole && !selection.dropped_collections.contains(&old.id);
-        let absence = Absence { catalog: later, late: &selection.collections };
-        if is_open && filters.iter().any(|filter| absence.is_tested(&new.fields, filter, Sense::Positive)) {
-            found.push(format!(
-                "A rule of {} tests that related records are absent, and those come back later.",
-                new.name
-            ));
-        }
     }
+    let absences = absence_tests(later);
+    found.extend(BTreeSet::from_iter(absences.iter().filter_map(|test| absence(selection, test, later))));
     let role = |catalog: &Catalog| catalog.account.map(|account| (account.collection, account.role));
     if role(then).zip(role(later)).is_some_and(|(then, later)| then != later) {
         found.push("The roles of users come from another field.".to_owned());
@@ -61,17 +55,48 @@ pub fn exposures(selection: &Selection, then: &Catalog, later: &Catalog) -> Vec<
     found
 }
 
-/// Whether a rule that is declared again would admit more callers if some related records were missing.
-pub fn tests_absence(selection: &Selection, then: &Catalog) -> bool {
-    let all = Vec::from_iter(then.collections.iter().map(|each| each.id));
-    let absence = Absence { catalog: then, late: &all };
-    then.collections.iter().any(|collection| {
-        let own = collection.rules.iter().filter(|_| selection.dropped_collections.contains(&collection.id));
-        let owner = Owner::Collection(collection.id);
-        let fields = collection.fields.iter().filter(|field| selection.declares((owner, field.id)));
-        let mut filters = own.chain(fields.flat_map(|field| &field.rules)).filter_map(|rule| rule.filter.as_ref());
-        filters.any(|filter| absence.is_tested(&collection.fields, filter, Sense::Positive))
-    })
+/// Why related records would be missing where a rule tests that, for good or for a moment.
+fn absence(selection: &Selection, test: &AbsenceTest<'_>, later: &Catalog) -> Option<String> {
+    let (ruled, holder, target) = (test.ruled, test.place.holder, test.target);
+    let is_chosen = |id: CollectionId| selection.collections.contains(&id);
+    // A collection that is declared again stays closed until all is back, and also afterwards if something is lost.
+    let is_closed = |id: CollectionId| selection.dropped_collections.contains(&id);
+    let gains_records = is_chosen(holder.id) && !is_closed(holder.id);
+    if !(is_chosen(ruled.id) || gains_records && test.place.reach == Reach::Granting) {
+        return None;
+    }
+    let is_late = test.is_for_reads && !is_closed(ruled.id);
+    let (rule_of, name) = (&ruled.name, &target.name);
+    let problem = match test.field.kind {
+        FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. }
+            if gains_records && !is_chosen(target.id) && !mutant("restore-forgets-what-a-rule-needs") =>
+        {
+            format!("those would not come back: add --collection {name}")
+        }
+        FieldKind::ManyToMany { .. } if is_late => format!("those come back later, and not if the {name} is gone"),
+        // Such a record comes back after its target, and only with it.
+        FieldKind::ToOne { .. }
+            if test.place.reach == Reach::Own && !leads_to(selection, later, target.id, holder.id) =>
+        {
+            return None;
+        }
+        _ if is_late && is_chosen(target.id) => "those come back later".to_owned(),
+        _ => return None,
+    };
+    Some(format!(
+        "A rule of {rule_of} tests that related records are absent ({}), and {problem}.",
+        test.coordinate(later)
+    ))
+}
+
+/// Whether references lead from one collection to another, through chosen ones.
+fn leads_to(selection: &Selection, catalog: &Catalog, start: CollectionId, end: CollectionId) -> bool {
+    let (keys, mut reached, mut ahead) = (foreign_keys(catalog), BTreeSet::from([start]), vec![start]);
+    while let Some(id) = ahead.pop() {
+        let targets = keys.iter().filter(|key| key.collection.id == id).map(|key| key.target);
+        ahead.extend(targets.filter(|target| selection.collections.contains(target) && reached.insert(*target)));
+    }
+    reached.contains(&end)
 }
 
 fn is_for_reads(rule: &Rule) -> bool {
@@ -139,54 +164,4 @@ fn replaced_fields(selection: &Selection, filters: &[&Input], then: &Catalog, la
         }
     }
     replaced
-}
-
-/// Whether a filter stands under a negation.
-#[derive(Clone, Copy, PartialEq)]
-enum Sense {
-    Positive,
-    Negative,
-}
-
-/// Finds the conditions that hold while related records are still missing.
-struct Absence<'c> {
-    catalog: &'c Catalog,
-    /// The collections to which references may be missing. Links always may.
-    late: &'c [CollectionId],
-}
-
-impl Absence<'_> {
-    fn is_tested(&self, fields: &[Field], filter: &Input, sense: Sense) -> bool {
-        let members = match filter {
-            Input::List(parts) => return parts.iter().any(|part| self.is_tested(fields, part, sense)),
-            Input::Object(members) => members,
-            _ => return false,
-        };
-        members.iter().any(|(name, part)| {
-            let Some(field) = fields.iter().find(|field| field.name == *name) else {
-                return self.is_tested(fields, part, if name == "not" { Sense::Negative } else { sense });
-            };
-            let sense = if is_negation(part) { Sense::Negative } else { sense };
-            match field.relation().and_then(|(target, _)| self.catalog.collection(target)) {
-                Some(target) => {
-                    let is_late = matches!(field.kind, FieldKind::ManyToMany { .. }) || self.late.contains(&target.id);
-                    is_late && sense == Sense::Negative || self.is_tested(&target.fields, part, sense)
-                }
-                None => embedded(self.catalog, field).is_some_and(|inner| self.is_tested(inner.fields, part, sense)),
-            }
-        })
-    }
-}
-
-/// Whether the filter of a relation may hold for fewer related records.
-fn is_negation(filter: &Input) -> bool {
-    match filter {
-        Input::List(parts) => parts.iter().any(is_negation),
-        Input::Object(members) => members.iter().any(|(name, part)| match name.as_str() {
-            "none" | "every" | "count" | "isNull" | "not" => true,
-            "and" | "or" => is_negation(part),
-            _ => false,
-        }),
-        _ => false,
-    }
 }

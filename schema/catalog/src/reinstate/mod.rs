@@ -2,11 +2,13 @@
 //!
 //! Both catalogs have one lineage: an ID that both have means the same thing in both.
 
+mod absence;
 mod exposure;
 mod selection;
 mod transfer;
 
-pub use exposure::{exposures, tests_absence};
+pub use absence::{AbsenceTest, Place, Reach, absence_tests};
+pub use exposure::exposures;
 pub use selection::Selection;
 pub use transfer::{Merged, Transfer, merge};
 

@@ -107,7 +107,15 @@ impl Selection {
         while let Some((old, new)) = ahead.pop() {
             for field in old.fields.iter().filter(|field| field.computed.is_none()) {
                 match (field.kind, old.counterpart(field, new).map(|new| new.kind)) {
-                    (FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. }, _) => {}
+                    // The other side stores these.
+                    (
+                        FieldKind::OneToOne { target, field: stored, .. }
+                        | FieldKind::OneToMany { target, field: stored, .. },
+                        _,
+                    ) => {
+                        let is_gone = counterpart_of(then, (Owner::Collection(target), stored), today).is_none();
+                        omitted.extend(is_gone.then(|| old.coordinate(field)));
+                    }
                     (_, None) => omitted.push(old.coordinate(field)),
                     (FieldKind::Embedded(old), Some(FieldKind::Embedded(new))) => ahead
                         .extend(Object::of(then, Owner::Embedded(old)).zip(Object::of(today, Owner::Embedded(new)))),

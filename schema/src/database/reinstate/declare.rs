@@ -9,7 +9,7 @@ use crate::auth::Scope;
 use crate::catalog::{Catalog, Owner};
 use crate::database::schema_change::schema_version;
 use crate::database::{ApplyOptions, Database, Error};
-use crate::reinstate::{FieldKey, counterpart_of, field_of, tests_absence};
+use crate::reinstate::{FieldKey, absence_tests, counterpart_of, field_of};
 use crate::sdl::{self, redeclare::Form};
 use crate::write::sequence_key;
 use crate::{ApiError, Code, Session, TransactionError};
@@ -61,9 +61,8 @@ impl Database {
             return self.update_job(session, job, &|job| job.stage = Stage::Clean).await;
         }
         self.continue_sequences(&plan, &today).await?;
-        if job.has_gaps && tests_absence(&plan.selection, &plan.then) {
-            let cause = "a rule tests that related records are absent, and some are missing";
-            return self.update_job(session, job, &|job| leave_closed(job, &plan, cause)).await;
+        if let Some(cause) = unmet_rule(job, &plan, &today) {
+            return self.update_job(session, job, &|job| leave_closed(job, &plan, &cause)).await;
         }
         let required = plan.selection.required_fields(&plan.then);
         let mut optional = Vec::new();
@@ -190,6 +189,21 @@ impl Database {
         });
         deleted.await
     }
+}
+
+/// Why a rule that is declared again would admit more callers than it did: it tests for records that were lost.
+fn unmet_rule(job: &Job, plan: &Plan, today: &Catalog) -> Option<String> {
+    let (then, losses) = (&plan.then, &job.report.losses);
+    let unmet = absence_tests(then).into_iter().find(|test| {
+        let has_lost = losses.iter().any(|loss| test.depends_on(&loss.coordinate, then, today));
+        test.is_declared_by(&plan.selection) && (job.has_gaps || has_lost && !mutant("restore-opens-after-a-loss"))
+    })?;
+    Some(format!(
+        "a rule tests that related records are absent ({}), and some are missing. Restore {} from a backup if they \
+         still apply",
+        unmet.coordinate(then),
+        unmet.target.name
+    ))
 }
 
 /// Ends a job without the open declarations.

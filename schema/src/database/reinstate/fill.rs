@@ -58,7 +58,11 @@ impl<'a> Copier<'a> {
             }
             let root = Root { collection: new, old: field, new: own, chosen, keys };
             for row in rows {
-                for cause in self.fill(&root, row).await? {
+                let mut causes = self.fill(&root, row).await?;
+                if causes.is_empty() && !mutant("restore-hides-a-lost-reference") {
+                    causes.extend(self.lost_reference(&root, row).await?);
+                }
+                for cause in causes {
                     self.report.lose(&after.coordinate(own), cause, global((new.id, row.id)));
                 }
             }
@@ -110,6 +114,22 @@ impl<'a> Copier<'a> {
             }
         }
         Ok(causes)
+    }
+
+    /// Why a record no longer refers to one that has come back, and so is missing from that one's side of the relation.
+    async fn lost_reference(&mut self, root: &Root<'_>, row: &Row) -> Result<Option<Cause>, TransactionError> {
+        let record = (root.collection.id, row.id);
+        let key = root.keys.first().filter(|key| root.chosen.is_empty() && self.plan.is_seen_from_target(key));
+        let Some(key) = key.filter(|_| !self.is_restored(record)) else { return Ok(None) };
+        let target = referenced_ids(Document::trusted(&row.document), &[root.old.id]).pop();
+        let Some(target) = target.filter(|id| self.is_restored((key.target, *id))) else { return Ok(None) };
+        Ok(match self.holder(record).await? {
+            Holder::Same(cell) if referenced_ids(Document::trusted(&cell.value), &key.path).contains(&target) => None,
+            Holder::Same(_) => Some(Cause::new("it has another value today")),
+            // The loss of a chosen record is reported already.
+            _ if self.plan.selection.collections.contains(&record.0) => None,
+            holder => holder.absence(root.collection),
+        })
     }
 
     /// `only` is a document with the field's earlier value. A restored record lacks only the references of a cycle. Any

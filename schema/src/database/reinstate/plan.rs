@@ -6,8 +6,8 @@ use super::job::{Part, cell_key};
 use super::report::RestoreReport;
 use super::source::{Origin, Range};
 use super::{Choice, dropped, ended, refusal};
-use crate::catalog::{Catalog, FieldKind, OnDelete, Owner, foreign_keys};
-use crate::database::schema_change::schema_version;
+use crate::catalog::{Catalog, Field, FieldKind, ForeignKey, OnDelete, Owner, foreign_keys};
+use crate::database::schema_change::{full_disk, schema_version};
 use crate::database::transact::Attempt;
 use crate::reinstate::{FieldKey, Selection, counterpart_of, exposures};
 use crate::sdl::redeclare::{Form, Redeclaration, declare_again, recompiled, reshaped_field};
@@ -15,7 +15,7 @@ use crate::sdl::{self, SchemaError};
 use crate::{Code, TransactionError, meta};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use vivarium_consensus::Transaction;
+use vivarium_consensus::{DiskSpace, Transaction};
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, DatabaseId, IndexId};
 
@@ -55,6 +55,10 @@ impl Plan {
         }
         if attempt.catalog.pending.is_some() {
             return Err(refusal(Code::PreconditionFailed, "The schema is being changed: wait until that is complete."));
+        }
+        // The declarations would be taken, and then stay closed and empty.
+        if let Some(full) = full_disk(attempt.database.node(), DiskSpace::BelowReserve) {
+            return Err(TransactionError::from(full).into_failure().into());
         }
         let (then, before) = (own_catalog(attempt, origin).await?, Catalog::clone(&attempt.catalog));
         let selection =
@@ -116,6 +120,15 @@ impl Plan {
         has_cycle(&self.tasks, holder, target)
     }
 
+    /// Whether a reference is also part of the missing records that it led to: their collection is chosen, and it is
+    /// one to one or has a field on their side.
+    pub(super) fn is_seen_from_target(&self, key: &ForeignKey<'_>) -> bool {
+        let has_inverse = |field: &Field| matches!(field.kind, FieldKind::ToOne { inverse: Some(_), .. });
+        self.selection.collections.contains(&key.target)
+            && key.path.len() == 1
+            && (key.index.unique || key.collection.field(key.path[0]).is_some_and(has_inverse))
+    }
+
     /// The catalog during the copy, and the one after it.
     fn catalogs(&self) -> Result<(Catalog, Catalog), Vec<SchemaError>> {
         if !self.selection.has_declarations() {
@@ -133,7 +146,8 @@ impl Plan {
             let is_dropped = selection.dropped_collections.contains(&collection.id);
             let has_references = keys.iter().filter(|key| key.collection.id == collection.id).any(|key| {
                 let was_cleared = key.on_delete == OnDelete::SetNull && selection.collections.contains(&key.target);
-                was_cleared && !is_dropped || has_cycle(&tasks, collection.id, key.target)
+                (was_cleared || self.is_seen_from_target(key)) && !is_dropped
+                    || has_cycle(&tasks, collection.id, key.target)
             });
             if has_references || !is_dropped && !selection.paths(collection.id, &self.then, closed).is_empty() {
                 tasks.push(Task::Values(collection.id));

@@ -1,6 +1,7 @@
 //! Creates the missing records of a page, with their ids, their creation and their values.
 //!
-//! A reference whose target is gone becomes null under `SET_NULL`. Under any other rule its record stays away.
+//! A reference whose target is gone becomes null under `SET_NULL`, unless an access rule tests for that null.
+//! Otherwise its record stays away.
 
 use super::copy::{Copier, Holder, global};
 use super::job::{Mark, Patience, RecordId};
@@ -9,10 +10,11 @@ use super::source::Row;
 use crate::auth::account::Revival;
 use crate::catalog::{Collection, ForeignKey, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
+use crate::reinstate::{Reach, absence_tests};
 use crate::write::delete::clear_below;
 use crate::{GlobalId, TransactionError, compute};
 use vivarium_storage::runtime::{self, mutant};
-use vivarium_storage::{Document, DocumentBuilder, DocumentId, Value};
+use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, Value};
 
 /// What becomes of a record in one round.
 enum Outcome {
@@ -32,6 +34,10 @@ impl Copier<'_> {
     ) -> Result<(), TransactionError> {
         let mut keys = foreign_keys(self.transfer.today);
         keys.retain(|key| key.collection.id == new.id);
+        // Closed declarations have no rules yet. Their records come back, and they stay closed after such a loss.
+        let mut tests = absence_tests(self.transfer.today);
+        tests.retain(|test| test.place.holder.id == new.id && test.place.reach != Reach::Denying);
+        let tested = Vec::from_iter(tests.into_iter().map(|test| test.place.path));
         let mut missing = Vec::new();
         for row in rows {
             let record = (new.id, row.id);
@@ -48,7 +54,7 @@ impl Copier<'_> {
         for (row, document) in missing {
             let record = (new.id, row.id);
             let outcome = match document {
-                Ok(document) => self.record(new, &keys, row, &document).await?,
+                Ok(document) => self.record(new, (&keys, &tested), row, &document).await?,
                 Err(cause) => Outcome::Lost(cause),
             };
             match outcome {
@@ -90,11 +96,11 @@ impl Copier<'_> {
         if is_expired { Err(Cause::new("it has expired")) } else { Ok(document) }
     }
 
-    /// Writes a record, if its references allow it.
+    /// Writes a record, if its references allow it. `tested` has the paths of those whose absence a rule tests.
     async fn record(
         &mut self,
         collection: &Collection,
-        keys: &[ForeignKey<'_>],
+        (keys, tested): (&[ForeignKey<'_>], &[Vec<FieldId>]),
         row: &Row,
         document: &[u8],
     ) -> Result<Outcome, TransactionError> {
@@ -109,6 +115,17 @@ impl Copier<'_> {
                 let Some(cause) = self.absence(target).await?.filter(|_| target != own) else { continue };
                 let is_late = self.plan.is_in_cycle(collection.id, key.target);
                 let may_come = is_late && self.marks.get(&target) != Some(&Mark::Lost);
+                if key.on_delete == OnDelete::SetNull
+                    && !may_come
+                    && tested.contains(&key.path)
+                    && !mutant("restore-clears-a-tested-reference")
+                {
+                    let advice = today.collection(key.target).map(|target| {
+                        format!("An access rule tests whether it is null: add --collection {}.", target.name)
+                    });
+                    let cause = Cause::new(format!("the target of {} is gone", name()));
+                    return Ok(Outcome::Lost(cause.with_detail(advice)));
+                }
                 match self.position.round.patience {
                     // The task for values sets a late one, or reports it.
                     _ if key.on_delete == OnDelete::SetNull => cleared.extend((!is_late).then(|| (name(), cause))),

@@ -49,6 +49,61 @@ async fn a_collection_stays_closed_without_the_references_that_its_rule_reads() 
     assert!(!ask(db, &role("public"), "{ docs { nodes { name } } }").await.to_string().contains("plan"));
 }
 
+/// Everyone reads the documents that have no ban and no lock.
+const GUARDED: &str = r#"
+type Lock @collection { id: ID! name: String! @unique }
+type Ban @collection { id: ID! name: String! @unique }
+extend type Ban { doc: Doc @relation(inverse: "bans", onDelete: CASCADE) }
+type Doc @collection { id: ID! name: String! @unique bans: [Ban!]! @relation(inverse: "doc") }
+extend type Doc { lock: Lock @relation(onDelete: SET_NULL) }
+extend type Doc @access(to: [READ], role: "public", where: { bans: { none: {} }, lock: { isNull: true } })
+"#;
+
+async fn guarded() -> Host {
+    let host = Host::open(GUARDED).await;
+    create(&host.main, "Doc", "banned", r#"bans: { create: [{ name: "ban" }] }"#).await;
+    create(&host.main, "Doc", "locked", r#"lock: { create: { name: "lock" } }"#).await;
+    create(&host.main, "Doc", "open", "").await;
+    host
+}
+
+async fn public_docs(db: &Database) -> String {
+    values(&ask(db, &role("public"), "{ docs { nodes { name } } }").await)
+}
+
+#[tokio::test]
+async fn a_record_does_not_return_without_what_its_rule_tests_for() {
+    let host = guarded().await;
+    let (db, mut backup) = (&host.main, Backup::of(&host).await);
+    for (collection, name) in [("Doc", "banned"), ("Doc", "locked"), ("Doc", "open"), ("Lock", "lock")] {
+        delete(db, collection, name).await;
+    }
+    refused(backup.begin(db, choice(&["Doc"])).await, Code::PreconditionFailed, "add --collection Ban");
+    refused(backup.begin(db, choice(&["Doc", "Ban"])).await, Code::PreconditionFailed, "(Doc.bans), and those come");
+
+    let begun = backup.begin(db, Choice { accept_access: true, ..choice(&["Doc", "Ban"]) }).await.unwrap();
+    let report = backup.complete(db, begun).await;
+    assert_eq!(losses(&report), ["1 Doc: the target of Doc.lock is gone"]);
+    assert!(report.losses[0].detail.as_ref().unwrap().ends_with("add --collection Lock."));
+    assert_eq!(public_docs(db).await, "open");
+    let begun = backup.begin(db, Choice { accept_access: true, ..choice(&["Doc", "Lock"]) }).await.unwrap();
+    assert_eq!(counts(&backup.complete(db, begun).await), [2, 0, 0]);
+    assert_eq!(public_docs(db).await, "open");
+}
+
+#[tokio::test]
+async fn a_collection_stays_closed_after_a_loss_that_its_rule_tests_for() {
+    for (collection, name, relation) in [("Ban", "ban", "(Doc.bans)"), ("Lock", "lock", "(Doc.lock)")] {
+        let host = guarded().await;
+        let db = &host.main;
+        apply(db, &without(GUARDED, &["Doc"])).await;
+        delete(db, collection, name).await;
+        let report = undrop(db, &["Doc"]).await;
+        assert!(report.records == 3 && report.incomplete && report.notes[0].contains(relation), "{report:?}");
+        assert!(!ask(db, &role("public"), "{ docs { nodes { name } } }").await.to_string().contains("open"));
+    }
+}
+
 #[tokio::test]
 async fn wider_access_must_be_accepted() {
     let (Host { main: db, .. }, admin) = (&Host::open(FILES).await, &Session::admin());

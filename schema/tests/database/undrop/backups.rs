@@ -29,6 +29,32 @@ async fn missing_records_return_and_existing_ones_stay() {
 }
 
 #[tokio::test]
+async fn references_to_a_restored_record_that_stay_away_are_reported() {
+    const DESKS: &str = r#"
+        type Desk @collection { id: ID! name: String! @unique user: User @relation(inverse: "desk", onDelete: RULE) }
+        type User @collection { id: ID! name: String! @unique desk: Desk @relation(inverse: "user") }"#;
+    for (rule, values, expected) in [
+        ("SET_NULL", 1, ["1 Desk.user: it has another value today", "1 Desk.user: the Desk is gone"]),
+        ("CASCADE", 0, ["1 Desk.user: it has another value today", "2 Desk.user: the Desk is gone"]),
+    ] {
+        let host = Host::open(&DESKS.replace("RULE", rule)).await;
+        let (db, names) = (&host.main, ["moved", "gone", "kept"]);
+        for name in names {
+            create(db, "Desk", name, &format!("user: {{ create: {{ name: {name:?} }} }}")).await;
+        }
+        let mut backup = Backup::of(&host).await;
+        update(db, "Desk", "moved", r#"user: { create: { name: "new" } }"#).await;
+        delete(db, "Desk", "gone").await;
+        for name in names {
+            delete(db, "User", name).await;
+        }
+        let report = backup.restore(db, &["User"]).await;
+        assert_eq!(counts(&report), [3, values, 0]);
+        assert_eq!(losses(&report), expected);
+    }
+}
+
+#[tokio::test]
 async fn cycles_return_and_a_loss_reaches_all_that_depend_on_it() {
     const THREADS: &str = r#"
         type User @collection { id: ID! name: String! @unique }
