@@ -60,7 +60,7 @@ impl PreparedDocument {
             .map_err(|mistake| vec![mistaken(Code::GraphqlParseFailed, mistake)])?;
         let ast = parser.parse_ast(rules::without_commas(query), "query").map_err(|error| {
             if parser.tokens_reached() >= limits.tokens_max {
-                vec![too_many("tokens", limits.tokens_max, "limits.tokens_max")]
+                vec![too_many("tokens", limits.tokens_max, limits.setting_of_tokens())]
             } else if parser.recursion_reached() >= RECURSION_MAX {
                 vec![too_many("levels of nesting", RECURSION_MAX, "")]
             } else {
@@ -191,8 +191,18 @@ fn check_size(document: &ExecutableDocument, operation: &Operation, limits: &Lim
     let roots = operation.root_fields(document).count();
     let checks = [
         (depth, limits.depth_max, "levels of fields", "limits.depth_max"),
-        (size.aliases, limits.aliases_max, "aliases", "limits.aliases_max"),
-        (roots, limits.root_fields_max, "root fields", "limits.root_fields_max"),
+        (
+            size.aliases,
+            limits.aliases_max,
+            "aliases",
+            limits.setting_of_fields(limits.aliases_max, "limits.aliases_max"),
+        ),
+        (
+            roots,
+            limits.root_fields_max,
+            "root fields",
+            limits.setting_of_fields(limits.root_fields_max, "limits.root_fields_max"),
+        ),
         (size.directives, limits.directives_max, "directives", "limits.directives_max"),
     ];
     match checks.into_iter().find(|(found, limit, ..)| found > limit) {

@@ -1,5 +1,8 @@
 //! The limits of one request, and their defaults. Documented in docs/reference/limits.md.
 
+/// The tokens of a field with three variables and their definitions, white space included.
+const WRITE_TOKENS: usize = 100;
+
 /// The limits of one request. Its shape is checked before execution, and its reads during execution.
 #[derive(Clone, Debug)]
 pub struct Limits {
@@ -11,6 +14,8 @@ pub struct Limits {
     pub root_fields_max: usize,
     /// Root fields and aliases in a mutation of an admin, if that is more than the two limits above.
     pub admin_writes_max: usize,
+    /// Whether `admin_writes_max` has raised other limits. Not a setting.
+    pub is_for_admin_mutation: bool,
     /// Directives in a document.
     pub directives_max: usize,
     /// Tokens in a document.
@@ -55,14 +60,23 @@ impl Limits {
 
     /// The limits of an admin's mutation, which may change many records atomically, each with its own `ifVersion`.
     pub(crate) fn for_admin_mutation(&self) -> Limits {
-        // A field with three variables and their definitions, white space included.
-        const WRITE_TOKENS: usize = 100;
         Limits {
+            is_for_admin_mutation: true,
             aliases_max: self.aliases_max.max(self.admin_writes_max),
             root_fields_max: self.root_fields_max.max(self.admin_writes_max),
             tokens_max: self.tokens_max.max(self.admin_writes_max.saturating_mul(WRITE_TOKENS)),
             ..self.clone()
         }
+    }
+
+    /// The setting that has decided a limit of aliases or root fields: its `own`, or that for admins.
+    pub(crate) fn setting_of_fields(&self, limit: usize, own: &'static str) -> &'static str {
+        if self.is_for_admin_mutation && limit == self.admin_writes_max { "limits.admin_writes_max" } else { own }
+    }
+
+    /// The setting that has decided `tokens_max`.
+    pub(crate) fn setting_of_tokens(&self) -> &'static str {
+        self.setting_of_fields(self.tokens_max / WRITE_TOKENS, "limits.tokens_max")
     }
 }
 
@@ -73,6 +87,7 @@ impl Default for Limits {
             aliases_max: 30,
             root_fields_max: 20,
             admin_writes_max: 1_000,
+            is_for_admin_mutation: false,
             directives_max: 50,
             tokens_max: 15_000,
             page_max: 1_000,

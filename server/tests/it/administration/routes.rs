@@ -169,6 +169,10 @@ fn only_a_mutation_of_an_admin_has_more_root_fields() {
     ] {
         assert_eq!(app.call("/graphql", token, view.as_slice(), Some(&query(&operation))).code(), code, "{operation}");
     }
+    for (token, count, setting) in [(admin, 41, "admin_writes"), (admin, 400, "admin_writes"), (None, 400, "tokens")] {
+        let reply = app.call("/graphql", token, &[], Some(&query(&writes(count))));
+        assert!(reply.text().contains(&format!("(limits.{setting}_max)")), "{}", reply.text());
+    }
 }
 
 #[test]
