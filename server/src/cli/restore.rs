@@ -67,7 +67,7 @@ impl Restore {
         if !self.quiet {
             output::print_info(&format!("Unpacking the backup into {}.", temporary.path().display()));
         }
-        let report = self.collections.send(&client, &self.data, self.create_folder()?.version)?;
+        let report = self.collections.send(&client, &self.data, &self.create_folder()?)?;
         self.collections.print(&report, if self.quiet { Verbosity::Quiet } else { Verbosity::Normal })?;
         fail_for_losses(&report)
     }

@@ -6,6 +6,7 @@ use super::backup::{offline_settings, runtime};
 use super::progress::ProgressDisplay;
 use super::server_args::ServerArgs;
 use super::undrop::{counts, render};
+use crate::backup::Contents;
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
@@ -17,7 +18,6 @@ use vivarium_schema::TransactionError;
 use vivarium_schema::database::reinstate::{Choice, RestoreProgress, RestoreReport, RestoreStep, Source};
 use vivarium_schema::database::{DatabaseInfo, Databases};
 use vivarium_schema::plan::Limits;
-use vivarium_storage::Version;
 
 /// The options for restoring into a running database.
 #[derive(Args)]
@@ -43,12 +43,12 @@ impl CollectionArgs {
         Ok(client)
     }
 
-    /// Sends the collections from `folder`, which holds the backup of `version`.
-    pub(super) fn send(&self, client: &Client, folder: &Path, version: Version) -> Result<RestoreReport, CliError> {
+    /// Sends the collections from `folder`, into which `backup` was restored.
+    pub(super) fn send(&self, client: &Client, folder: &Path, backup: &Contents) -> Result<RestoreReport, CliError> {
         let failed = |error: vivarium_consensus::Error| crate::serve::folder_failure(folder, &error);
         let runtime = runtime()?;
         let node = runtime.block_on(Node::open(offline_settings(folder)?.node())).map_err(failed)?;
-        let report = self.send_from(client, (&runtime, &node), version);
+        let report = self.send_from(client, (&runtime, &node), backup);
         runtime.block_on(node.close()).map_err(failed)?;
         report
     }
@@ -66,13 +66,15 @@ impl CollectionArgs {
         &self,
         client: &Client,
         (runtime, node): (&Runtime, &Node),
-        version: Version,
+        backup: &Contents,
     ) -> Result<RestoreReport, CliError> {
         let _context = runtime.enter();
-        let databases = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
+        let mut databases = Databases::new(node.clone(), Limits::default()).list_local().map_err(unreadable)?;
+        // Every folder has a `main`, also if the backup has none.
+        databases.retain(|each| backup.database.as_ref().is_none_or(|only| *only == each.name));
         let target: Target = client.admin_field("{ database { name createdMicros } }", &serde_json::json!({}))?;
         let database = target.find_in(&databases)?;
-        let mut source = runtime.block_on(Source::of_backup(node, database.id, version)).map_err(unreadable)?;
+        let mut source = runtime.block_on(Source::of_backup(node, database.id, backup.version)).map_err(unreadable)?;
         let choice = Choice { names: self.names.clone(), accept_access: self.accept_access };
         let mut step = RestoreStep::Begin(choice, Box::new(runtime.block_on(source.origin()).map_err(unreadable)?));
         let mut display = ProgressDisplay::new();
@@ -105,8 +107,9 @@ impl Target {
             let names = Vec::from_iter(whole.map(|each| each.name.as_str()));
             let same =
                 if names.contains(&name.as_str()) { format!(" Its {name} is another one.") } else { String::new() };
+            let noun = if names.len() == 1 { "database" } else { "databases" };
             let message = format!(
-                "Nothing was restored. The backup has the databases {}, and not this {name}.{same} Collections go back \
+                "Nothing was restored. The backup has the {noun} {}, and not this {name}.{same} Collections go back \
                  into their own database: name it with --database. To copy them into another, restore the backup into \
                  a new folder, then use `export` and `import`.",
                 names.join(", ")

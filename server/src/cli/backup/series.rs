@@ -10,6 +10,7 @@ use jiff::civil::DateTime;
 use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use vivarium_schema::counted;
 use vivarium_storage::runtime::{Runtime, mutant};
 
@@ -18,6 +19,9 @@ const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 const PLAIN: &str = ".backup";
 const ENCRYPTED: &str = ".backup.age";
 const UNFINISHED: &str = ".unfinished";
+/// A name that is taken is free in the next second, unless the clock went back.
+const NAME_TRIES_MAX: u32 = 50;
+const NAME_PAUSE: Duration = Duration::from_millis(100);
 
 /// The backups of one database, or of all, in a folder.
 pub(super) struct Series {
@@ -46,10 +50,21 @@ impl Series {
         let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
         created.map_err(|error| CliError::file("create", dir, &error))?;
         let prefix = database.map_or_else(|| "vivarium-".to_owned(), |name| format!("vivarium-{name}-"));
-        let now = i64::try_from(Runtime::system().now_micros()).unwrap_or(i64::MAX);
-        let time = Timestamp::from_microsecond(now).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT).to_string();
         let suffix = if recipients.digest().is_none() { PLAIN } else { ENCRYPTED };
-        let next = dir.join(format!("{prefix}{time}{suffix}"));
+        let name = || {
+            let now = i64::try_from(Runtime::system().now_micros()).unwrap_or(i64::MAX);
+            let time = Timestamp::from_microsecond(now).unwrap_or(Timestamp::MAX).strftime(TIME_FORMAT).to_string();
+            dir.join(format!("{prefix}{time}{suffix}"))
+        };
+        let mut next = name();
+        for _ in 0..NAME_TRIES_MAX {
+            if !next.exists() {
+                break;
+            }
+            #[expect(clippy::disallowed_methods, reason = "this command has no other work")]
+            std::thread::sleep(NAME_PAUSE);
+            next = name();
+        }
         let series = Series { dir: dir.into(), keep, is_of_all_databases: database.is_none(), prefix, next };
         for path in series.list(UNFINISHED)? {
             // A running command holds the lock.
@@ -63,6 +78,17 @@ impl Series {
     /// The file to write.
     pub fn next(&self) -> &Path {
         &self.next
+    }
+
+    /// Checks the name once the unfinished file is locked, so that no other command can take it any more.
+    ///
+    /// # Errors
+    /// A backup has that name.
+    pub fn check_next_is_free(&self) -> Result<(), CliError> {
+        if !self.next.exists() {
+            return Ok(());
+        }
+        Err(CliError::new(Exit::File, format!("{} exists. Nothing was saved: try again.", self.next.display())))
     }
 
     /// Checks a backup before it gets its name. The server sends what the key may read, which can be less than all.

@@ -49,6 +49,7 @@ fn a_dropped_collection_comes_back_from_history_and_from_a_backup() {
     assert_eq!(ask(STATE, json!({})), state);
 
     run("schema apply untagged.graphql --force").succeed();
+    instance.cli("restore blog.backup --collection Tag").fail(2, "has the database blog, and not this main");
     run("restore blog.backup --collection Tag --data folder").fail(2, "cannot be used with");
     run(&format!("restore blog.backup --url {}", instance.server.url)).fail(2, "--url needs --collection");
     run("restore blog.backup --database blog --data folder").fail(2, "--database needs --collection");

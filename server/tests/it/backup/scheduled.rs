@@ -60,6 +60,14 @@ fn a_backup_key_keeps_a_series_of_backups_and_can_do_nothing_else() {
     assert_eq!((keys(&newest), keys(&blog)), (4, 1));
     assert!(metric("last_success_timestamp") > 0.0 && metric("follow_lag").is_nan());
 
+    // Backups of this second and the next are not replaced.
+    std::fs::create_dir(dir.path("busy")).unwrap();
+    let now = jiff::Timestamp::now();
+    for time in [now, now + std::time::Duration::from_secs(1)] {
+        dir.write(&format!("busy/vivarium-{}.backup", time.strftime("%Y%m%dT%H%M%SZ")), "");
+    }
+    assert!(run(&key, "backup --out busy --keep 9").exit(0).1.ends_with("Kept 3 backups, and deleted 0."));
+
     dir.write("key", &key);
     let mut follower = Follower::start(dir, &server.url, "--key-file key");
     follower.await_message("Appending");
