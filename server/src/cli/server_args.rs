@@ -37,8 +37,16 @@ impl ServerArgs {
         self.client_at(&self.url, self.database.as_deref())
     }
 
-    /// As [`ServerArgs::client`], for another node.
-    pub fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, CliError> {
+    /// As [`ServerArgs::client`], followed by a client for each of the other nodes.
+    pub fn clients(&self, fallbacks: &[String]) -> Result<Vec<Client>, CliError> {
+        let mut clients = vec![self.client()?];
+        for url in fallbacks {
+            clients.push(self.client_at(url, clients[0].database())?.replacing(&clients[0]));
+        }
+        Ok(clients)
+    }
+
+    fn client_at(&self, url: &str, database: Option<&str>) -> Result<Client, CliError> {
         let options = ClientOptions {
             database,
             credential: Credential::given(self.key_file.as_deref())?,

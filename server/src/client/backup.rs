@@ -30,7 +30,8 @@ impl Client {
     /// # Errors
     /// [`FetchError`].
     pub fn fetch_backup(&self, path: &str) -> Result<impl Read + use<>, FetchError> {
-        let request = self.authorize(self.agent.get(self.target.url(path))).config();
+        let request = self.authorize(self.agent.get(self.target.url(path)));
+        let request = request.map_err(|error| self.unreachable(&error))?.config();
         let request = request.timeout_global(None).timeout_per_read(Some(SILENCE_MAX)).build();
         let mut response = request.call().map_err(|error| self.unreachable(&error))?;
         let status = response.status().as_u16();

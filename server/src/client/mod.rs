@@ -25,6 +25,7 @@ use ureq::RequestBuilder;
 use ureq::config::IpFamily;
 use vivarium_http::{admin_key, https};
 use vivarium_schema::auth::invalid_token;
+use vivarium_storage::runtime::mutant;
 
 /// The connect timeout.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -49,6 +50,8 @@ pub struct Client {
     credential: Option<Credential>,
     /// The address of a server on this machine, whose own admin key is used if no credential was given.
     local: Option<SocketAddr>,
+    /// A local key was found at the start. Without it a request would get the data of the role `public`.
+    needs_key: bool,
     view_as: Option<String>,
 }
 
@@ -133,7 +136,19 @@ impl Client {
         } else if credential.is_some() && loopback.is_empty() {
             output::print_info(&format!("Warning: the key is sent to {} unencrypted. Use https.", target.base));
         }
-        Ok(Client { agent: config.build().into(), target, credential, local, view_as: None })
+        let needs_key = local.and_then(Credential::local).is_some();
+        Ok(Client { agent: config.build().into(), target, credential, local, needs_key, view_as: None })
+    }
+
+    /// The same client as a stand-in for `first`: it sends no request without a key if `first` sends none.
+    pub fn replacing(self, first: &Client) -> Client {
+        if first.needs_key && self.credential().is_none() {
+            let url = self.url();
+            output::print_info(&format!(
+                "Warning: {url} is skipped while no key is found for it. Pass --key-file FILE."
+            ));
+        }
+        Client { needs_key: self.needs_key || first.needs_key, ..self }
     }
 
     /// The same client for another database.
@@ -281,7 +296,8 @@ impl Client {
     /// # Errors
     /// When the server is unreachable or returns an error.
     pub fn download(&self, path: &str) -> Result<impl Read + use<>, CliError> {
-        let request = self.authorize(self.agent.get(self.target.url(path))).config();
+        let request = self.authorize(self.agent.get(self.target.url(path)));
+        let request = request.map_err(|error| self.unreachable(&error))?.config();
         let request = request.timeout_global(None).timeout_per_read(Some(IDLE_TIMEOUT)).build();
         let mut response = request.call().map_err(|error| self.unreachable(&error))?;
         match response.status().as_u16() {
@@ -312,14 +328,20 @@ impl Client {
         self.credential.clone().or_else(|| Credential::local(self.local?))
     }
 
-    fn authorize<B>(&self, mut request: RequestBuilder<B>) -> RequestBuilder<B> {
-        if let Some(credential) = self.credential() {
-            request = request.header("authorization", credential.header());
+    /// A server withdraws its key when it begins to stop, and offers it only after it has begun to listen. In both
+    /// moments it counts as unreachable.
+    fn authorize<B>(&self, mut request: RequestBuilder<B>) -> Result<RequestBuilder<B>, ureq::Error> {
+        match self.credential() {
+            Some(credential) => request = request.header("authorization", credential.header()),
+            None if self.needs_key && !mutant("client-goes-on-without-its-key") => {
+                return Err(std::io::Error::other("no server with a local admin key runs there now").into());
+            }
+            None => {}
         }
         if let Some(view_as) = &self.view_as {
             request = request.header("vivarium-as", view_as);
         }
-        request
+        Ok(request)
     }
 
     fn refused(&self, AdminError { message, extensions }: &AdminError) -> CliError {
@@ -343,7 +365,7 @@ impl Client {
         idempotency_key: Option<&str>,
         answer_max: Option<Duration>,
     ) -> Result<Response, ureq::Error> {
-        let request = self.authorize(self.agent.post(self.target.url(path)));
+        let request = self.authorize(self.agent.post(self.target.url(path)))?;
         let request = request.config().timeout_global(answer_max).build();
         let mut request = request
             .content_type("application/json")
@@ -415,8 +437,12 @@ impl Client {
     }
 }
 
-/// The address of a registered server, if a connection in its address family cannot reach any other.
+/// The address at which a server is or may later be registered, if a connection in its address family cannot reach any
+/// other.
 fn local_server(addresses: &[SocketAddr]) -> Option<SocketAddr> {
+    if let [only] = addresses {
+        return Some(*only);
+    }
     let server = addresses.iter().copied().find(|address| local_servers::data_folder(*address).is_some())?;
     addresses.iter().all(|other| *other == server || other.is_ipv4() != server.is_ipv4()).then_some(server)
 }

@@ -24,7 +24,8 @@ impl Client {
     /// # Errors
     /// When the server is unreachable.
     pub fn subscribe(&self, body: &Value, after: Option<u64>) -> Result<ResultStream<'_>, CliError> {
-        let request = self.authorize(self.agent.post(self.target.url("/graphql"))).config().timeout_global(None);
+        let request = self.authorize(self.agent.post(self.target.url("/graphql")));
+        let request = request.map_err(|error| self.unreachable(&error))?.config().timeout_global(None);
         let request = request.timeout_per_read(Some(SILENCE_MAX)).build();
         let mut request = request.content_type("application/json").header("accept", "application/x-ndjson");
         if let Some(version) = after {

@@ -112,10 +112,7 @@ impl Backup {
         }
         let recipients = Recipients::load(&self.recipient, &self.recipients_file)?;
         if let Some(dir) = self.out.clone().filter(|_| self.follow) {
-            let mut clients = vec![self.server.client()?];
-            for url in &self.fallback {
-                clients.push(self.server.client_at(url, clients[0].database())?);
-            }
+            let clients = self.server.clients(&self.fallback)?;
             let snapshot_interval = self.snapshot_every.and_then(|Limit(seconds)| seconds).map(Duration::from_secs);
             return Follow { dir, clients, recipients, snapshot_interval, quiet: self.quiet }.run();
         }
@@ -124,6 +121,7 @@ impl Backup {
             None => None,
         };
         let writer = BackupWriter::open(series.as_ref().map(Series::next).or(self.out.as_deref()), &recipients)?;
+        series.as_ref().map_or(Ok(()), Series::check_next_is_free)?;
         let (_, mut made) = match self.data.is_empty() {
             false => back_up_folders(&self.data, self.server.database.as_deref(), writer)?,
             true => {

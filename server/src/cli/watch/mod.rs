@@ -86,10 +86,7 @@ impl Watch {
     /// When no server answers at the start, or the subscription is refused.
     pub fn run(self) -> Result<(), CliError> {
         let mut progress = Progress { request: self.given_request()?, ..Progress::default() };
-        let mut clients = vec![self.server.client()?];
-        for url in &self.fallback {
-            clients.push(self.server.client_at(url, clients[0].database())?);
-        }
+        let mut clients = self.server.clients(&self.fallback)?;
         clients = clients.into_iter().map(|client| client.with_view_as(self.view_as.clone())).collect();
         while let Err(failure) = self.follow(&clients[0], &mut progress) {
             if failure.exit == Exit::Refused && self.adapt_to_schema(&clients[0], &mut progress) {

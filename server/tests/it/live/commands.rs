@@ -21,7 +21,8 @@ fn watch(server: &Server, arguments: &[&str]) -> (Watcher, Lines<BufReader<Child
     let mut command = vivarium();
     command.args(["watch", "--url", &server.url]).args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut watcher = Watcher(command.spawn().unwrap());
-    let first = BufReader::new(watcher.0.stderr.take().unwrap()).lines().next().unwrap().unwrap();
+    let messages = BufReader::new(watcher.0.stderr.take().unwrap()).lines();
+    let first = messages.map(Result::unwrap).find(|line| !line.starts_with("Warning")).unwrap();
     assert!(first.starts_with("Watching"), "{first}");
     let lines = BufReader::new(watcher.0.stdout.take().unwrap()).lines();
     (watcher, lines)
@@ -68,6 +69,39 @@ fn watch_prints_every_change_once_across_a_crash_and_a_schema_change() {
         ["Note", "--after", after, "--where={ number: { ne: 2 } }", "--kinds=created", "--fields=number", "--previous"];
     assert_eq!(next(&mut watch(&server, &options).1)["record"], json!({ "number": 3 }));
     assert_eq!(next(&mut watch(&server, &[super::fixture::LIVE]).1)["data"]["notes"]["totalCount"], 5);
+}
+
+#[test]
+fn watch_waits_for_the_server_whose_key_it_found() {
+    let (dir, other, address) = (TestDir::new(), TestDir::new(), free_address());
+    let start = |dir: &TestDir| {
+        let schema = dir.write("notes.graphql", NOTES);
+        Server::start(&["--data", &dir.text("data"), "--schema", &schema, "--listen", &address])
+    };
+    let server = start(&dir);
+    crate::app::first_key(&server);
+    let (mut watcher, mut lines) = watch(&server, &["Note", "--fields=number"]);
+    // Like a server that is stopping, this one answers and has no key to offer.
+    let keyless = other.serve();
+    crate::app::first_key(&keyless);
+    std::fs::remove_file(other.path("data/admin-key")).unwrap();
+    let (mut second, mut fallback_lines) = watch(&server, &["Note", "--fields=number", "--fallback", &keyless.url]);
+    assert!(server.stop().0.success());
+
+    let server = start(&dir);
+    let create = r#"mutation { createNote(data: { number: 1, text: "a" }) { __typename } }"#;
+    succeed(&["query", "--url", &server.url, create]);
+    for (watcher, lines) in [(&mut watcher, &mut lines), (&mut second, &mut fallback_lines)] {
+        assert_eq!(next(lines)["record"]["number"], 1);
+        assert!(watcher.0.try_wait().unwrap().is_none());
+    }
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_of_a_lost_key_is_detected() {
+    let test = "live::commands::watch_waits_for_the_server_whose_key_it_found";
+    vivarium_storage::runtime::mutation_testing::assert_killed("client-goes-on-without-its-key", test);
 }
 
 #[test]
