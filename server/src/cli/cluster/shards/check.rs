@@ -3,17 +3,15 @@
 //! It needs only fields that the last release has too, and so can guard the upgrade from it.
 
 use super::layout::ShardNode;
+use super::membership::{Member, Membership};
 use super::{Layout, MoveProgress};
-use crate::cli::cluster::status::fetch_cluster;
 use crate::cli::progress::{IDLE_TIMEOUT, POLL_INTERVAL, ProgressDisplay};
 use crate::client::Client;
 use crate::terminal::{CliError, Exit};
-use serde::Deserialize;
 use std::time::{Duration, Instant};
 use vivarium_consensus::VOTERS_MAX;
 use vivarium_storage::runtime::mutant;
 
-const CLUSTER: &str = "{ cluster { leader members { node part diskAlarms } } }";
 /// How long a node may take to apply what another one had applied. Under load, all nodes differ at any instant.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -25,26 +23,11 @@ pub(super) struct Check {
     pub applied_index: u64,
 }
 
-/// The control plane's `Cluster`.
-#[derive(Deserialize)]
-pub(super) struct Membership {
-    pub leader: Option<String>,
-    pub members: Vec<Member>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct Member {
-    pub node: String,
-    pub part: String,
-    #[serde(default, rename = "diskAlarms")]
-    pub disk_alarms: Vec<String>,
-}
-
 impl Check {
     /// Fetches the state from a server, and gives its nodes a moment to reach the most advanced one.
     #[expect(clippy::disallowed_methods, reason = "a pause between two looks at another process")]
     pub fn fetch(client: &Client) -> Result<Check, CliError> {
-        let mut check = Check::of(fetch_cluster(client, CLUSTER)?, Layout::fetch(client)?);
+        let mut check = Check::of(Membership::fetch(client)?, Layout::fetch(client)?);
         let began = Instant::now();
         while check.lagging().next().is_some() && began.elapsed() < CATCH_UP_TIME_MAX {
             std::thread::sleep(POLL_INTERVAL);
@@ -107,8 +90,8 @@ impl Check {
         let unreachable = layout.nodes.iter().filter(|node| !node.reachable);
         problems.extend(unreachable.map(|node| format!("Node {} is unreachable.", node.node)));
         problems.extend(self.lagging().map(|(node, lag)| format!("Node {node} is behind; entries to apply: {lag}.")));
-        for Member { node, part, disk_alarms } in members {
-            if disk_alarms.iter().any(|alarm| alarm.ends_with("_STALLED")) {
+        for member @ Member { node, part, .. } in members {
+            if member.is_stalled() {
                 problems.push(format!("The disk of node {node} is stalled."));
             }
             match part.as_str() {

@@ -1,5 +1,6 @@
 //! Where the shards are, as the control plane reports it: a table, and what an operator should do about it.
 
+use super::membership::{Member, Membership};
 use crate::client::Client;
 use crate::terminal::{self, CliError, or_dash, sentence};
 use indicatif::HumanBytes;
@@ -7,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 use vivarium_storage::engine::{Shard, ShardSet};
+use vivarium_storage::runtime::mutant;
 
 const SHARDS: &str = "{ shards { replicas paused settled underReplicated unavailable
   nodes { node zone leaving reachable holds target copying deleting storeBytes copiedBytes writtenRows appliedIndex } } }";
@@ -60,7 +62,7 @@ impl Layout {
     }
 
     /// A row for each node. Rates are those since `earlier`, which was fetched `elapsed` before this layout.
-    pub(super) fn table(&self, earlier: &Layout, elapsed: Duration) -> String {
+    pub(super) fn table(&self, membership: &Membership, earlier: &Layout, elapsed: Duration) -> String {
         let rows_per_second = |node: &ShardNode| {
             let before = earlier.nodes.iter().find(|each| each.node == node.node)?;
             // A restart resets the count.
@@ -75,14 +77,14 @@ impl Layout {
                 node.target.len().to_string(),
                 or_dash(bytes(node.store_bytes.as_deref())),
                 or_dash(rows_per_second(node)),
-                node.state(),
+                node.state(membership),
             ]
         };
         terminal::table(["node", "zone", "shards", "target", "store", "rows/s", "state"], self.nodes.iter().map(row))
     }
 
     /// The overall state, then a line for each problem.
-    pub(super) fn summary(&self) -> String {
+    pub(super) fn summary(&self, membership: &Membership) -> String {
         let (count, staying) = (Shard::COUNT, self.nodes.iter().filter(|node| !node.leaving).count());
         let replicas = match self.replicas {
             None => format!("Target: every node holds all {count} shards."),
@@ -100,7 +102,7 @@ impl Layout {
                 format!("Replicas left to copy: {left}. `vivarium cluster shards --wait` shows the progress.")
             }
         };
-        [format!("{replicas} {moves}")].into_iter().chain(self.warnings()).collect::<Vec<_>>().join("\n")
+        [format!("{replicas} {moves}")].into_iter().chain(self.warnings(membership)).collect::<Vec<_>>().join("\n")
     }
 
     /// The shards that keep the log from being purged. Replicas that a shard is about to lose do not count.
@@ -114,15 +116,29 @@ impl Layout {
         ShardSet::ALL.iter().filter(|_| self.replicas.is_some()).filter(lacks_majority).collect()
     }
 
-    fn warnings(&self) -> Vec<String> {
+    /// Whether too few voters are reachable to elect a leader, or to remove a node.
+    fn has_lost_majority(&self, membership: &Membership) -> bool {
+        let is_reachable = |member: &&Member| self.nodes.iter().any(|node| node.reachable && node.node == member.node);
+        let voters = || membership.members.iter().filter(|member| member.may_vote());
+        // Nodes of a release without shards seem unreachable, but still elect a leader.
+        membership.leader.is_none() && 2 * voters().filter(is_reachable).count() <= voters().count()
+    }
+
+    fn warnings(&self, membership: &Membership) -> Vec<String> {
         let unavailable = set(&self.unavailable);
         let outvoted = (set(&self.under_replicated) & self.without_majority()) - unavailable;
         let few = set(&self.under_replicated) - outvoted - unavailable;
         let mut lines = Vec::new();
-        if 2 * self.nodes.iter().filter(|node| node.reachable).count() <= self.nodes.len() {
-            let advice =
-                "Without a majority of the voters there is no leader, and no node can be removed: start them first.";
-            lines.push(format!("At least half of the nodes are unreachable. {advice}"));
+        let has_lost_majority = self.has_lost_majority(membership);
+        if has_lost_majority {
+            lines.push(
+                "No majority of the voters is reachable, so there is no leader, and no node can be removed. If too many \
+                 are lost for good, stop all survivors and pass their folders to `vivarium cluster recover`."
+                    .to_owned(),
+            );
+        }
+        for Member { node, .. } in membership.members.iter().filter(|member| member.is_stalled()) {
+            lines.push(format!("The disk of node {node} is stalled. Repair it, or replace the node."));
         }
         if !unavailable.is_empty() {
             lines.push(format!("No reachable node has {unavailable}: requests that need this data fail."));
@@ -144,13 +160,15 @@ impl Layout {
         }
         for ShardNode { node, holds, .. } in self.nodes.iter().filter(|node| !node.reachable) {
             let upgrade = if self.replicas.is_none() { ", or runs a release without shards" } else { "" };
-            let remedy = if (set(holds) & unavailable).is_empty() {
-                format!("If it is lost for good, run `vivarium cluster remove {node}`")
-            } else {
-                "It cannot be removed before its shards are back; if all their replicas are lost, restore a backup"
+            let remedy = if !(set(holds) & unavailable).is_empty() {
+                ". It cannot be removed before its shards are back; if all their replicas are lost, restore a backup"
                     .to_owned()
+            } else if has_lost_majority && !mutant("remove-is-advised-without-majority") {
+                String::new()
+            } else {
+                format!(". If it is lost for good, run `vivarium cluster remove {node}`")
             };
-            lines.push(sentence(&format!("node {node} is unreachable{upgrade}. Start it. {remedy}")));
+            lines.push(sentence(&format!("node {node} is unreachable{upgrade}. Start it{remedy}")));
         }
         lines
     }
@@ -167,7 +185,7 @@ impl ShardNode {
         number(self.applied_index.as_deref())
     }
 
-    fn state(&self) -> String {
+    fn state(&self, membership: &Membership) -> String {
         let arrived = self.copied().map(|bytes| format!(" ({bytes} so far)")).unwrap_or_default();
         let states = [
             (!self.reachable).then(|| "unreachable".to_owned()),
@@ -175,7 +193,9 @@ impl ShardNode {
             (!self.copying.is_empty()).then(|| format!("copying {}{arrived}", self.copying.len())),
             (!self.deleting.is_empty()).then(|| format!("deleting {}", self.deleting.len())),
         ];
-        let states: Vec<String> = states.into_iter().flatten().collect();
+        // A planted bug: a node that responds is ok.
+        let alarms = membership.disk_alarms(&self.node).filter(|_| !mutant("stalled-node-is-shown-as-ok"));
+        let states: Vec<String> = states.into_iter().flatten().chain(alarms).collect();
         if states.is_empty() { "ok".to_owned() } else { states.join(", ") }
     }
 }

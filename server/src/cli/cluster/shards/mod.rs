@@ -2,6 +2,7 @@
 
 mod check;
 mod layout;
+mod membership;
 mod pace;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,7 @@ use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use check::Check;
 use clap::Args;
+use membership::Membership;
 use serde::Deserialize;
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -107,8 +109,9 @@ fn print_table(client: &Client) -> Result<(), CliError> {
     let (began, earlier) = (Instant::now(), Layout::fetch(client)?);
     std::thread::sleep(RATE_INTERVAL.saturating_sub(began.elapsed()));
     let (elapsed, layout) = (began.elapsed(), Layout::fetch(client)?);
-    output::data(&layout.table(&earlier, elapsed))?;
-    output::print_info(&layout.summary());
+    let membership = Membership::fetch(client)?;
+    output::data(&layout.table(&membership, &earlier, elapsed))?;
+    output::print_info(&layout.summary(&membership));
     Ok(())
 }
 

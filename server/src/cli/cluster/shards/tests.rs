@@ -1,7 +1,8 @@
 //! What `cluster shards` prints.
 
-use super::check::{Check, Member, Membership};
+use super::check::Check;
 use super::layout::ShardNode;
+use super::membership::{Member, Membership};
 use super::{Layout, MoveProgress};
 use std::ops::Range;
 use std::time::{Duration, Instant};
@@ -25,6 +26,16 @@ fn layout(nodes: Vec<ShardNode>) -> Layout {
     Layout { replicas: Some(3), paused: false, settled: false, under_replicated, unavailable, nodes }
 }
 
+/// Nodes from 1 on, of which the first leads.
+fn membership(parts: &[&str]) -> Membership {
+    let member = |(number, part): (u8, &&str)| Member {
+        node: number.to_string(),
+        part: (*part).to_owned(),
+        disk_alarms: Vec::new(),
+    };
+    Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() }
+}
+
 #[test]
 fn each_node_has_a_row_and_each_fault_its_remedy() {
     let down = |node: ShardNode| ShardNode {
@@ -45,26 +56,60 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
     let earlier = layout(vec![wrote(1, "100"), wrote(2, "1000"), wrote(3, "0")]);
     let layout =
         Layout { under_replicated: (0..16).chain(60..64).collect(), unavailable: (60..64).collect(), ..layout(nodes) };
-    insta::assert_snapshot!(layout.table(&earlier, Duration::from_secs(2)) + &layout.summary(), @r"
+    let members = Membership { leader: None, ..membership(&["VOTER", "LEAVING", "VOTER", "VOTER"]) };
+    insta::assert_snapshot!(layout.table(&members, &earlier, Duration::from_secs(2)) + &layout.summary(&members), @r"
     node  zone  shards  target  store     rows/s  state
     1     a     16      48      3.00 MiB  400     copying 8 (2.00 KiB so far)
     2     -     44      0       3.00 MiB  -       leaving, deleting 1
     3     -     8       8       -         -       unreachable
     4     -     4       4       -         -       unreachable
     Target: 3 replicas of each of the 64 shards. Replicas left to copy: 32. `vivarium cluster shards --wait` shows the progress.
-    At least half of the nodes are unreachable. Without a majority of the voters there is no leader, and no node can be removed: start them first.
+    No majority of the voters is reachable, so there is no leader, and no node can be removed. If too many are lost for good, stop all survivors and pass their folders to `vivarium cluster recover`.
     No reachable node has shards 60-63: requests that need this data fail.
     No majority of the replicas of shards 0-7 is reachable: the log grows on every node until writes are refused.
     Too few replicas serve shards 8-15.
-    Node 3 is unreachable. Start it. If it is lost for good, run `vivarium cluster remove 3`.
+    Node 3 is unreachable. Start it.
     Node 4 is unreachable. Start it. It cannot be removed before its shards are back; if all their replicas are lost, restore a backup.
+    ");
+}
+
+#[test]
+fn only_voters_decide_between_removal_and_recovery() {
+    // Nodes 1 and 2 respond.
+    let advice = |leader: Option<&str>, parts: &[&str]| {
+        let nodes =
+            (1..=parts.len() as u8).map(|number| ShardNode { reachable: number <= 2, ..node(number, 0..64, 0..64) });
+        let summary =
+            layout(nodes.collect()).summary(&Membership { leader: leader.map(str::to_owned), ..membership(parts) });
+        Vec::from_iter(["remove", "recover"].into_iter().filter(|verb| summary.contains(&format!("cluster {verb}"))))
+    };
+    assert_eq!(advice(None, &["VOTER"; 3]), ["remove"], "an election is running");
+    assert_eq!(advice(None, &["VOTER"; 4]), ["recover"]);
+    assert_eq!(advice(None, &["VOTER", "LEARNER", "VOTER"]), ["recover"]);
+    assert_eq!(advice(None, &["VOTER", "VOTER", "VOTER", "LEARNER", "EXPECTED"]), ["remove"]);
+    assert_eq!(advice(Some("3"), &["VOTER"; 4]), ["remove"], "the others run a release without shards");
+}
+
+#[test]
+fn a_node_with_a_disk_alarm_is_not_ok() {
+    let mut members = membership(&["VOTER"; 3]);
+    members.members[1].disk_alarms = vec!["LOG_STALLED".into(), "STORE_STALLED".into()];
+    members.members[2].disk_alarms = vec!["FULL".into()];
+    let layout = Layout { settled: true, ..layout((1..=3).map(|number| node(number, 0..64, 0..64)).collect()) };
+    insta::assert_snapshot!(layout.table(&members, &layout, Duration::from_secs(1)) + &layout.summary(&members), @r"
+    node  zone  shards  target  store     rows/s  state
+    1     -     64      64      3.00 MiB  0       ok
+    2     -     64      64      3.00 MiB  0       log stalled, store stalled
+    3     -     64      64      3.00 MiB  0       full
+    Target: 3 replicas of each of the 64 shards. Nothing is left to move.
+    The disk of node 2 is stalled. Repair it, or replace the node.
     ");
 }
 
 #[test]
 fn a_node_that_answers_without_serving_its_shards_is_named() {
     let layout = Layout { unavailable: vec![40], ..layout(vec![node(1, 0..32, 0..32), node(2, 32..64, 32..64)]) };
-    let summary = layout.summary();
+    let summary = layout.summary(&membership(&["VOTER"; 2]));
     assert!(summary.contains("Node 2 should serve") && !summary.contains("Node 1"), "{summary}");
 }
 
@@ -86,14 +131,8 @@ fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
 #[test]
 fn the_check_names_each_reason_not_to_stop_a_node() {
     let verdict = |parts: &[&str], change: &dyn Fn(&mut Check)| {
-        let member = |(number, part): (u8, &&str)| Member {
-            node: number.to_string(),
-            part: (*part).to_owned(),
-            disk_alarms: Vec::new(),
-        };
-        let membership = Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() };
         let nodes = (1..=parts.len() as u8).map(|number| node(number, 0..64, 0..64)).collect();
-        let mut check = Check::of(membership, Layout { settled: true, ..layout(nodes) });
+        let mut check = Check::of(membership(parts), Layout { settled: true, ..layout(nodes) });
         change(&mut check);
         check.verdict().map_or_else(|failure| failure.message, str::to_owned) + "\n"
     };
@@ -128,7 +167,15 @@ fn the_check_names_each_reason_not_to_stop_a_node() {
 
 #[test]
 #[cfg(debug_assertions)]
-fn the_planted_bug_of_the_check_is_detected() {
-    let test = "cli::cluster::shards::tests::the_check_names_each_reason_not_to_stop_a_node";
-    vivarium_storage::runtime::mutation_testing::assert_killed("check-ignores-lag", test);
+fn the_planted_bugs_are_detected() {
+    for (bug, test) in [
+        ("check-ignores-lag", "the_check_names_each_reason_not_to_stop_a_node"),
+        ("remove-is-advised-without-majority", "only_voters_decide_between_removal_and_recovery"),
+        ("stalled-node-is-shown-as-ok", "a_node_with_a_disk_alarm_is_not_ok"),
+    ] {
+        vivarium_storage::runtime::mutation_testing::assert_killed(
+            bug,
+            &format!("cli::cluster::shards::tests::{test}"),
+        );
+    }
 }
