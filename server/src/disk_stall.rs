@@ -1,18 +1,23 @@
 //! Ends the process when its disk stays stalled, so that a supervisor sees the failure.
 //!
 //! A clean close would wait for that disk. Exiting without one is a crash, which loses nothing that was acknowledged.
+//! The kernel keeps a process, with its sockets, until its last write returns, so the clients are disconnected first.
 
 use crate::terminal::{Exit, output};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use vivarium_consensus::{Node, STALL_TIME};
+use vivarium_storage::runtime::mutant;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The time for closing the client ports and idle connections, which needs no disk.
+const DISCONNECT_TIME: Duration = Duration::from_secs(2);
 /// The levels of folders that hold the store's tables.
 const STORE_DEPTH: u32 = 4;
 
 /// Polls until it is dropped. It counts polls, so the time in which the process is paused does not count.
-pub async fn exit_when_stalled(node: Node, data: PathBuf, stall_max: Duration) {
+/// Shortly before the exit, it calls `stop_serving` with the reason.
+pub async fn exit_when_stalled(node: Node, data: PathBuf, stall_max: Duration, stop_serving: impl Fn(String)) {
     let (mut waited, mut size) = (STALL_TIME, None);
     let mut measuring = None;
     loop {
@@ -38,11 +43,17 @@ pub async fn exit_when_stalled(node: Node, data: PathBuf, stall_max: Duration) {
         }
         waited += POLL_INTERVAL;
         if waited >= stall_max {
-            let (waited_s, folder) = (waited.as_secs(), data.display());
+            let (waited_s, folder) = (waited.as_secs(), data.display().to_string());
             tracing::error!(disk, waited_s, %folder, "the node stopped by itself: its disk is stalled");
+            let reason = format!("the disk of its {disk} in {folder} has made no progress for {waited_s} s.");
+            // A planted bug: clients keep waiting for a process that the kernel cannot end.
+            if !mutant("stalled-node-keeps-its-clients") {
+                stop_serving(reason.clone());
+            }
+            tokio::time::sleep(DISCONNECT_TIME).await;
             output::print_info(&format!(
-                "The node stopped by itself, and nothing acknowledged is lost: the disk of its {disk} in {folder} has \
-                 made no progress for {waited_s} s."
+                "The node stopped by itself, and nothing acknowledged is lost: {reason} The process may remain, and \
+                 keep its folder locked, until the disk responds or the machine is restarted."
             ));
             std::process::exit(Exit::Stopped as i32);
         }

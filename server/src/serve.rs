@@ -137,14 +137,18 @@ async fn serve(
     let (threads, stall_max) =
         (node.runtime().priority_threads(), Duration::from_millis(settings.storage.stall_ms_max));
     let _space = threads.spawn("disk space", SpaceMonitor::start(&settings, node.clone(), metrics.clone()).await.run());
-    let _stall = threads.spawn("stall", disk_stall::exit_when_stalled(node.clone(), settings.data.clone(), stall_max));
+    let (stop, _) = watch::channel(None);
+    let stall_stop = stop.clone();
+    let stop_serving = move |reason| drop(stall_stop.send_replace(Some(StopReason::Node(reason))));
+    let exit = disk_stall::exit_when_stalled(node.clone(), settings.data.clone(), stall_max, stop_serving);
+    let _stall = threads.spawn("stall", exit);
     let handlers = Handlers {
         admin: vivarium_admin::handler(state.clone(), &metrics, MailWarning::new(&providers)),
         upload: |file| Box::pin(upload(file)),
     };
     let service = HttpService::new(state, handlers, metrics, providers, ServiceOptions::of(&settings));
     let sql = sql.map(|listener| tokio::spawn(listener.serve(service.clone())));
-    let ended = serve_node(&settings, schema, after_start, listener, service.clone(), signals).await;
+    let ended = serve_node(&settings, schema, after_start, listener, service.clone(), (signals, stop)).await;
     // Serving may have failed before a stop was requested.
     service.stop();
     if let Some(sql) = sql {
@@ -162,11 +166,11 @@ async fn serve_node(
     after_start: Option<AfterStart>,
     listener: Listener,
     service: HttpService,
-    signals: ShutdownSignal,
+    (signals, stop): (ShutdownSignal, watch::Sender<Option<StopReason>>),
 ) -> Result<(), CliError> {
     let address = listener.address();
     let (state, mail_warning) = (service.state().clone(), MailWarning::new(service.providers()));
-    let (stop, stopping) = watch::channel(None);
+    let stopping = stop.subscribe();
     let mut tasks = JoinSet::new();
     tasks.spawn(service.clone().maintain());
     tasks.spawn(supervise(state.node().clone(), settings.data.clone(), signals, stop.clone()));

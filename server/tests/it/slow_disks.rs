@@ -4,6 +4,8 @@
 use crate::harness::cluster::{Cluster, Deployment, Load, post, until};
 use crate::harness::slow::{FsyncDelay, SlowDisks};
 use crate::harness::{NOTES, pause, succeed};
+use crate::sql::client::Client;
+use crate::sql::fixture::sql_address;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -17,7 +19,8 @@ fn cluster(stall_ms_max: u64) -> (Cluster, usize) {
     let mut deployment = Deployment::new(3, NOTES);
     let configuration = format!("[storage]\nmemtable_bytes = 262144\nstall_ms_max = {stall_ms_max}\n");
     let configuration = deployment.test_dir.write("vivarium.toml", &configuration);
-    deployment.arguments = vec!["--config".to_owned(), configuration];
+    deployment.arguments =
+        ["--config", configuration.as_str(), "--sql-listen", "127.0.0.1:0"].map(str::to_owned).into();
     deployment.slow_disks = Some(SlowDisks::new());
     let cluster = Cluster::bootstrap(deployment);
     let leader = cluster.leader(&[1, 2, 3]);
@@ -66,8 +69,10 @@ fn a_follower_whose_disk_stalls_takes_what_it_can_and_catches_up() {
 
 #[test]
 fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
-    let (cluster, leader) = cluster(10_000);
+    let (cluster, leader) = cluster(12_000);
     let (other, load) = (leader % 3 + 1, Load::new(&cluster));
+    let address = cluster.with(leader, sql_address);
+    let mut idle = Client::connect(&address).sign_in(&[("user", "someone"), ("database", "main")], "").unwrap();
     cluster.delay_fsync(leader, FsyncDelay { log_ms: 600_000, store_ms: 0 });
     let since = Instant::now();
     load.write(1, other - 1);
@@ -81,7 +86,11 @@ fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
     });
     let status = succeed(&["cluster", "status", "--url", &cluster.url(other)]);
     assert!(status.lines().nth(leader).unwrap().ends_with("log stalled"), "{status}");
+    let shards = succeed(&["cluster", "shards", "--url", &cluster.url(other)]);
+    assert!(shards.lines().nth(leader).unwrap().ends_with("log stalled"), "{shards}");
 
+    // On a real disk that hangs, the exit itself would not close any socket.
+    assert_eq!(idle.answer().code(), "57P01");
     until("the stalled node exits", || cluster.has_ended(leader).then_some(()));
     let (status, words) = cluster.take(leader).end();
     assert!(status.code() == Some(7) && words.contains("the disk of its log"), "{status}: {words}");
@@ -89,6 +98,14 @@ fn a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits() {
     cluster.serve(leader);
     cluster.ready(leader);
     load.assert_kept(&[1, 2, 3]);
+}
+
+#[test]
+#[cfg(debug_assertions)]
+#[ignore = "make long"]
+fn long_the_planted_bug_of_a_stalled_exit_is_detected() {
+    let test = "slow_disks::a_leader_whose_disk_stays_stalled_hands_over_says_why_and_exits";
+    vivarium_storage::runtime::mutation_testing::assert_killed("stalled-node-keeps-its-clients", test);
 }
 
 #[test]
