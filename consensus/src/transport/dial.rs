@@ -133,7 +133,7 @@ pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>
             Ok((mut incoming, mut outgoing)) => {
                 let began = now();
                 peer.set_connected(&local, true, None);
-                if throttle.is_due(peer.node, "connected") {
+                if throttle.is_due_at(peer.node, peer.address(), "connected") {
                     tracing::info!(peer = peer.node, address = peer.address(), "connected to a peer");
                 }
                 let disconnect = run_connection(&local, &peer, &mut incoming, &mut outgoing).await;
@@ -160,7 +160,7 @@ pub(super) async fn maintain_connection(local: Arc<Credentials>, peer: Arc<Peer>
             failures = 0;
             continue;
         }
-        if throttle.is_due(peer.node, disconnect.key()) {
+        if throttle.is_due_at(peer.node, peer.address(), disconnect.key()) {
             tracing::warn!(peer = peer.node, address = peer.address(), reason = %disconnect, "no connection to a peer");
         }
         let backoff = backoff(failures, local.runtime.random());

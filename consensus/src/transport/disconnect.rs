@@ -221,24 +221,29 @@ fn instant(epoch: Epoch) -> String {
     }
 }
 
-/// The minimum interval between log lines for the same peer and reason.
+/// The minimum interval between log lines for the same peer, address and reason.
 const REPEAT_AFTER: Duration = Duration::from_secs(30);
 /// Bound on throttle entries: far more than there are peers and reasons.
 const ENTRIES_MAX: usize = 1024;
 
 /// Rate-limits log lines, so that a persistent fault does not flood the log.
 #[derive(Default)]
-pub(super) struct LogThrottle(Mutex<BTreeMap<(u64, &'static str), Instant>>);
+pub(super) struct LogThrottle(Mutex<BTreeMap<(u64, String, &'static str), Instant>>);
 
 impl LogThrottle {
     /// True if this peer and reason were not logged recently; records them as logged.
     pub fn is_due(&self, peer: u64, what: &'static str) -> bool {
+        self.is_due_at(peer, String::new(), what)
+    }
+
+    /// The same for a call to an address, so that the first failure at a new address is logged at once.
+    pub fn is_due_at(&self, peer: u64, address: String, what: &'static str) -> bool {
         let mut throttle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let now = now();
         if throttle.len() >= ENTRIES_MAX {
             throttle.retain(|_, at| now.duration_since(*at) < REPEAT_AFTER);
         }
-        let key = (peer, what);
+        let key = (peer, address, what);
         let due =
             throttle.get(&key).is_none_or(|at| now.duration_since(*at) >= REPEAT_AFTER) && throttle.len() < ENTRIES_MAX;
         if due {

@@ -1,5 +1,6 @@
 //! Keys, users, databases, audit logs and backups, managed through the real command line and control plane.
 
+mod addresses;
 mod backups;
 mod cluster;
 mod databases;
