@@ -94,7 +94,10 @@ groups:
           runbook_url: https://github.com/vivarium-db/vivarium/blob/main/docs/operating/runbooks.md#vivariumbackupold
 
       - alert: VivariumContinuousBackupBehind
-        expr: min by (job) (vivarium_backup_follow_lag_seconds) > 300
+        # From the newest time that any node has reported as covered, because a node forgets it when it restarts.
+        expr: |
+          time() - max by (job) (max_over_time((time() - (vivarium_backup_follow_lag_seconds >= 0))[1d:1m]))
+            > 300 < 24 * 3600
         for: 5m
         labels: { severity: warning }
         annotations:

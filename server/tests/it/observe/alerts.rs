@@ -4,12 +4,12 @@ use super::prometheus::{DASHBOARD, Process, Prometheus, RULES};
 use crate::harness::cluster::{Cluster, Deployment, post};
 use crate::harness::disk::SmallDisk;
 use crate::harness::slow::{FsyncDelay, SlowDisks};
-use crate::harness::{pause, succeed, vivarium};
+use crate::harness::{TestDir, pause, succeed, vivarium};
 use crate::sql::client::Client;
 use crate::sql::fixture::{SqlServer, sql_address};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -74,6 +74,17 @@ fn long_each_alert_fires_for_its_fault_and_is_quiet_otherwise() {
 
     assert_eq!(Vec::from_iter(prometheus.expected()), Vec::from_iter(alerts()));
     prometheus.assert_dashboard_has_data();
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_the_alert_of_a_dead_backup_outlasts_its_node() {
+    let dir = TestDir::new();
+    dir.write("alerts.yml", RULES);
+    let cases = dir.write("cases.yml", include_str!("backup_alert.yml"));
+    let output = Command::new("promtool").args(["test", "rules", &cases]).output();
+    let output = output.expect("Prometheus is installed: apt-get install prometheus");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
 }
 
 fn with_heavy_operations(cluster: &Cluster, prometheus: &Prometheus) {

@@ -43,7 +43,8 @@ impl Prometheus {
         let (dir, address) = (TestDir::new(), free_address());
         let pending = |line: &str| line.split_once(" for: ").map(|(indent, _)| format!("{indent} for: 2s"));
         let rules = Vec::from_iter(RULES.lines().map(|line| pending(line).unwrap_or_else(|| line.to_owned())));
-        dir.write("alerts.yml", &rules.join("\n").replace("[5m]", "[10s]").replace("> 300", "> 8"));
+        let rules = rules.join("\n").replace("[5m]", "[10s]").replace("[1d:1m]", "[10m:1s]").replace("> 300", "> 8");
+        dir.write("alerts.yml", &rules);
         // A database without keys ignores a bearer token that is not its own.
         dir.write("monitor.key", "none");
         let (head, _) = CONFIG.split_once("- targets:").unwrap();

@@ -1,0 +1,41 @@
+# Cases for `promtool test rules`, with the real times of the rule. Each job is one case, and has a value a minute.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: vivarium_backup_follow_lag_seconds{job="none", instance="1"}
+        values: NaN+0x60
+      - series: vivarium_backup_follow_lag_seconds{job="healthy", instance="1"}
+        values: 1+0x60
+      - series: vivarium_backup_follow_lag_seconds{job="moved", instance="1"}
+        values: 1+60x60
+      - series: vivarium_backup_follow_lag_seconds{job="moved", instance="2"}
+        values: NaN 1+0x60
+      - series: vivarium_backup_follow_lag_seconds{job="restarted", instance="1"}
+        values: 1+60x15 NaN+0x60
+      - series: vivarium_backup_follow_lag_seconds{job="ended-by-a-restart", instance="1"}
+        values: 1 1 NaN+0x60
+      - series: vivarium_backup_follow_lag_seconds{job="down", instance="1"}
+        values: 1 1 stale
+      - series: vivarium_backup_follow_lag_seconds{job="resumed", instance="1"}
+        values: 1+60x15 NaN+0x5 1+0x60
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="VivariumContinuousBackupBehind", alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - { labels: '{job="restarted"}', value: 1 }
+          - { labels: '{job="ended-by-a-restart"}', value: 1 }
+          - { labels: '{job="down"}', value: 1 }
+  # The alert ends a day after the backup, not a day after the restart.
+  - interval: 1m
+    input_series:
+      - series: vivarium_backup_follow_lag_seconds{job="restarted", instance="1"}
+        values: 1+60x15 NaN
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="VivariumContinuousBackupBehind"})
+        eval_time: 23h55m
+        exp_samples: [{ labels: "{}", value: 1 }]
+      - expr: ALERTS{alertname="VivariumContinuousBackupBehind"}
+        eval_time: 24h5m
+        exp_samples: []
