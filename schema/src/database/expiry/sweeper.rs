@@ -48,6 +48,8 @@ struct Cursor {
     /// The key after the last record that could not be deleted, and when to try again. Until then rescans begin at that key:
     /// the horizon hides all before it.
     skipped: Option<(Key, Instant)>,
+    /// While `skipped` is set: the expiry of the first record that could not be deleted.
+    skipped_expiry: Option<i64>,
     /// The first expiry from `start` on.
     head: Option<i64>,
 }
@@ -107,7 +109,7 @@ impl Sweeper {
             return Ok(POLL_INTERVAL);
         };
         if !is_partial {
-            let oldest = self.cursors.iter().filter_map(|cursor| cursor.head).min().filter(|head| *head <= now);
+            let oldest = self.cursors.iter().filter_map(Cursor::oldest).min().filter(|head| *head <= now);
             lag.set(oldest.map(|head| Duration::from_micros(head.abs_diff(now))));
         }
         let committer = Committer { database, catalog_version: schema.version, now };
@@ -149,8 +151,14 @@ impl Sweeper {
     pub(super) async fn read_heads(&mut self, view: &mut View<'_>) -> Result<(), TransactionError> {
         let queues = Queue::all(view.catalog());
         if !self.cursors.iter().map(|cursor| &cursor.queue).eq(&queues) {
-            let cursor =
-                |queue| Cursor { queue, start: Key::default(), rescan_at: runtime::now(), skipped: None, head: None };
+            let cursor = |queue| Cursor {
+                queue,
+                start: Key::default(),
+                rescan_at: runtime::now(),
+                skipped: None,
+                skipped_expiry: None,
+                head: None,
+            };
             self.cursors = queues.into_iter().map(cursor).collect();
         }
         for cursor in &mut self.cursors {
@@ -169,6 +177,14 @@ impl Sweeper {
             }
         }
         Ok(())
+    }
+}
+
+impl Cursor {
+    /// The first expiry in the queue.
+    fn oldest(&self) -> Option<i64> {
+        // A planted bug: a record that cannot be deleted causes no lag.
+        self.skipped_expiry.filter(|_| self.skipped.is_some() && !mutant("lag-omits-undeletable-record")).or(self.head)
     }
 }
 
@@ -281,6 +297,7 @@ impl Pass<'_> {
         }
         self.cursor.start = key::successor(&due[0].key);
         if self.cursor.skipped.replace((self.cursor.start.clone(), runtime::now() + RETRY_PAUSE)).is_none() {
+            self.cursor.skipped_expiry = Some(due[0].expiry);
             tracing::warn!(
                 collection = name,
                 cause = obstacle,

@@ -59,6 +59,7 @@ async fn a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other() {
     create(db, "Cart", "revoked", "").await;
     set_clock(db, 2).await;
     assert_eq!((stored(db).await, db.expiry_status().await.unwrap().has_backlog), (3, true));
+    assert!(db.expiry_lag().as_secs() >= 3_600, "{:?}", db.expiry_lag());
     let mut carts = subscribe(db, "carts { nodes { name } }", "revoked").await;
     // An expiry between the horizon and the sweeper's latest round.
     db.node().runtime().skew(4 * HOUR);
@@ -68,6 +69,13 @@ async fn a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other() {
     delete(db, "Order", "o").await;
     db.expire().await.unwrap();
     assert_eq!((stored(db).await, db.expiry_status().await.unwrap().has_backlog), (0, false));
+}
+
+#[test]
+#[cfg(debug_assertions)]
+fn the_planted_bug_of_the_lag_is_found() {
+    let test = "expiry::sweeper::a_record_that_cannot_be_deleted_stays_hidden_and_delays_no_other";
+    vivarium_storage::runtime::mutation_testing::assert_killed("lag-omits-undeletable-record", test);
 }
 
 #[tokio::test]
