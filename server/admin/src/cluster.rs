@@ -14,8 +14,7 @@ use vivarium_consensus::shards::ShardMap;
 use vivarium_consensus::{self as consensus, Error as NodeError, Node, REMOVED};
 use vivarium_http::AppState;
 use vivarium_schema::auth::Scope;
-use vivarium_storage::runtime::mutant;
-use vivarium_storage::runtime::{BoxFuture, Instant, now, sleep};
+use vivarium_storage::runtime::{BoxFuture, Instant, mutant, now, sleep};
 
 /// Timeout of a membership change: enough for several elections and for a learner to catch up.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(30);

@@ -2,7 +2,7 @@
 
 use super::big_int::BigInt;
 use super::context::{database_of, session_of};
-use super::error::refused;
+use super::error::{refused, unexpected_of_node};
 use async_graphql::{Context, Object, Result, SimpleObject};
 
 /// The deletion of expired records and key-value entries.
@@ -10,6 +10,8 @@ use async_graphql::{Context, Object, Result, SimpleObject};
 pub struct Expiry {
     /// Set while deletion is paused because the clock jumped by more than a day.
     clock_jump: Option<ClockJump>,
+    /// Whether no majority of the voters has clocks within a minute of each other. Nothing expires meanwhile.
+    clocks_disagree: bool,
     /// Whether expired data is hidden but not deleted yet.
     has_backlog: bool,
     /// How many records and entries this node has deleted since it started.
@@ -32,12 +34,15 @@ pub struct ExpiryQuery;
 impl ExpiryQuery {
     /// The state of expiry in this database.
     async fn expiry(&self, context: &Context<'_>) -> Result<Expiry> {
-        let status = database_of(context)?.expiry_status().await.map_err(refused)?;
+        let database = database_of(context)?;
+        let status = database.expiry_status().await.map_err(refused)?;
+        let agreed_time = database.node().agreed_time().await.map_err(|error| unexpected_of_node(&error))?;
         let micros = |time: i64| BigInt(time.try_into().unwrap_or(0));
         Ok(Expiry {
             clock_jump: status
                 .clock_jump
                 .map(|jump| ClockJump { from_micros: micros(jump.from), to_micros: micros(jump.to) }),
+            clocks_disagree: agreed_time.is_none(),
             has_backlog: status.has_backlog,
             deleted: status.deleted.into(),
         })

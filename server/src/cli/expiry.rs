@@ -7,7 +7,7 @@ use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-const STATUS: &str = "{ expiry { clockJump { fromMicros toMicros } hasBacklog deleted } }";
+const STATUS: &str = "{ expiry { clockJump { fromMicros toMicros } clocksDisagree hasBacklog deleted } }";
 
 /// Inspect and resume the deletion of expired data.
 #[derive(Subcommand)]
@@ -28,6 +28,8 @@ pub enum Expiry {
 #[serde(rename_all = "camelCase")]
 struct Status {
     clock_jump: Option<ClockJump>,
+    #[serde(default)]
+    clocks_disagree: bool,
     has_backlog: bool,
     deleted: String,
 }
@@ -47,7 +49,7 @@ impl Expiry {
     pub fn run(self) -> Result<(), CliError> {
         match self {
             Expiry::Status { server, json } => {
-                let status: Status = server.client()?.admin_field(STATUS, &json!({}))?;
+                let status: Status = server.client()?.admin_query(STATUS, "clocksDisagree")?;
                 if json { output::json(&status) } else { output::data(&status.describe()) }
             }
             Expiry::ConfirmClock(server) => {
@@ -64,6 +66,9 @@ impl Expiry {
 impl Status {
     fn describe(&self) -> String {
         let state = match &self.clock_jump {
+            _ if self.clocks_disagree => {
+                "Nothing expires: the clocks of the voters differ by more than a minute. Correct them.".to_owned()
+            }
             Some(jump) => format!(
                 "Deletion is paused: the clock jumped from {} to {}.\nIf the new time is right, run `vivarium expiry \
                  confirm-clock`. Otherwise correct the clock.",

@@ -195,6 +195,20 @@ impl Client {
         fields.into_values().next().ok_or_else(|| self.not_vivarium(200))
     }
 
+    /// As [`Client::admin_field`], for a query with a new field. An earlier release is asked again without it.
+    ///
+    /// # Errors
+    /// As [`Client::admin`].
+    pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_field: &str) -> Result<T, CliError> {
+        let variables = serde_json::Map::new();
+        match self.admin_field(query, &variables) {
+            Err(error) if error.message.contains(new_field) => {
+                self.admin_field(&query.replace(new_field, ""), &variables)
+            }
+            answer => answer,
+        }
+    }
+
     /// As [`Client::admin`], without a timeout, and with advice for a connection that breaks before the response.
     ///
     /// # Errors

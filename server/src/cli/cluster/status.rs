@@ -1,12 +1,9 @@
 //! `vivarium cluster status`.
 
 use crate::cli::server_args::ServerArgs;
-use crate::client::Client;
 use crate::terminal::{self, CliError, output};
 use clap::Args;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use vivarium_consensus::{LostMajority, VOTERS_MAX};
 
 /// Show the nodes of a server's cluster.
@@ -53,23 +50,13 @@ impl Status {
     /// # Errors
     /// When the server is unreachable.
     pub fn run(self) -> Result<(), CliError> {
-        let cluster: Cluster = fetch_cluster(&self.server.client()?, CLUSTER)?;
+        let cluster: Cluster = self.server.client()?.admin_query(CLUSTER, "diskAlarms")?;
         if self.json {
             return output::json(&cluster);
         }
         output::data(&table(&cluster))?;
         output::print_info(&summary(&cluster));
         Ok(())
-    }
-}
-
-/// Runs a query of the cluster. A server of an earlier release is asked again without the field `diskAlarms`.
-pub(super) fn fetch_cluster<T: DeserializeOwned>(client: &Client, query: &str) -> Result<T, CliError> {
-    match client.admin_field(query, &json!({})) {
-        Err(error) if error.message.contains("diskAlarms") => {
-            client.admin_field(&query.replace("diskAlarms", ""), &json!({}))
-        }
-        answer => answer,
     }
 }
 

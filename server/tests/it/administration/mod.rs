@@ -2,6 +2,7 @@
 
 mod addresses;
 mod backups;
+mod clocks;
 mod cluster;
 mod databases;
 mod keys;

@@ -1,6 +1,5 @@
 //! The leader, the voters and the disk alarms of a cluster, which the layout of its shards does not have.
 
-use crate::cli::cluster::status::fetch_cluster;
 use crate::client::Client;
 use crate::terminal::CliError;
 use serde::Deserialize;
@@ -25,7 +24,7 @@ pub(super) struct Member {
 impl Membership {
     /// Fetches it from a server.
     pub fn fetch(client: &Client) -> Result<Membership, CliError> {
-        fetch_cluster(client, CLUSTER)
+        client.admin_query(CLUSTER, "diskAlarms")
     }
 
     /// The disk alarms of a node, in the words of `cluster status`.
