@@ -116,20 +116,12 @@ impl Layout {
         ShardSet::ALL.iter().filter(|_| self.replicas.is_some()).filter(lacks_majority).collect()
     }
 
-    /// Whether too few voters are reachable to elect a leader, or to remove a node.
-    fn has_lost_majority(&self, membership: &Membership) -> bool {
-        let is_reachable = |member: &&Member| self.nodes.iter().any(|node| node.reachable && node.node == member.node);
-        let voters = || membership.members.iter().filter(|member| member.may_vote());
-        // Nodes of a release without shards seem unreachable, but still elect a leader.
-        membership.leader.is_none() && 2 * voters().filter(is_reachable).count() <= voters().count()
-    }
-
     fn warnings(&self, membership: &Membership) -> Vec<String> {
         let unavailable = set(&self.unavailable);
         let outvoted = (set(&self.under_replicated) & self.without_majority()) - unavailable;
         let few = set(&self.under_replicated) - outvoted - unavailable;
         let mut lines = Vec::new();
-        let has_lost_majority = self.has_lost_majority(membership);
+        let has_lost_majority = membership.has_lost_majority();
         if has_lost_majority {
             lines.push(
                 "No majority of the voters is reachable, so there is no leader, and no node can be removed. If too many \

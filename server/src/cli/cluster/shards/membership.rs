@@ -3,8 +3,9 @@
 use crate::client::Client;
 use crate::terminal::CliError;
 use serde::Deserialize;
+use vivarium_consensus::LostMajority;
 
-const CLUSTER: &str = "{ cluster { leader members { node part diskAlarms } } }";
+const CLUSTER: &str = "{ cluster { leader members { node part reachable diskAlarms } } }";
 
 /// The control plane's `Cluster`.
 #[derive(Deserialize)]
@@ -17,6 +18,7 @@ pub(super) struct Membership {
 pub(super) struct Member {
     pub node: String,
     pub part: String,
+    pub reachable: Option<bool>,
     #[serde(default, rename = "diskAlarms")]
     pub disk_alarms: Vec<String>,
 }
@@ -25,6 +27,14 @@ impl Membership {
     /// Fetches it from a server.
     pub fn fetch(client: &Client) -> Result<Membership, CliError> {
         client.admin_query(CLUSTER, "diskAlarms")
+    }
+
+    /// Whether too few voters are reachable to elect a leader, or to remove a node.
+    pub fn has_lost_majority(&self) -> bool {
+        // A node that is being removed keeps its vote until the end.
+        let voters = || self.members.iter().filter(|member| matches!(member.part.as_str(), "VOTER" | "LEAVING"));
+        let unreachable = voters().filter(|member| member.reachable == Some(false));
+        LostMajority::among(voters().count(), unreachable.filter_map(|it| it.node.parse().ok()).collect()).is_some()
     }
 
     /// The disk alarms of a node, in the words of `cluster status`.
@@ -38,10 +48,5 @@ impl Member {
     /// Whether its log or its store is stalled.
     pub fn is_stalled(&self) -> bool {
         self.disk_alarms.iter().any(|alarm| alarm.ends_with("_STALLED"))
-    }
-
-    /// Whether it counts towards a majority. A node that is being removed keeps its vote until the end.
-    pub fn may_vote(&self) -> bool {
-        matches!(self.part.as_str(), "VOTER" | "LEAVING")
     }
 }

@@ -26,11 +26,12 @@ fn layout(nodes: Vec<ShardNode>) -> Layout {
     Layout { replicas: Some(3), paused: false, settled: false, under_replicated, unavailable, nodes }
 }
 
-/// Nodes from 1 on, of which the first leads.
-fn membership(parts: &[&str]) -> Membership {
+/// Nodes from 1 on, of which the first leads, and the first `reachable` respond.
+fn membership(parts: &[&str], reachable: u8) -> Membership {
     let member = |(number, part): (u8, &&str)| Member {
         node: number.to_string(),
         part: (*part).to_owned(),
+        reachable: Some(number <= reachable),
         disk_alarms: Vec::new(),
     };
     Membership { leader: Some("1".into()), members: (1..).zip(parts).map(member).collect() }
@@ -56,7 +57,7 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
     let earlier = layout(vec![wrote(1, "100"), wrote(2, "1000"), wrote(3, "0")]);
     let layout =
         Layout { under_replicated: (0..16).chain(60..64).collect(), unavailable: (60..64).collect(), ..layout(nodes) };
-    let members = Membership { leader: None, ..membership(&["VOTER", "LEAVING", "VOTER", "VOTER"]) };
+    let members = membership(&["VOTER", "LEAVING", "VOTER", "VOTER"], 2);
     insta::assert_snapshot!(layout.table(&members, &earlier, Duration::from_secs(2)) + &layout.summary(&members), @r"
     node  zone  shards  target  store     rows/s  state
     1     a     16      48      3.00 MiB  400     copying 8 (2.00 KiB so far)
@@ -75,24 +76,22 @@ fn each_node_has_a_row_and_each_fault_its_remedy() {
 
 #[test]
 fn only_voters_decide_between_removal_and_recovery() {
-    // Nodes 1 and 2 respond.
-    let advice = |leader: Option<&str>, parts: &[&str]| {
-        let nodes =
-            (1..=parts.len() as u8).map(|number| ShardNode { reachable: number <= 2, ..node(number, 0..64, 0..64) });
-        let summary =
-            layout(nodes.collect()).summary(&Membership { leader: leader.map(str::to_owned), ..membership(parts) });
+    // Only nodes 1 and 2 report their shards.
+    let advice = |parts: &[&str], reachable: u8| {
+        let report = |number: u8| ShardNode { reachable: number <= 2, ..node(number, 0..64, 0..64) };
+        let summary = layout((1..=parts.len() as u8).map(report).collect()).summary(&membership(parts, reachable));
         Vec::from_iter(["remove", "recover"].into_iter().filter(|verb| summary.contains(&format!("cluster {verb}"))))
     };
-    assert_eq!(advice(None, &["VOTER"; 3]), ["remove"], "an election is running");
-    assert_eq!(advice(None, &["VOTER"; 4]), ["recover"]);
-    assert_eq!(advice(None, &["VOTER", "LEARNER", "VOTER"]), ["recover"]);
-    assert_eq!(advice(None, &["VOTER", "VOTER", "VOTER", "LEARNER", "EXPECTED"]), ["remove"]);
-    assert_eq!(advice(Some("3"), &["VOTER"; 4]), ["remove"], "the others run a release without shards");
+    assert_eq!(advice(&["VOTER"; 3], 2), ["remove"]);
+    assert_eq!(advice(&["VOTER"; 4], 2), ["recover"]);
+    assert_eq!(advice(&["VOTER", "LEARNER", "VOTER"], 2), ["recover"]);
+    assert_eq!(advice(&["VOTER", "VOTER", "VOTER", "LEARNER", "EXPECTED"], 2), ["remove"]);
+    assert_eq!(advice(&["VOTER"; 4], 4), ["remove"], "the others run a release without shards");
 }
 
 #[test]
 fn a_node_with_a_disk_alarm_is_not_ok() {
-    let mut members = membership(&["VOTER"; 3]);
+    let mut members = membership(&["VOTER"; 3], 3);
     members.members[1].disk_alarms = vec!["LOG_STALLED".into(), "STORE_STALLED".into()];
     members.members[2].disk_alarms = vec!["FULL".into()];
     let layout = Layout { settled: true, ..layout((1..=3).map(|number| node(number, 0..64, 0..64)).collect()) };
@@ -109,7 +108,7 @@ fn a_node_with_a_disk_alarm_is_not_ok() {
 #[test]
 fn a_node_that_answers_without_serving_its_shards_is_named() {
     let layout = Layout { unavailable: vec![40], ..layout(vec![node(1, 0..32, 0..32), node(2, 32..64, 32..64)]) };
-    let summary = layout.summary(&membership(&["VOTER"; 2]));
+    let summary = layout.summary(&membership(&["VOTER"; 2], 2));
     assert!(summary.contains("Node 2 should serve") && !summary.contains("Node 1"), "{summary}");
 }
 
@@ -132,7 +131,7 @@ fn the_time_left_is_stated_only_while_the_observed_pace_supports_it() {
 fn the_check_names_each_reason_not_to_stop_a_node() {
     let verdict = |parts: &[&str], change: &dyn Fn(&mut Check)| {
         let nodes = (1..=parts.len() as u8).map(|number| node(number, 0..64, 0..64)).collect();
-        let mut check = Check::of(membership(parts), Layout { settled: true, ..layout(nodes) });
+        let mut check = Check::of(membership(parts, u8::MAX), Layout { settled: true, ..layout(nodes) });
         change(&mut check);
         check.verdict().map_or_else(|failure| failure.message, str::to_owned) + "\n"
     };
