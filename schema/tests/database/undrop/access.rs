@@ -56,7 +56,7 @@ type Ban @collection { id: ID! name: String! @unique }
 extend type Ban { doc: Doc @relation(inverse: "bans", onDelete: CASCADE) }
 type Doc @collection { id: ID! name: String! @unique bans: [Ban!]! @relation(inverse: "doc") }
 extend type Doc { lock: Lock @relation(onDelete: SET_NULL) }
-extend type Doc @access(to: [READ], role: "public", where: { bans: { none: {} }, lock: { isNull: true } })
+extend type Doc @access(to: [READ], role: "public", where: { bans: { count: { eq: 0 } }, lock: { isNull: true } })
 "#;
 
 async fn guarded() -> Host {
