@@ -100,7 +100,8 @@ async fn a_collection_stays_closed_after_a_loss_that_its_rule_tests_for() {
         delete(db, collection, name).await;
         let report = undrop(db, &["Doc"]).await;
         assert!(report.records == 3 && report.incomplete && report.notes[0].contains(relation), "{report:?}");
-        assert!(!ask(db, &role("public"), "{ docs { nodes { name } } }").await.to_string().contains("open"));
+        let answer = ask(db, &role("public"), "{ docs { nodes { name } } }").await;
+        assert_eq!(answer["errors"][0]["extensions"]["code"], "GRAPHQL_VALIDATION_FAILED", "{answer}");
     }
 }
 
