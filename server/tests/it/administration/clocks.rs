@@ -21,7 +21,8 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 "#;
 
 #[test]
-fn expiry_status_says_that_the_clocks_disagree() {
+#[ignore = "make long"]
+fn long_expiry_status_says_that_the_clocks_disagree() {
     let cluster = Cluster::start(2);
     let status = || succeed(&["expiry", "status", "--url", &cluster.url(2)]);
     until("the clocks agree", || status().starts_with("Deletion is up to date.").then_some(()));
