@@ -5,6 +5,7 @@ import type { ComponentChildren, TargetedEvent, TargetedKeyboardEvent, TargetedP
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Field, isNumeric } from '../collection';
 import { NAME_FIELDS } from '../words';
+import './marks.css';
 
 // biome-ignore lint/suspicious/noExplicitAny: a row is what an operation selects.
 export type Row = Record<string, any>;
@@ -20,6 +21,12 @@ export interface Column {
   /** Said of its cells where they can be opened: these cannot be written. */
   readOnly?: boolean;
   sorted?: 'ascending' | 'descending';
+}
+
+/** How a row or a cell differs from another state of it. `title` says so in words, for colour alone does not. */
+export interface Mark {
+  kind: 'changed' | 'added' | 'deleted';
+  title: string;
 }
 
 const ROW_PIXELS = 28;
@@ -38,11 +45,14 @@ interface Props {
    * leads on from a cell. */
   onOpen?(row: Row, column: Column, cell: HTMLTableCellElement): void;
   rowClass?(row: Row, at: number): string;
+  rowMark?(row: Row): Mark | undefined;
+  cellMark?(row: Row, column: string): Mark | undefined;
   /** Keeps a row's element while the row moves. By default rows are told apart by position. */
   rowKey?(row: Row, at: number): string | number;
 }
 
-export function Grid({ label, rows, columns, question, onEnd, onOpen, rowClass, rowKey }: Props) {
+export function Grid(props: Props) {
+  const { label, rows, columns, question, onEnd, onOpen, rowClass, rowKey, rowMark, cellMark } = props;
   const box = useRef<HTMLDivElement>(null);
   const [seen, setSeen] = useState({ top: 0, height: 600 });
   const asked = useRef(0);
@@ -90,11 +100,17 @@ export function Grid({ label, rows, columns, question, onEnd, onOpen, rowClass, 
           {rows.slice(first, end).map((row, offset) => {
             const at = first + offset;
             return (
-              <tr key={rowKey?.(row, at) ?? at} aria-rowindex={at + 2} class={rowClass?.(row, at)}>
+              <tr
+                key={rowKey?.(row, at) ?? at}
+                aria-rowindex={at + 2}
+                class={rowClass?.(row, at)}
+                {...marked(rowMark?.(row))}
+              >
                 {columns.map((column, place) => (
                   <td
                     key={column.name}
                     class={`${column.number ? 'number' : ''} ${column.class ?? ''}`}
+                    {...marked(cellMark?.(row, column.name))}
                     {...(onOpen && {
                       role: 'gridcell' as const,
                       'aria-readonly': column.readOnly ? ('true' as const) : undefined,
@@ -113,6 +129,8 @@ export function Grid({ label, rows, columns, question, onEnd, onOpen, rowClass, 
     </div>
   );
 }
+
+const marked = (mark: Mark | undefined) => mark && { 'data-mark': mark.kind, title: mark.title };
 
 /** What walks through cells and opens them, and the cell that Tab leads to. */
 function useCells(rows: Props['rows'], columns: Props['columns'], onOpen: Props['onOpen']) {

@@ -38,6 +38,7 @@ import { type Edit, edits } from './edits';
 import { Filter } from './Filter';
 import { loadCurrent } from './history';
 import { Import } from './Import';
+import { overlay } from './overlay';
 import { commitAndTell, Pending } from './Pending';
 import { type Chosen, RecordView } from './Record';
 import { filterBack, firstFieldOf, type Sort, tellScan } from './read';
@@ -133,12 +134,14 @@ export default function Data() {
             key={collection.name}
             question={`${where} ${order} ${asOf.value}`}
             label={collection.name}
-            rows={rows}
+            rows={overlay.value?.rows?.(rows) ?? rows}
             columns={[
               ...columnsOf(collection, indexes, view, to, one => choose({ collection, row: one })),
               ...hiddenColumns(collection),
             ]}
             onEnd={more}
+            rowMark={overlay.value?.rowMark}
+            cellMark={overlay.value?.cellMark}
             onOpen={(row, column, cell) => changeCell(collection, column.name, row, cell)}
             rowClass={one =>
               [one.id === row?.id && 'chosen', edits.value.some(edit => edit.id === one.id) && 'edited']
