@@ -1,12 +1,14 @@
 //! After the build: the licences that Vite leaves out, a record of what it was built from, and the budget, above which it fails.
 
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 
-/** Gzipped, scripts and styles together; and what the first paint waits for. */
-const BUDGET_BYTES = 350_000;
+/** The chunks that the first page loads until its editor completes names. A browser test counts the same on the wire. */
+const FIRST_LOAD = ['Query', 'catalog'];
+/** Gzipped scripts and styles: of the first load, and of what the first paint waits for. */
+const FIRST_LOAD_BYTES = 350_000;
 const FIRST_PAINT_BYTES = 60_000;
 
 /** Vite lists the packages of imported scripts: not fonts, nor the helpers that it and its bundler add to the page. */
@@ -18,7 +20,7 @@ const UNLISTED = {
 };
 
 const dist = process.argv[2] ?? 'dist';
-const size = name => gzipSync(readFileSync(join(dist, 'assets', name)), { level: 9 }).length;
+const size = file => gzipSync(readFileSync(join(dist, file)), { level: 9 }).length;
 
 function addLicences() {
   const file = join(dist, 'LICENSES.md');
@@ -51,13 +53,27 @@ function writeRecord() {
   writeFileSync(join(dist, 'BUILD.json'), `${JSON.stringify(record, null, 2)}\n`);
 }
 
+/** The scripts and styles that `sources` need before they run, by Vite's manifest. */
+function filesOf(manifest, sources) {
+  const chunks = new Set(sources);
+  for (const source of chunks) {
+    if (!manifest[source]) throw new Error(`${source} is no chunk of the build: update FIRST_LOAD.`);
+    for (const imported of manifest[source].imports ?? []) chunks.add(imported);
+  }
+  return new Set([...chunks].flatMap(source => [manifest[source].file, ...(manifest[source].css ?? [])]));
+}
+
 function checkBudget() {
-  const files = readdirSync(join(dist, 'assets')).filter(name => /\.(js|css)$/.test(name));
-  const all = files.reduce((sum, name) => sum + size(name), 0);
-  const page = readFileSync(join(dist, 'index.html'), 'utf8');
-  const first = files.filter(name => page.includes(`/assets/${name}`)).reduce((sum, name) => sum + size(name), 0);
-  console.log(`gzip: ${all} bytes of ${BUDGET_BYTES}, first paint ${first} of ${FIRST_PAINT_BYTES}`);
-  if (all > BUDGET_BYTES || first > FIRST_PAINT_BYTES) {
+  const manifest = JSON.parse(readFileSync(join(dist, '.vite', 'manifest.json'), 'utf8'));
+  // The server embeds every file of the folder.
+  rmSync(join(dist, '.vite'), { recursive: true });
+  const total = sources => [...filesOf(manifest, sources)].reduce((sum, file) => sum + size(file), 0);
+  const named = name => Object.keys(manifest).find(source => manifest[source].name === name) ?? name;
+  const paint = total(['index.html']);
+  const load = total(['index.html', ...FIRST_LOAD.map(named)]);
+  const all = total(Object.keys(manifest).filter(source => manifest[source].file.endsWith('.js')));
+  console.log(`gzip: first load ${load} bytes of ${FIRST_LOAD_BYTES}, first paint ${paint} of ${FIRST_PAINT_BYTES}, all ${all}`);
+  if (load > FIRST_LOAD_BYTES || paint > FIRST_PAINT_BYTES) {
     console.error('The page is over its budget. Import less, or load it later.');
     process.exit(1);
   }

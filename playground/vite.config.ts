@@ -10,8 +10,11 @@ export default defineConfig({
   base: '/playground/',
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   html: { cspNonce: '__CSP_NONCE__' },
+  // Scripts and styles name each other by relative addresses, which hold under the server's --path-prefix.
+  experimental: { renderBuiltUrl: (_, { hostType }) => (hostType === 'html' ? undefined : { relative: true }) },
   build: {
     assetsInlineLimit: 0,
+    manifest: true,
     chunkSizeWarningLimit: 600,
     target: 'es2022',
     modulePreload: { polyfill: false },

@@ -24,6 +24,28 @@ export function localTime(moment: string): string {
   return (isReadBack ? local : shifted(moment, 0)).replace('T', ' ');
 }
 
+/** A version, an ISO 8601 time, or milliseconds since 1970. */
+export type When = string | number;
+
+export const momentOf = (when: When): string => (typeof when === 'number' ? new Date(when).toISOString() : when);
+
+const LENGTHS = { day: 10, second: 19, millisecond: 23 };
+export type Precision = keyof typeof LENGTHS;
+
+/** The one form in which the page shows a time: `2026-12-01 09:00:00`, in the browser's time zone. */
+export function timeText(when: When, precision: Precision = 'second'): string {
+  const millis = millisOf(momentOf(when));
+  if (Number.isNaN(millis)) return String(when);
+  const local = new Date(millis - new Date(millis).getTimezoneOffset() * 60_000);
+  return local.toISOString().slice(0, LENGTHS[precision]).replace('T', ' ');
+}
+
+/** The same without the day, if that is today: for logs, axes and footers. */
+export function clockText(when: When, precision: Exclude<Precision, 'day'> = 'second'): string {
+  const text = timeText(when, precision);
+  return text.startsWith(timeText(Date.now(), 'day')) ? text.slice(LENGTHS.day + 1) : text;
+}
+
 /** Reads a version or a time. A time without an offset is local; one without a date is on the day of `near`. */
 export function parseMoment(input: string, near?: string): string | undefined {
   const text = input.trim();

@@ -18,12 +18,15 @@ export interface ViewAs {
 export const MAIN = 'main';
 export const database = new URLSearchParams(globalThis.location?.search).get('db') || MAIN;
 
+/** The path under which a proxy publishes the server, or nothing. The page's scripts are below it. */
+export const prefix = /^https?:\/\/[^/]+(.*)\/playground\/assets\/[^/]+$/.exec(import.meta.url)?.[1] ?? '';
+
 /** The address of the playground for a database. */
-export const homeOf = (name: string): string => (name === MAIN ? '/' : `/?db=${encodeURIComponent(name)}`);
+export const homeOf = (name: string): string => `${prefix}/${name === MAIN ? '' : `?db=${encodeURIComponent(name)}`}`;
 
 /** A route of the server, within the selected database. */
 export const pathOf = (route: string): string =>
-  database === MAIN ? route : `/db/${encodeURIComponent(database)}${route}`;
+  `${prefix}${database === MAIN ? '' : `/db/${encodeURIComponent(database)}`}${route}`;
 
 /** A name in the browser's storage, within the selected database. */
 export const scoped = (name: string): string => (database === MAIN ? name : `${name}@${database}`);

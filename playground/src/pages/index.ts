@@ -1,6 +1,7 @@
 //! The pages, in the order of the rail. Only those that work are here.
 
 import type { ComponentType } from 'preact';
+import type { Command } from '../ui/commands';
 
 export interface Page {
   id: string;
@@ -9,7 +10,11 @@ export interface Page {
   icon: string;
   /** The role that opens it. An admin of the cluster is also a monitor; an admin of one database is not. */
   needs?: 'admin' | 'monitor';
+  /** Other words that find it in the palette, separated by spaces. */
+  keywords?: string;
   load(): Promise<{ default: ComponentType }>;
+  /** What the palette offers of this page while any page is shown. Called when the palette opens. */
+  commands?(): Promise<Command[]>;
 }
 
 export const PAGES: Page[] = [

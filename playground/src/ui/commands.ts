@@ -7,6 +7,8 @@ export interface Command {
   name: string;
   /** What kind of thing it is: "collection", "saved", a key. */
   detail?: string;
+  /** Other words that find it, separated by spaces. */
+  keywords?: string;
   act(): void;
 }
 
