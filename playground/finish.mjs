@@ -72,7 +72,9 @@ function checkBudget() {
   const paint = total(['index.html']);
   const load = total(['index.html', ...FIRST_LOAD.map(named)]);
   const all = total(Object.keys(manifest).filter(source => manifest[source].file.endsWith('.js')));
-  console.log(`gzip: first load ${load} bytes of ${FIRST_LOAD_BYTES}, first paint ${paint} of ${FIRST_PAINT_BYTES}, all ${all}`);
+  console.log(
+    `gzip: first load ${load} bytes of ${FIRST_LOAD_BYTES}, first paint ${paint} of ${FIRST_PAINT_BYTES}, all ${all}`,
+  );
   if (load > FIRST_LOAD_BYTES || paint > FIRST_PAINT_BYTES) {
     console.error('The page is over its budget. Import less, or load it later.');
     process.exit(1);

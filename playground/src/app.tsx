@@ -2,35 +2,38 @@
 
 import type { ComponentType } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { MAIN, urlOf } from './api/connection';
 import { isDataUnavailable } from './api/http';
 import { received } from './api/request';
-import { sampleOf } from './collection';
 import { Help } from './help';
-import { PAGES, type Page } from './pages';
+import { type Page, pageOf } from './pages';
 import { Palette } from './palette';
-import { go, href, route } from './router';
+import { route } from './router';
+import { useShellCommands } from './shell/commands';
 import { AnonymousBanner, Gate } from './shell/Gate';
 import { CallerButtons, DatabaseButton, IdentityDialogs } from './shell/Identity';
+import { Rail } from './shell/Rail';
 import { ViewAsBanner } from './shell/ViewAs';
 import { isKey, isWriting, SHORTCUTS, shown } from './shortcuts';
-import { collections, health, isServerUnavailable, outage, returned, trouble, watchServer } from './state/server';
+import { health, isServerUnavailable, outage, returned, trouble, watchServer } from './state/server';
 import { session } from './state/session';
 import { theme, toggleTheme } from './state/settings';
-import { openTab } from './state/tabs';
 import { atOnce } from './ui/atOnce';
-import { useCommands } from './ui/commands';
+import { Icon } from './ui/Icon';
 import { keepFocus } from './ui/keepFocus';
 import { Toasts } from './ui/Toast';
 import { counted } from './words';
 
-const pageOf = (id: string): Page => PAGES.find(page => page.id === id) ?? (PAGES[0] as Page);
+const SEARCH = 'M9 3.5a5.5 5.5 0 100 11 5.5 5.5 0 000-11zM13 13l4 4';
+const THEMES = {
+  dark: 'M16.5 12A7 7 0 018 3.5 7 7 0 1016.5 12z',
+  light:
+    'M10 7a3 3 0 100 6 3 3 0 000-6zM10 2v2M10 16v2M2 10h2M16 10h2M4.3 4.3l1.4 1.4M14.3 14.3l1.4 1.4M4.3 15.7l1.4-1.4M14.3 5.7l1.4-1.4',
+};
 
 export function App() {
   const [over, setOver] = useState<'palette' | 'help'>();
   const page = pageOf(route.value.page);
-  /** Where somebody was on each page: the rail leads back there. */
-  const places = useRef(new Map<string, string>());
-  places.current.set(page.id, location.hash);
 
   useEffect(() => {
     document.title = `${page.name} · Vivarium`;
@@ -73,47 +76,31 @@ export function App() {
         Skip to the page
       </a>
       <header class="top">
-        <b class="brand roomy">Vivarium</b>
+        <b class="brand">
+          <span class="roomy">Vivarium</span>
+        </b>
         <DatabaseButton />
         <button type="button" class="palette-open" onClick={() => setOver('palette')}>
-          <span class="ellipsis">Search or run a command</span> <kbd>{shown(SHORTCUTS.palette.key)}</kbd>
+          <Icon path={SEARCH} size={15} />
+          <span class="ellipsis grow">Search or run a command</span> <kbd>{shown(SHORTCUTS.palette.key)}</kbd>
         </button>
         <span class="grow" />
         <CallerButtons />
         <button
           type="button"
-          class="ghost roomy"
+          class="ghost icon roomy"
+          title="Switch theme"
           onClick={toggleTheme}
           aria-label={`Theme: ${theme.value}. Switch theme`}
         >
-          {theme.value === 'dark' ? 'Dark' : 'Light'}
+          <Icon path={THEMES[theme.value]} size={16} />
         </button>
         <button type="button" class="ghost icon roomy" aria-label="Keys and about" onClick={() => setOver('help')}>
           ?
         </button>
         <HealthMark />
       </header>
-      <nav class="rail" aria-label="Pages">
-        {PAGES.map(({ id, name, icon }) => (
-          <a
-            key={id}
-            href={(page.id !== id && places.current.get(id)) || href(id)}
-            aria-current={page.id === id ? 'page' : undefined}
-          >
-            <svg viewBox="0 0 20 20" width="18" height="18" aria-hidden="true">
-              <path
-                d={icon}
-                fill="none"
-                stroke="currentColor"
-                stroke-width="1.4"
-                stroke-linecap="round"
-                stroke-linejoin="round"
-              />
-            </svg>
-            <span>{name}</span>
-          </a>
-        ))}
-      </nav>
+      <Rail page={page} />
       <main ref={main} id="main" tabIndex={-1}>
         <ViewAsBanner />
         <AnonymousBanner page={page} />
@@ -127,33 +114,12 @@ export function App() {
   );
 }
 
-function useShellCommands(showHelp: () => void) {
-  useCommands(
-    'shell',
-    [
-      ...PAGES.map(({ id, name }) => ({ name, detail: 'page', act: () => go(id) })),
-      ...collections.value.map(collection => ({
-        name: collection.plural,
-        detail: 'query a collection',
-        act: () => {
-          void openTab({ query: sampleOf(collection), variables: '' });
-          go('query');
-        },
-      })),
-      ...collections.value.map(one => ({ name: one.name, detail: 'records', act: () => go('data', one.name) })),
-      { name: SHORTCUTS.help.name, detail: SHORTCUTS.help.key, act: showHelp },
-      { name: 'Switch theme', detail: 'command', act: toggleTheme },
-    ],
-    [collections.value],
-  );
-}
-
 /** Pages that were opened before stand there at once. */
 const opened = new Map<string, ComponentType>();
 
 async function load({ id, load }: Page): Promise<ComponentType> {
   // A browser remembers that a script could not be fetched, and does not ask for it again: the server is asked first.
-  if (opened.size > 0) await received(fetch('/health/live', { cache: 'no-store' }));
+  if (opened.size > 0) await received(fetch(urlOf('/health/live', MAIN), { cache: 'no-store' }));
   const { default: component } = await load();
   opened.set(id, component);
   return component;

@@ -1,10 +1,14 @@
 //! All keys, from the one table of them, and what the page is made of.
 
+import { MAIN, pathOf } from './api/connection';
 import { SHORTCUTS, type Shortcut, shown } from './shortcuts';
 import { health, sdl } from './state/server';
 import { session } from './state/session';
 import { Dialog } from './ui/Dialog';
 import { saveFile } from './ui/download';
+
+/** Beside the folder of the scripts, under any path prefix. */
+const LICENCES = new URL(/* @vite-ignore */ '../LICENSES.md', import.meta.url).href;
 
 const PLACES: Record<Shortcut['where'], string> = {
   everywhere: 'Everywhere',
@@ -37,7 +41,7 @@ export function Help({ onClose }: { onClose(): void }) {
         <h3>About</h3>
         <p class="muted">
           Vivarium {health.value?.status?.release}. This page contacts only this server. What you write stays in this
-          browser. <a href="/playground/LICENSES.md">Licences</a> ·{' '}
+          browser. <a href={LICENCES}>Licences</a> ·{' '}
           <button
             type="button"
             class="link"
@@ -49,7 +53,7 @@ export function Help({ onClose }: { onClose(): void }) {
           {session.value?.open && (
             <>
               {' '}
-              · <a href="/metrics">metrics</a>
+              · <a href={pathOf('/metrics', MAIN)}>metrics</a>
             </>
           )}
         </p>

@@ -7,10 +7,10 @@ import { followHash } from './router';
 import { followSystem } from './state/settings';
 import './styles/tokens.css';
 import './styles/base.css';
+import './styles/shell.css';
 import './styles/components.css';
 import './styles/access.css';
 import './styles/live.css';
-import './styles/cluster.css';
 
 restoreConnection();
 followSystem();

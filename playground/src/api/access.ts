@@ -1,4 +1,4 @@
-//! The control plane's operations on grants, keys, users, the audit log and databases.
+//! The control plane's operations on grants, keys, users and the audit log.
 
 import { admin } from './admin';
 
@@ -10,14 +10,6 @@ export interface Privileges {
 /** For admins only. */
 export const loadPrivileges = async () =>
   (await admin<{ caller: Privileges }>('{ caller { clusterAdmin monitor } }')).caller;
-
-/** For cluster admins only. */
-export async function loadDatabases(): Promise<string[]> {
-  const { databases } = await admin<{ databases: { name: string; droppedMicros: string | null }[] }>(
-    '{ databases { name droppedMicros } }',
-  );
-  return databases.filter(one => one.droppedMicros === null).map(one => one.name);
-}
 
 /** What one rule allows one role, for one operation. */
 export interface Grant {

@@ -3,8 +3,14 @@
 import { AdminFault, type GraphQLFault, StrangeAnswer } from './errors';
 import { received, request } from './request';
 
-export async function admin<T>(query: string, variables?: Record<string, unknown>, signal?: AbortSignal): Promise<T> {
+export async function admin<T>(
+  query: string,
+  variables?: Record<string, unknown>,
+  signal?: AbortSignal,
+  database?: string,
+): Promise<T> {
   const response = await request('/admin/graphql', {
+    database,
     method: 'POST',
     signal,
     headers: { 'content-type': 'application/json', accept: 'application/json' },
@@ -192,11 +198,9 @@ export interface OperationCost {
   longestMicros: string;
 }
 
+export const COSTLIEST = `costliestOperations(limit: 50) { document cut operationName mutation calls failures
+  totalMicros p50Micros p99Micros longestMicros }`;
+
 /** The operations that took it the most time since it started. */
 export const costliestOperations = async () =>
-  (
-    await admin<{ costliestOperations: OperationCost[] }>(
-      `{ costliestOperations(limit: 50) { document cut operationName mutation calls failures
-        totalMicros p50Micros p99Micros longestMicros } }`,
-    )
-  ).costliestOperations;
+  (await admin<{ costliestOperations: OperationCost[] }>(`{ ${COSTLIEST} }`)).costliestOperations;

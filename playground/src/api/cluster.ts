@@ -78,3 +78,21 @@ export const removeMember = (node: string, signal: AbortSignal) =>
   change('($node: BigInt!)', 'removeMember(node: $node)', { node }, signal);
 
 export const transferLeadership = (to: string) => change('($to: BigInt)', 'transferLeadership(to: $to)', { to });
+
+export interface Leadership {
+  /** The node that answers. */
+  node: string;
+  leader: string | null;
+  term: string;
+  members: (Pick<Member, 'node' | 'role'> & { reachable: boolean | null })[];
+}
+
+/** Who leads, as the serving node sees it. Needs no leader, and waits for no other node. */
+export const loadLeadership = async (signal: AbortSignal) =>
+  (
+    await admin<{ cluster: Leadership }>(
+      '{ cluster { node leader term members { node role reachable } } }',
+      undefined,
+      signal,
+    )
+  ).cluster;

@@ -24,9 +24,13 @@ export const prefix = /^https?:\/\/[^/]+(.*)\/playground\/assets\/[^/]+$/.exec(i
 /** The address of the playground for a database. */
 export const homeOf = (name: string): string => `${prefix}/${name === MAIN ? '' : `?db=${encodeURIComponent(name)}`}`;
 
-/** A route of the server, within the selected database. */
-export const pathOf = (route: string): string =>
-  `${prefix}${database === MAIN ? '' : `/db/${encodeURIComponent(database)}`}${route}`;
+/** A route of the server, within a database: by default the selected one. */
+export const pathOf = (route: string, name = database): string =>
+  `${prefix}${name === MAIN ? '' : `/db/${encodeURIComponent(name)}`}${route}`;
+
+/** The same as a whole URL. */
+export const urlOf = (route: string, name = database): string =>
+  (globalThis.location?.origin ?? '') + pathOf(route, name);
 
 /** A name in the browser's storage, within the selected database. */
 export const scoped = (name: string): string => (database === MAIN ? name : `${name}@${database}`);

@@ -1,12 +1,14 @@
 //! The only caller of `fetch` for a database's routes: it adds the database's prefix and the credential.
 
-import { headersFor, pathOf, type ViewAs } from './connection';
+import { headersFor, urlOf, type ViewAs } from './connection';
 import { type GraphQLFault, isCancelled, Refusal, StrangeAnswer, unanswered } from './errors';
 
 interface Options extends Omit<RequestInit, 'headers'> {
   /** With lowercase names. */
   headers?: Record<string, string>;
   view?: ViewAs;
+  /** Another database than the selected one. Routes of the whole server belong to `main`. */
+  database?: string;
   /** Sends no credential: the server would refuse a sign-in that carries an expired one. */
   anonymous?: boolean;
 }
@@ -20,9 +22,9 @@ export function whenUnauthenticated(listener: () => void): void {
 
 /** Returns the response, whatever its status. */
 export async function request(route: string, options: Options = {}): Promise<Response> {
-  const { headers = {}, view, anonymous, ...init } = options;
+  const { headers = {}, view, anonymous, database, ...init } = options;
   const response = await received(
-    fetch(pathOf(route), { ...init, headers: anonymous ? headers : headersFor(headers, view) }),
+    fetch(urlOf(route, database), { ...init, headers: anonymous ? headers : headersFor(headers, view) }),
   );
   if (response.status === 401 && !anonymous && !('authorization' in headers)) onUnauthenticated();
   return response;

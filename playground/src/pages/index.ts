@@ -1,4 +1,4 @@
-//! The pages, in the order of the rail. Only those that work are here.
+//! The pages. Each loads its code and its styles when it is opened.
 
 import type { ComponentType } from 'preact';
 import type { Command } from '../ui/commands';
@@ -8,8 +8,8 @@ export interface Page {
   name: string;
   /** A path of 20 by 20. */
   icon: string;
-  /** The role that opens it. An admin of the cluster is also a monitor; an admin of one database is not. */
-  needs?: 'admin' | 'monitor';
+  /** The role that opens it. An admin of the cluster has them all; an admin of one database is no monitor. */
+  needs?: 'admin' | 'monitor' | 'admin or monitor' | 'cluster admin';
   /** Other words that find it in the palette, separated by spaces. */
   keywords?: string;
   load(): Promise<{ default: ComponentType }>;
@@ -17,7 +17,27 @@ export interface Page {
   commands?(): Promise<Command[]>;
 }
 
+/** An address that names no page opens Query. */
+export const pageOf = (id: string): Page => PAGES.find(page => page.id === id) ?? pageOf('query');
+
 export const PAGES: Page[] = [
+  {
+    id: 'overview',
+    name: 'Overview',
+    needs: 'admin or monitor',
+    icon: 'M3.9 15.5a7.5 7.5 0 1112.2 0zM10 12l3-4.5',
+    keywords: 'dashboard metrics monitoring status',
+    load: () => import('./overview/Overview'),
+  },
+  {
+    id: 'databases',
+    name: 'Databases',
+    needs: 'cluster admin',
+    icon: 'M4 5c0-3 12-3 12 0S4 8 4 5v10c0 3 12 3 12 0V5M4 10c0 3 12 3 12 0',
+    keywords: 'quotas drop undrop purge delete tenants',
+    load: () => import('./databases/Databases'),
+    commands: () => import('./databases/database-commands').then(module => module.commands()),
+  },
   { id: 'query', name: 'Query', icon: 'M5 5l5 5-5 5M11 15h5', load: () => import('./query/Query') },
   {
     id: 'schema',

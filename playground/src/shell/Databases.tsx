@@ -1,7 +1,7 @@
 //! The database switcher. Only a cluster admin may list databases; other callers type a name.
 
-import { loadDatabases } from '../api/access';
 import { database, homeOf } from '../api/connection';
+import { isActive, loadDatabases } from '../api/databases';
 import { href, route } from '../router';
 import { privileges } from '../state/session';
 import { FormDialog, TextField } from '../ui/FormDialog';
@@ -15,7 +15,8 @@ function open(name: string): void {
 
 export function DatabaseDialog() {
   const canList = privileges.value?.clusterAdmin;
-  const { value: names, error } = useLoaded(async () => (canList ? loadDatabases() : undefined), [canList]);
+  const { value: all, error } = useLoaded(async () => (canList ? loadDatabases() : undefined), [canList]);
+  const names = all?.filter(isActive).map(one => one.name);
   return (
     <FormDialog
       title="Switch database"
@@ -39,9 +40,9 @@ export function DatabaseDialog() {
       {error && <p class="bad">{error}</p>}
       <p class="muted">
         {canList ? (
-          <>
-            Add one with <code>vivarium database create NAME</code>.
-          </>
+          <a href={href('databases')} onClick={closeDialog}>
+            Create and manage databases
+          </a>
         ) : (
           'The default database is main. Only a cluster admin can list the others.'
         )}

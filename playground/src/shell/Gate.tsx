@@ -4,32 +4,36 @@ import type { ComponentChildren } from 'preact';
 import { credential, database, forgetCredentials } from '../api/connection';
 import type { Page } from '../pages';
 import { trouble } from '../state/server';
-import { isMonitor, refusal, session, viewRefusal } from '../state/session';
+import { isAdmin, isMonitor, privileges, refusal, session, viewRefusal } from '../state/session';
 import { openDialog } from './dialogs';
 import { callerName } from './SignIn';
+
+const NEEDS = {
+  admin: { isMet: () => isAdmin.value, key: 'an admin key', lack: 'without the role admin' },
+  monitor: { isMet: () => isMonitor.value, key: 'a cluster admin or monitor key', lack: 'which is neither' },
+  'admin or monitor': {
+    isMet: () => isAdmin.value || isMonitor.value,
+    key: 'an admin or monitor key',
+    lack: 'which is neither',
+  },
+  'cluster admin': {
+    isMet: () => privileges.value?.clusterAdmin,
+    key: 'a cluster admin key',
+    lack: 'which cannot manage the cluster',
+  },
+};
 
 export function Gate({ page, children }: { page: Page; children: ComponentChildren }) {
   if (refusal.value) return <Refused status={refusal.value.status} message={refusal.value.message} />;
   // Sessions need a leader. The state of the cluster does not, and is needed most when there is none.
-  if (!session.value && trouble.value && page.needs === 'monitor') return <>{children}</>;
+  if (!session.value && trouble.value && page.needs?.endsWith('monitor')) return <>{children}</>;
   if (!session.value) return <p class="pad muted">{trouble.value || 'Loading'}</p>;
-  if (page.needs === 'admin' && !session.value.admin) {
-    const caller = credential()
-      ? `You are signed in as ${callerName()}, without the role admin.`
-      : 'You are not signed in.';
+  if (page.needs && !NEEDS[page.needs].isMet()) {
+    const { key, lack } = NEEDS[page.needs];
+    const caller = credential() ? `You are signed in as ${callerName()}, ${lack}.` : 'You are not signed in.';
+    const rest = isAdmin.value ? '' : ' Query, Data and Live show what the rules allow you.';
     return (
-      <Notice
-        title={`The ${page.name} page needs an admin key`}
-        text={`${caller} Query, Data and Live show what the rules allow you.`}
-      >
-        <SignInButton />
-      </Notice>
-    );
-  }
-  if (page.needs === 'monitor' && !isMonitor.value) {
-    const caller = credential() ? `You are signed in as ${callerName()}, which is neither.` : 'You are not signed in.';
-    return (
-      <Notice title={`The ${page.name} page needs a cluster admin or monitor key`} text={caller}>
+      <Notice title={`The ${page.name} page needs ${key}`} text={caller + rest}>
         <SignInButton />
       </Notice>
     );

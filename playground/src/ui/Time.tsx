@@ -14,7 +14,10 @@ export function Time({ of, precision = 'second', short }: Props) {
   if (Number.isNaN(millisOf(moment))) return <span>{moment}</span>;
   const exact = shifted(moment, 0);
   return (
-    <time dateTime={new Date(millisOf(moment)).toISOString()} title={isVersion(moment) ? `${exact}, version ${moment}` : exact}>
+    <time
+      dateTime={new Date(millisOf(moment)).toISOString()}
+      title={isVersion(moment) ? `${exact}, version ${moment}` : exact}
+    >
       {short && precision !== 'day' ? clockText(of, precision) : timeText(of, precision)}
     </time>
   );

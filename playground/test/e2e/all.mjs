@@ -10,6 +10,7 @@ import './files.test.mjs';
 import './indexes.test.mjs';
 import './live.test.mjs';
 import './newcomer.test.mjs';
+import './overview.test.mjs';
 import './query.test.mjs';
 import './records.test.mjs';
 import './schema.test.mjs';

@@ -15,6 +15,7 @@ const cells = (page, node, cell) => page.getByRole('img', { name: `Node ${node}.
 
 async function signIn(server, key, options) {
   const watched = await open(await browser(), server, { hash: `#key=${key}`, ...options });
+  if (options?.width) await button(watched.page, 'More pages').click();
   await watched.page.getByRole('link', { name: 'Cluster' }).click();
   return watched;
 }
@@ -88,6 +89,36 @@ describe('a cluster', () => {
     assert.equal((await shards()).paused, false);
   });
 
+  test('the overview counts writes and shows an election while the leader is killed', async () => {
+    await first.admin('mutation { transferLeadership(to: 3) { __typename } }');
+    await page.getByRole('link', { name: 'Overview' }).click();
+    const events = page.getByRole('log', { name: 'Events' });
+    const tally = async name => Number(await page.locator(`dt:text-is("${name}") + dd`).innerText());
+    await events.getByText('Node 3 is elected').waitFor();
+    await button(page, 'Start test writes').click();
+    await dialog.getByText('No record is touched.').waitFor();
+    await button(dialog, 'Start').click();
+    await until('a test write', async () => (await tally('Acknowledged')) > 0);
+    await cluster.servers[2].stop('SIGKILL');
+    await page.getByRole('img', { name: /^Roles of node 3: .*leader.*unreachable$/ }).waitFor();
+    await events.locator('p:has-text("is elected") ~ p:has-text("Node 3 is elected")').first().waitFor();
+    const before = await tally('Acknowledged');
+    await until('writes go on', async () => (await tally('Acknowledged')) > before);
+    await button(page, 'Stop test writes').click();
+    assert.equal(await tally('Lost'), 0);
+    const { kvs } = await first.data('{ kvs(bucket: "playground") { entries { value } } }');
+    assert.ok(kvs.entries[0].value > before);
+    await Promise.all([watched.accessible('the timeline'), cluster.servers[2].start()]);
+    await events.getByText('Node 3 answers again.').waitFor();
+    await shot(page, 'overview-cluster');
+    await first.admin('mutation { transferLeadership(to: 1) { __typename } }');
+    await page.getByRole('link', { name: 'Cluster', exact: true }).click();
+    await row(page, 1).getByText('leader', { exact: true }).waitFor();
+    // Requests may fail during the election.
+    await watched.clean('status of 503');
+    watched.wrong.length = 0;
+  });
+
   test('replicas are set by keyboard, and not before the dialog is confirmed', async () => {
     await button(page, 'Set replicas').focus();
     await page.keyboard.press('Enter');
@@ -132,7 +163,7 @@ describe('a cluster', () => {
     await cells(monitor.page, 3, 'unreachable').first().click();
     await monitor.page.getByText('Lacks replicas. Held: nodes 1 and 2. Held, but unreachable: node 3.').waitFor();
     const overflow = await monitor.page
-      .locator('main .scroll')
+      .locator('main :is(.sheet, .scroll)')
       .evaluateAll(all => all.map(one => one.scrollWidth - one.clientWidth));
     assert.deepEqual(overflow, [0, 0]);
     await monitor.accessible('narrow and light');
@@ -169,10 +200,13 @@ describe('a cluster', () => {
     assert.equal(marks, await cells(page, 3, 'unreachable').count());
     await watched.accessible('wide and dark');
     await shot(page, 'cluster-unavailable');
-    await confirm('Remove node 3', 'the removal will be refused');
-    await dialog.getByRole('alert').getByText('restore a backup').waitFor();
+    await button(page, 'Why not removable? Node 3').click();
+    await dialog.getByText('It has the only known replica').waitFor();
+    assert.equal(await button(page, 'Remove node 3').count(), 0);
+    const refused = await first.admin('mutation { removeMember(node: 3) { ... on RefusedChange { reason } } }');
+    assert.match(refused.removeMember.reason, /restore a backup/);
     await shot(page, 'cluster-refused');
-    await button(dialog, 'Cancel').click();
+    await button(dialog, 'Close').click();
     await watched.clean();
   });
 

@@ -174,14 +174,18 @@ export class Watched {
   }
 }
 
-/** Opens a page of the server. */
-export async function open(chrome, server, { hash = '', scheme = 'dark', width = 1440, height = 900, context } = {}) {
+/** Opens a page of the server. `prefix` is its `--path-prefix`. */
+export async function open(
+  chrome,
+  server,
+  { prefix = '', hash = '', scheme = 'dark', width = 1440, height = 900, context } = {},
+) {
   const own = context ?? (await chrome.newContext({ colorScheme: scheme, viewport: { width, height } }));
   await own.grantPermissions(['clipboard-read', 'clipboard-write'], { origin: server.url });
   const page = await own.newPage();
   page.setDefaultTimeout(15_000);
   if (DIST) {
-    const assets = `${server.url}/playground/`;
+    const assets = `${server.url}${prefix}/playground/`;
     await page.route(`${assets}**`, async route => {
       const isServed = await fetch(`${server.url}/health/live`).then(
         () => true,
@@ -199,7 +203,7 @@ export async function open(chrome, server, { hash = '', scheme = 'dark', width =
     });
   });
   const watched = new Watched(own, page, server.url);
-  await page.goto(`${server.url}/${hash}`);
+  await page.goto(`${server.url}${prefix}/${hash}`);
   return watched;
 }
 

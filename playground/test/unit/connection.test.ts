@@ -12,8 +12,8 @@ beforeEach(() => {
   status = 200;
   vi.stubGlobal('sessionStorage', new Shelf());
   vi.stubGlobal('addEventListener', () => undefined);
-  vi.stubGlobal('fetch', async (path: string, { headers }: { headers: Record<string, string> }) => {
-    sent.push({ path, headers });
+  vi.stubGlobal('fetch', async (url: string, { headers }: { headers: Record<string, string> }) => {
+    sent.push({ path: new URL(url).pathname, headers });
     return Response.json(status === 200 ? { data: {} } : { errors: [{ message: 'Refused.' }] }, { status });
   });
 });

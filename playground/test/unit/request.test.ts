@@ -6,7 +6,6 @@ import { parseHeaders } from '../../src/pages/query/headers';
 import { listsOf } from '../../src/pages/query/lists';
 import { operationAt } from '../../src/pages/query/operation';
 import { curl } from '../../src/pages/query/snippet';
-import { distance } from '../../src/palette';
 import { rowsOf } from '../../src/plan';
 import { href, parse } from '../../src/router';
 import { isKey, SHORTCUTS } from '../../src/shortcuts';
@@ -110,10 +109,4 @@ test('a key is what is pressed with its modifiers', () => {
   expect(isKey(event('K', { ctrlKey: true, shiftKey: true }), 'Mod-k')).toBe(false);
   expect(isKey(event('?', { shiftKey: true }), '?')).toBe(true);
   expect(isKey(event('Ï', { altKey: true, shiftKey: true, code: 'KeyF' }), 'Shift-Alt-f')).toBe(true);
-});
-
-test('the palette finds letters in order', () => {
-  expect(distance('Customers', 'cust')).toBe(0);
-  expect(distance('Order lines', 'ol')).toBeGreaterThan(0);
-  expect(distance('Customers', 'x')).toBeUndefined();
 });

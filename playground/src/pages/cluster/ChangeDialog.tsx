@@ -4,13 +4,24 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { pauseMoves, removeMember, resumeMoves, setReplicas, transferLeadership } from '../../api/cluster';
 import { isCancelled, messageOf, NoAnswer } from '../../api/errors';
+import { Dialog } from '../../ui/Dialog';
 import { FormDialog } from '../../ui/FormDialog';
 import { toast } from '../../ui/Toast';
-import { type Consequence, ofPause, ofRemoval, ofReplicas, ofResume, ofTransfer } from './consequences';
+import {
+  type Consequence,
+  obstaclesToRemoval,
+  ofPause,
+  ofRemoval,
+  ofReplicas,
+  ofResume,
+  ofTransfer,
+} from './consequences';
 import { capitalized } from './phrases';
 import type { Node, Topology } from './topology';
 
-export type Change = { kind: 'replicas' | 'pause' | 'resume' } | { kind: 'remove' | 'transfer'; node: Node };
+export type Change =
+  | { kind: 'replicas' | 'pause' | 'resume' }
+  | { kind: 'remove' | 'obstacles' | 'transfer'; node: Node };
 
 interface Props {
   topology: Topology;
@@ -24,6 +35,8 @@ export function ChangeDialog({ change, topology, onClose }: Props & { change: Ch
       return <ReplicasDialog topology={topology} onClose={onClose} />;
     case 'remove':
       return <RemoveDialog node={current(change.node)} topology={topology} onClose={onClose} />;
+    case 'obstacles':
+      return <ObstaclesDialog node={current(change.node)} topology={topology} onClose={onClose} />;
     case 'pause':
       return (
         <Confirm
@@ -110,6 +123,23 @@ function RemoveDialog({ node, topology, onClose }: Props & { node: Node }) {
       done={`Node ${node.node} is removed.`}
       onClose={onClose}
     />
+  );
+}
+
+function ObstaclesDialog({ node, topology, onClose }: Props & { node: Node }) {
+  const title = `Why node ${node.node} cannot be removed`;
+  return (
+    <Dialog label={title} onClose={onClose}>
+      <div class="body form" aria-live="polite">
+        <h2>{title}</h2>
+        <p>{obstaclesToRemoval(topology, node).join(' ') || 'It can be removed now.'}</p>
+      </div>
+      <form method="dialog" class="buttons">
+        <button type="submit" class="plain">
+          Close
+        </button>
+      </form>
+    </Dialog>
   );
 }
 

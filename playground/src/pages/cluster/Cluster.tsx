@@ -1,13 +1,18 @@
 //! The Cluster page: what is wrong, the nodes, where the shards are, and what moves.
 
 import { useState } from 'preact/hooks';
+import { MAIN, urlOf } from '../../api/connection';
+import { clockText } from '../../moment';
+import { Card } from '../../ui/Card';
 import { useCommands } from '../../ui/commands';
+import { Pulse } from '../overview/Pulse';
 import { type Change, ChangeDialog } from './ChangeDialog';
 import { type Finding, findingsOf } from './findings';
 import { Moves } from './Moves';
 import { Nodes } from './Nodes';
 import { ShardMap } from './ShardMap';
 import { useSamples } from './useSamples';
+import './cluster.css';
 
 export default function Cluster() {
   const { samples, isAdmin, error, refresh } = useSamples();
@@ -28,12 +33,10 @@ export default function Cluster() {
   useCommands('cluster', error ? [] : actions, [hasShardActions, topology?.paused, error]);
 
   return (
-    <div class="page pane cluster">
-      <div class="bar wraps">
-        <h1 class="title">Cluster</h1>
-        <span class="facts muted">
-          {topology && !isAlone && `replicas: ${topology.replicas ?? 'all'} · term ${topology.term}`}
-        </span>
+    <div class="sheet cluster" role="region" aria-label="State of the cluster" tabIndex={0}>
+      <div class="page-head">
+        <h1>Cluster</h1>
+        <p>{topology && !isAlone && `replicas: ${topology.replicas ?? 'all'} · term ${topology.term}`}</p>
         <div class="check">
           {actions.map(({ name, act }, at) => (
             // By position: the focus stays on the button when Pause becomes Resume.
@@ -42,32 +45,34 @@ export default function Cluster() {
             </button>
           ))}
         </div>
-        {isAdmin === false && <span class="read-only muted">Read only: changes need a cluster admin key.</span>}
+        {isAdmin === false && <span class="muted">Read only: changes need a cluster admin key.</span>}
       </div>
       {error && (
         <p class="note bad-note" role="alert">
           <b class="bad">✗ {error}</b>
-          {latest &&
-            `This is the state of ${new Date(latest.time).toLocaleTimeString()}. Other nodes serve this page too.`}
+          {latest && `This is the state of ${clockText(latest.time)}. Other nodes serve this page too.`}
         </p>
       )}
-      {!topology && !error && <p class="pad muted">Loading</p>}
+      {!topology && !error && <p class="muted">Loading</p>}
       {topology && (
-        <div class="grow scroll" role="region" aria-label="State of the cluster" tabIndex={0}>
+        <>
           {/* An old "all is well" must not stand beside a server that is gone. */}
           <div role="status" aria-label="Findings">
             {!error && findingsOf(topology).map(finding => <FindingNote key={finding.title} {...finding} />)}
           </div>
-          <Nodes topology={topology} onChange={isAdmin && !isAlone ? setChange : undefined} isStale={!!error} />
-          {isAlone ? (
-            <Alone hasAddress={topology.nodes[0]?.address !== null} />
-          ) : (
-            <>
-              <ShardMap topology={topology} />
-              {!error && <Moves topology={topology} samples={samples} />}
-            </>
-          )}
-        </div>
+          <div class="cards">
+            <Nodes topology={topology} onChange={isAdmin && !isAlone ? setChange : undefined} isStale={!!error} />
+            <ShardMap topology={topology} />
+            {isAlone ? (
+              <Alone hasAddress={topology.nodes[0]?.address !== null} />
+            ) : (
+              <>
+                {!error && <Moves topology={topology} samples={samples} />}
+                <Pulse />
+              </>
+            )}
+          </div>
+        </>
       )}
       {change && topology && (
         <ChangeDialog
@@ -99,16 +104,22 @@ function FindingNote({ level, title, advice }: Finding) {
 
 function Alone({ hasAddress }: { hasAddress: boolean }) {
   return (
-    <section class="alone" aria-labelledby="alone">
-      <h2 id="alone">Add nodes</h2>
-      <p>Three nodes survive the failure of one. With more, the data can be spread over them in 64 shards.</p>
-      {!hasAddress && (
-        <p>
-          First restart this server with <code>--cluster-listen HOST:PORT</code>, where the others will reach it.
-        </p>
-      )}
-      <p>This prints the commands for a new node, given that node's address:</p>
-      <pre>vivarium cluster add HOST:PORT --url {location.origin}</pre>
-    </section>
+    <div class="cards whole">
+      <Card title="Add nodes">
+        <p>Three nodes survive the failure of one. With more, the data can be spread over them in 64 shards.</p>
+        {!hasAddress && (
+          <p>
+            First restart this server with <code>--cluster-listen HOST:PORT</code>, where the others will reach it.
+          </p>
+        )}
+        <p>This prints the commands for a new node, given that node's address:</p>
+        <pre>vivarium cluster add HOST:PORT --url {urlOf('', MAIN)}</pre>
+      </Card>
+      <Card title="Try a cluster on one machine">
+        <p>The demo starts three nodes with the example shop, and prints the command that kills the leader.</p>
+        <p>Open this page on another node to watch the election, and the writes that go on.</p>
+        <pre>vivarium demo --nodes 3</pre>
+      </Card>
+    </div>
   );
 }

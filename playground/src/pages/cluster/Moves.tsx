@@ -9,7 +9,7 @@ export function Moves({ topology, samples }: { topology: Topology; samples: read
   const moves = movesOf(topology);
   if (moves.length === 0) return null;
   return (
-    <section aria-labelledby="moves">
+    <section class="card whole" aria-labelledby="moves">
       <h2 id="moves">Moves</h2>
       <ul class="entries moves" aria-labelledby="moves">
         {moves.map(move => {

@@ -1,7 +1,9 @@
 //! The table of nodes.
 
+import { Time } from '../../ui/Time';
 import { count, size } from '../../words';
 import type { Change } from './ChangeDialog';
+import { obstaclesToRemoval } from './consequences';
 import type { Node, Topology } from './topology';
 
 /** Nodes report at slightly different moments, so a smaller lag means nothing under load. */
@@ -16,7 +18,7 @@ interface Props {
 
 export function Nodes({ topology, onChange, isStale }: Props) {
   return (
-    <section aria-labelledby="nodes">
+    <section class="card whole" aria-labelledby="nodes">
       <h2 id="nodes">Nodes</h2>
       <div class="scroll" role="group" aria-label="Table of nodes" tabIndex={0}>
         <table class="grid nodes" aria-labelledby="nodes">
@@ -35,7 +37,7 @@ export function Nodes({ topology, onChange, isStale }: Props) {
               <th scope="col" class="number">
                 store
               </th>
-              <th scope="col">address</th>
+              <th scope="col">peer address</th>
               {onChange && <th scope="col">actions</th>}
             </tr>
           </thead>
@@ -64,7 +66,7 @@ export function Nodes({ topology, onChange, isStale }: Props) {
                 <td class="mono address" title={node.address ?? undefined}>
                   {node.address ?? '–'}
                 </td>
-                {onChange && <Actions node={node} onChange={onChange} isStale={isStale} />}
+                {onChange && <Actions node={node} topology={topology} onChange={onChange} isStale={isStale} />}
               </tr>
             ))}
           </tbody>
@@ -77,10 +79,10 @@ export function Nodes({ topology, onChange, isStale }: Props) {
 function State({ node }: { node: Node }) {
   if (node.reachable) return node.leaving ? <span class="warn">→ leaving</span> : <span class="ok">● up</span>;
   const since = node.unreachableSince;
-  const isToday = since?.toDateString() === new Date().toDateString();
   return (
     <span class="bad">
-      ✗ unreachable{since && ` since ${isToday ? since.toLocaleTimeString() : since.toLocaleString()}`}
+      ✗ unreachable{since && ' since '}
+      {since && <Time short of={since.getTime()} />}
       {node.leaving && ', leaving'}
     </span>
   );
@@ -91,7 +93,8 @@ function Lag({ entries }: { entries?: number }) {
   return entries < LAG_WARNING_ENTRIES ? count(entries) : <span class="warn">⚠ {count(entries)}</span>;
 }
 
-function Actions({ node, onChange, isStale }: { node: Node; onChange(change: Change): void; isStale: boolean }) {
+function Actions({ node, topology, onChange, isStale }: Required<Props> & { node: Node }) {
+  const isRemovable = obstaclesToRemoval(topology, node).length === 0;
   return (
     <td class="row-actions">
       {node.votes && node.reachable && !node.leaving && node.role !== 'leader' && (
@@ -110,11 +113,11 @@ function Actions({ node, onChange, isStale }: { node: Node; onChange(change: Cha
         <button
           type="button"
           class="ghost"
-          aria-label={`Remove node ${node.node}`}
+          aria-label={isRemovable ? `Remove node ${node.node}` : `Why not removable? Node ${node.node}`}
           disabled={isStale}
-          onClick={() => onChange({ kind: 'remove', node })}
+          onClick={() => onChange({ kind: isRemovable ? 'remove' : 'obstacles', node })}
         >
-          Remove
+          {isRemovable ? 'Remove' : 'Why not removable?'}
         </button>
       )}
     </td>

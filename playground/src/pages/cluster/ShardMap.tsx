@@ -23,7 +23,7 @@ export function ShardMap({ topology }: { topology: Topology }) {
     onClick: () => setTyped(shard === chosen ? '' : String(shard)),
   });
   return (
-    <section aria-labelledby="shards">
+    <section class="card whole" aria-labelledby="shards">
       <h2 id="shards">Shards</h2>
       <div class="shard-map">
         <div class="strip ticks" aria-hidden="true">

@@ -8,10 +8,12 @@ export interface Consequence {
   text: string;
   /** It risks data or availability, cannot be undone, or foretells a refusal. */
   isGrave: boolean;
+  isRefusal?: boolean;
 }
 
 const plain = (text: string): Consequence => ({ text, isGrave: false });
 const grave = (text: string): Consequence => ({ text, isGrave: true });
+const refused = (text: string): Consequence => ({ text, isGrave: true, isRefusal: true });
 
 export function ofReplicas(topology: Topology, replicas: number | null): Consequence[] {
   if (replicas === topology.replicas) return [plain('This is the current setting.')];
@@ -104,12 +106,21 @@ export function ofRemoval(topology: Topology, node: Node): Consequence[] {
   return told;
 }
 
+/** Why the server would refuse to remove a node now. */
+export const obstaclesToRemoval = (topology: Topology, node: Node): string[] =>
+  ofRemoval(topology, node).flatMap(({ text, isRefusal }) => (isRefusal ? [text] : []));
+
 function shardsAfterRemoval({ replicas, paused, nodes }: Topology, node: Node, others: Node[]): Consequence[] {
   const isServedElsewhere = (shard: number) => nodes.some(other => other.node !== node.node && serves(other, shard));
   const last = node.holds.filter(shard => !isServedElsewhere(shard));
   if (!node.reachable && last.length > 0)
-    return [grave(`It has the only known replica of ${nameShards(last)}, so the removal will be refused.`)];
-  if (node.reachable && paused) return [grave('Moves are paused, so the removal will be refused. Resume them first.')];
+    return [
+      refused(
+        `It has the only known replica of ${nameShards(last)}. Start it again; if its data is lost, restore a backup.`,
+      ),
+    ];
+  if (node.reachable && paused)
+    return [refused('Moves are paused, so it cannot hand over its shards. Resume them first.')];
   if (node.holds.length === 0) return [plain('It holds no shards.')];
   if (replicas === null) return [plain('The other nodes hold all data.')];
   if (others.length < replicas)
@@ -127,7 +138,7 @@ function votersAfterRemoval(node: Node, others: Node[]): Consequence[] {
   if (!node.votes) return [];
   const voters = others.filter(other => other.votes);
   const spare = voters.filter(other => other.reachable).length - majorityOf(voters.length);
-  if (spare < 0) return [grave('Too few of the other voters answer, so the removal will be refused.')];
+  if (spare < 0) return [refused('Too few of the other voters answer. Start them first.')];
   if (others.some(other => other.role === 'learner' && other.reachable))
     return [plain('A learner takes its vote once it has caught up.')];
   const left = `That leaves ${counted(voters.length, 'voter')}`;

@@ -4,6 +4,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { costliestOperations, type OperationCost } from '../../api/admin';
 import { messageOf } from '../../api/errors';
+import { href } from '../../router';
 import { returned } from '../../state/server';
 import { millis, nameOf, summary, wanted } from './costly';
 import { type Explanation, explanationOf } from './Explained';
@@ -37,7 +38,13 @@ export function Costliest() {
       </p>
       {trouble && <p class="note bad-note">{trouble}</p>}
       {list && <Operations key={looks} list={list} />}
-      {list?.length === 0 && <p class="pad muted">No operations since this server started.</p>}
+      {list?.length === 0 && (
+        <div class="empty">
+          <h2>No operations since this server started</h2>
+          <p>The costliest will be listed here, each with its plan and the index that would help.</p>
+          <a href={href('query')}>Run an operation</a>
+        </div>
+      )}
     </div>
   );
 }

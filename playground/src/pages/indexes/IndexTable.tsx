@@ -3,6 +3,7 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { indexes as askIndexes, type Index, indexSizes, indexUsages, type Size, type Usage } from '../../api/admin';
 import { messageOf } from '../../api/errors';
+import { timeText } from '../../moment';
 import { href } from '../../router';
 import { returned, schema } from '../../state/server';
 import { Sparkline } from '../../ui/Sparkline';
@@ -71,7 +72,12 @@ export function IndexTable() {
           </table>
         )}
         {sorted?.length === 0 && (
-          <p class="pad muted">No indexes yet. Add @index or @unique to a field in the schema.</p>
+          <div class="empty">
+            <h2>No indexes yet</h2>
+            <p>
+              Add <code>@index</code> or <code>@unique</code> to a field in the schema, and filters on it need no scan.
+            </p>
+          </div>
         )}
       </div>
     </>
@@ -99,9 +105,7 @@ function Row({ index, size, usage }: { index: Index; size?: Size; usage?: Usage 
 }
 
 const lastUse = ({ lastMicros }: Usage) =>
-  lastMicros
-    ? `Last read ${new Date(Number(lastMicros) / 1000).toLocaleString()}`
-    : 'Not read since this server started';
+  lastMicros ? `Last read ${timeText(lastMicros)}` : 'Not read since this server started';
 
 function lastHour({ perMinute }: Usage): string {
   const reads = perMinute.reduce((sum, count) => sum + count, 0);

@@ -14,7 +14,7 @@ export function Slowest() {
     <div class="grow scroll" role="region" aria-label="Slowest operations of this browser" tabIndex={0}>
       <Operations list={list} />
       {list.length === 0 && (
-        <p class="pad muted">
+        <p class="empty">
           No runs in this browser yet. <a href={href('query')}>Run an operation</a> first.
         </p>
       )}

@@ -1,0 +1,192 @@
+//! The Databases page: a card for each database, and the dropped ones that can still be brought back.
+
+import type { ComponentType } from 'preact';
+import { useState } from 'preact/hooks';
+import { homeOf, MAIN, database as selected, urlOf } from '../../api/connection';
+import { type Database, isActive, loadCollectionNames, loadDatabases } from '../../api/databases';
+import { href, replace, route } from '../../router';
+import { Card } from '../../ui/Card';
+import { Time } from '../../ui/Time';
+import { useLoaded } from '../../ui/useLoaded';
+import { counted } from '../../words';
+import { CreateDialog, DropDialog, type Props, PurgeDialog, QuotasDialog, UndropDialog } from './DatabaseDialogs';
+import { QUOTAS, quotaText } from './quotas';
+import './databases.css';
+
+/** Each card asks its database for its collections. */
+const CARDS_MAX = 24;
+const NAMES_MAX = 8;
+
+type Ask = (Dialog: ComponentType<Props>, database: Database) => void;
+
+export default function Databases() {
+  const { value: all, error, reload } = useLoaded(loadDatabases);
+  const [asked, setAsked] = useState<{ Dialog: ComponentType<Props>; database: Database }>();
+  const [filter, setFilter] = useState('');
+  const ask: Ask = (Dialog, database) => setAsked({ Dialog, database });
+  const close = () => {
+    setAsked(undefined);
+    if (route.value.rest) replace('databases');
+    reload();
+  };
+  const named = all?.filter(one => one.name.includes(filter.trim().toLowerCase())) ?? [];
+  const active = named.filter(isActive).sort((a, b) => Number(b.name === selected) - Number(a.name === selected));
+  const dropped = named.filter(one => !isActive(one));
+  return (
+    <div class="sheet">
+      <div class="page-head">
+        <h1>Databases</h1>
+        <p>Each has its own schema, records, keys and users. They share the cluster's log and disk.</p>
+        {(filter || (all && all.length > 6)) && (
+          <input
+            type="search"
+            aria-label="Find a database"
+            placeholder="Find a database"
+            value={filter}
+            onInput={event => setFilter(event.currentTarget.value)}
+          />
+        )}
+        <button type="button" class="run" onClick={() => replace('databases', 'new')}>
+          New database
+        </button>
+      </div>
+      {error && (
+        <p class="note bad-note" role="alert">
+          {error}
+        </p>
+      )}
+      {!all && !error && <p class="muted">Loading</p>}
+      {all && (
+        <div class="cards">
+          {active.slice(0, CARDS_MAX).map(one => (
+            <Active key={`${one.name} ${one.createdMicros}`} database={one} ask={ask} />
+          ))}
+          {active.length > CARDS_MAX && (
+            <p class="whole muted">Find the other {counted(active.length - CARDS_MAX, 'database')} by name.</p>
+          )}
+          {filter && active.length === 0 && <p class="whole muted">No active database has this in its name.</p>}
+          {all.filter(isActive).length === 1 && !filter && <Second />}
+          <Dropped databases={dropped} taken={all.filter(isActive).map(one => one.name)} ask={ask} />
+        </div>
+      )}
+      {route.value.rest === 'new' && <CreateDialog onClose={close} />}
+      {asked && <asked.Dialog database={asked.database} onClose={close} />}
+    </div>
+  );
+}
+
+function Active({ database, ask }: { database: Database; ask: Ask }) {
+  const { name, createdMicros, quotas } = database;
+  const { value: collections, error } = useLoaded(() => loadCollectionNames(name));
+  const state = name === selected && (
+    <span class="badge" data-tone="selected">
+      selected
+    </span>
+  );
+  return (
+    <Card title={name} aside={state}>
+      <p class="database-collections">
+        {collections?.slice(0, NAMES_MAX).map(one => (
+          <a key={one} class="badge" href={homeOf(name) + href('data', one)}>
+            {one}
+          </a>
+        ))}
+        <span class="muted">
+          {error ?? (collections?.length === 0 && 'No collections yet')}
+          {collections && collections.length > NAMES_MAX && `and ${collections.length - NAMES_MAX} more`}
+        </span>
+      </p>
+      <dl class="facts">
+        <dt>Endpoint</dt>
+        <dd class="mono">{urlOf('/graphql', name)}</dd>
+        <dt>Created</dt>
+        <dd>{createdMicros ? <Time of={Number(createdMicros) / 1_000} /> : 'with the cluster'}</dd>
+        {QUOTAS.map(quota => [
+          <dt key={quota.label}>{quota.label}</dt>,
+          <dd key={quota.name} class={quotas[quota.name] === null ? 'muted' : undefined}>
+            {quotaText(quota.name, quotas[quota.name])}
+          </dd>,
+        ])}
+      </dl>
+      <div class="bar foot database-actions">
+        <a class="plain" href={homeOf(name) + href('overview')} aria-label={`Open ${name}`}>
+          Open
+        </a>
+        <button
+          type="button"
+          class="ghost"
+          aria-label={`Quotas of ${name}`}
+          onClick={() => ask(QuotasDialog, database)}
+        >
+          Quotas
+        </button>
+        <span class="grow" />
+        {name !== MAIN && (
+          <button type="button" class="ghost" aria-label={`Drop ${name}`} onClick={() => ask(DropDialog, database)}>
+            Drop
+          </button>
+        )}
+      </div>
+    </Card>
+  );
+}
+
+function Second() {
+  return (
+    <div class="card column database-hint">
+      <div class="empty">
+        <h2>One for each app or customer</h2>
+        <p>An operation never spans two databases, and the key of one opens no other.</p>
+        <a href={href('databases', 'new')}>Create a second database</a>
+      </div>
+    </div>
+  );
+}
+
+function Dropped({ databases, taken, ask }: { databases: Database[]; taken: string[]; ask: Ask }) {
+  const sorted = databases.toSorted((a, b) => Number(b.droppedMicros) - Number(a.droppedMicros));
+  // The server finds a dropped database by its name, and takes the one that was dropped last.
+  const isNewest = (database: Database) =>
+    sorted.find(one => one.name === database.name && one.purgeMicros) === database;
+  return (
+    <Card title="Dropped databases" whole>
+      {sorted.length === 0 && (
+        <p class="muted">None. A dropped database is kept here for 7 days, and can be brought back.</p>
+      )}
+      <ul class="entries database-dropped">
+        {sorted.map(one => (
+          <li key={`${one.name} ${one.droppedMicros}`}>
+            <b>{one.name}</b>
+            <span class="muted">
+              dropped <Time of={Number(one.droppedMicros) / 1_000} />,{' '}
+              {one.purgeMicros ? 'kept until ' : 'being deleted'}
+              {one.purgeMicros && <Time of={Number(one.purgeMicros) / 1_000} />}
+              {one.purgeMicros && !isNewest(one) && '; undrop or purge the later one of this name first'}
+              {isNewest(one) && taken.includes(one.name) && '; it cannot come back while its name is taken'}
+            </span>
+            {isNewest(one) && !taken.includes(one.name) && (
+              <button
+                type="button"
+                class="plain"
+                aria-label={`Undrop ${one.name}`}
+                onClick={() => ask(UndropDialog, one)}
+              >
+                Undrop
+              </button>
+            )}
+            {isNewest(one) && (
+              <button
+                type="button"
+                class="ghost"
+                aria-label={`Purge ${one.name}`}
+                onClick={() => ask(PurgeDialog, one)}
+              >
+                Purge
+              </button>
+            )}
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
