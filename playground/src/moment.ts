@@ -9,6 +9,8 @@ export const millisOf = (moment: string): number =>
 const microDigitsOf = (moment: string): string =>
   isVersion(moment) ? moment.slice(-3) : (/\.\d{3}(\d{1,3})/.exec(moment)?.[1] ?? '').padEnd(3, '0');
 
+export const microsOf = (moment: string): number => millisOf(moment) * 1_000 + Number(microDigitsOf(moment));
+
 /** The time in UTC that is so many milliseconds later, to the microsecond. */
 export const shifted = (moment: string, millis: number): string =>
   new Date(millisOf(moment) + millis).toISOString().replace('Z', `${microDigitsOf(moment)}Z`);

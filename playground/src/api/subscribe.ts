@@ -2,12 +2,14 @@
 //! `Last-Event-ID` resumes a change stream without rewriting the user's document.
 
 import { parseJson } from '../json';
-import { viewAs } from './connection';
+import { type ViewAs, viewAs } from './connection';
 import { type GraphQLFault, NoAnswer, StrangeAnswer } from './errors';
 import { type Body, bodyOf, type Operation } from './http';
 import { received, request } from './request';
 
 export interface Subscriber {
+  /** Subscribes under this view instead of the tab's. */
+  view?: ViewAs;
   /** The version after which a change stream resumes. Read at every connection attempt. */
   resumeAfter(): string | undefined;
   onMessage(body: Body): void;
@@ -70,7 +72,7 @@ async function connect(operation: Operation, subscriber: Subscriber, signal: Abo
   try {
     onActivity();
     const response = await request('/graphql', {
-      view: viewAs,
+      view: subscriber.view ?? viewAs,
       method: 'POST',
       signal: AbortSignal.any([signal, connection.signal]),
       headers: {

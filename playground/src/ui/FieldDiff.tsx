@@ -47,10 +47,15 @@ export function labelsOf({ before, after, field }: Difference): (string | undefi
   });
 }
 
-const brief = (text: string): string => (text.length > INLINE_CHARS_MAX ? `${text.slice(0, INLINE_CHARS_MAX)}…` : text);
+interface Props {
+  differences: readonly Difference[];
+  /** Of each value. */
+  charsMax?: number;
+}
 
 /** In running text, with long values shortened. */
-export function FieldDiff({ differences }: { differences: readonly Difference[] }) {
+export function FieldDiff({ differences, charsMax = INLINE_CHARS_MAX }: Props) {
+  const brief = (text: string) => (text.length > charsMax ? `${text.slice(0, charsMax)}…` : text);
   return differences.map(difference => {
     const [before, after] = labelsOf(difference);
     return (

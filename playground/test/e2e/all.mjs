@@ -11,6 +11,7 @@ import './indexes.test.mjs';
 import './live.test.mjs';
 import './newcomer.test.mjs';
 import './overview.test.mjs';
+import './past.test.mjs';
 import './query.test.mjs';
 import './records.test.mjs';
 import './schema.test.mjs';

@@ -236,13 +236,13 @@ describe('live data and the past', () => {
     await dialog.getByRole('row', { name: 'project work null (home is gone)' }).waitFor();
     await button(dialog, 'Cancel').click();
 
-    const timeOf = async kind => /\d{4}-\S+ [\d:.]+/.exec(await version(page, kind).innerText())[0];
+    const timeOf = async kind => (await version(page, kind).locator('time').getAttribute('title')).split(',')[0];
     const times = { home: await timeOf('CREATED'), work: await timeOf(/^UPDATED/) };
     await button(page, 'Time travel').click();
     for (const [project, time] of Object.entries(times)) {
       await travel(page, time);
       await row(page.getByRole('grid', { name: 'Task' }), project).waitFor();
-      assert.equal(await page.getByLabel('As of').inputValue(), time);
+      assert.ok((await page.getByLabel('As of').inputValue()).endsWith(time.slice(-10, -1)));
     }
     await inspect(watched, 'copied-time');
     await watched.clean();
@@ -266,7 +266,7 @@ describe('live data and the past', () => {
     const dialog = page.getByRole('dialog');
     const restoreExpired = async () => {
       await button(version(page, 'null → 2020').last(), 'Restore…').click();
-      await dialog.getByText('This version expired at 2020-01-01 02:00:00.000000.').waitFor();
+      await dialog.getByText('This version expired at 2020-01-01 02:00:00.').waitFor();
     };
     const confirm = async () => {
       await button(dialog, 'Restore').click();

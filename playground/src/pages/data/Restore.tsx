@@ -3,7 +3,7 @@
 
 import { useMemo, useState } from 'preact/hooks';
 import type { Collection } from '../../collection';
-import { localTime } from '../../moment';
+import { timeText } from '../../moment';
 import { asOf, travelTo } from '../../state/past';
 import { labelsOf } from '../../ui/FieldDiff';
 import { FormDialog } from '../../ui/FormDialog';
@@ -85,7 +85,7 @@ export function RestoreDialog({ collection, target, onClose }: Props) {
         {present?.current === null
           ? 'The record was deleted. This creates it again'
           : 'This writes a new version of the record'}
-        , as it was at {localTime(version)}.
+        , as it was at {timeText(version)}.
       </p>
       {present?.current === null && (
         <TakenAlong dependents={present.dependents} isChosen={takesAlong} onChange={setTakesAlong} />
@@ -174,7 +174,7 @@ function NewExpiry({ ttl, row, choice, onChange }: NewExpiryProps) {
   return (
     <>
       <p class="warn" role="status">
-        This version {expiry ? `expired at ${localTime(expiry)}` : 'has expired'}.{' '}
+        This version {expiry ? `expired at ${timeText(expiry)}` : 'has expired'}.{' '}
         {choice
           ? 'The restored record needs a new expiry.'
           : `It cannot be restored, because the API does not allow changing ${ttl.field}.`}

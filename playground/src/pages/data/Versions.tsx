@@ -2,11 +2,11 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { type ChangeList, type Collection, fieldNamed } from '../../collection';
-import { localTime } from '../../moment';
 import { travelTo } from '../../state/past';
 import { isUnrestricted } from '../../state/session';
 import { differencesOf, FieldDiff } from '../../ui/FieldDiff';
 import type { Row } from '../../ui/Grid';
+import { Time } from '../../ui/Time';
 import { useLoaded } from '../../ui/useLoaded';
 import { ChangeKind } from '../live/ChangeLog';
 import { found } from './browse';
@@ -102,8 +102,11 @@ function List(props: Props & { history: ChangeList; current: string | null; befo
     <>
       {page.map(({ kind, commit, record, previous }, index) => (
         <article key={commit.version} class="version">
-          <div title={`Version ${commit.version}`}>
-            <ChangeKind kind={kind} /> <span class="mono muted">{localTime(commit.time)}</span>
+          <div>
+            <ChangeKind kind={kind} />{' '}
+            <span class="mono muted">
+              <Time of={commit.version} precision="millisecond" />
+            </span>
           </div>
           {record && <FieldDiff differences={differencesOf(previous, record, name => fieldNamed(collection, name))} />}
           {record && actions(record, commit.version, index === 0 && !before && current !== null)}

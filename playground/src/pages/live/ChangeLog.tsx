@@ -3,10 +3,11 @@
 import { useMemo, useState } from 'preact/hooks';
 import type { Field } from '../../collection';
 import { indent } from '../../json';
-import { localTime, millisOf } from '../../moment';
+import { millisOf } from '../../moment';
 import { Dialog } from '../../ui/Dialog';
 import { type Difference, differencesOf, FieldDiff } from '../../ui/FieldDiff';
 import { type Column, Grid, type Row, summary } from '../../ui/Grid';
+import { Time } from '../../ui/Time';
 import type { FieldsAt } from '../query/selected';
 import type { LogEntry } from './feed';
 
@@ -60,7 +61,7 @@ export function ChangeLog({ log, filter, fields }: { log: readonly LogEntry[]; f
     sample.commit?.time && {
       name: 'time',
       class: 'mono',
-      cell: ({ change }: Row) => localTime(change.commit.time).slice(11),
+      cell: ({ change }: Row) => <Time short precision="millisecond" of={change.commit.time} />,
     },
     sample.kind && { name: 'kind', cell: ({ change }: Row) => <ChangeKind kind={change.kind} /> },
     sample.id && {
@@ -99,9 +100,9 @@ const recordOf = (change: Row): Row | undefined =>
   )?.[1];
 
 /** Whether a field got the time of the write, as `@updatedAt` does. Without the commit's time, any time may be one. */
-function isStamp({ after }: Difference, { commit }: Row): boolean {
+export function isStamp({ after }: Difference, committed: string | undefined): boolean {
   if (typeof after !== 'string' || !/^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(after)) return false;
-  return !commit?.time || Math.abs(millisOf(commit.time) - millisOf(after)) < STAMP_DISTANCE_MS_MAX;
+  return !committed || Math.abs(millisOf(committed) - millisOf(after)) < STAMP_DISTANCE_MS_MAX;
 }
 
 /** Stamps come last: every write changes them, and the column cuts off what does not fit. */
@@ -112,9 +113,9 @@ function Fields({ change, fields }: { change: Row; fields: RecordFields }) {
   const unselected = changed.filter(name => !(name in { id: null, ...change.previous, ...record }));
   return (
     <>
-      <FieldDiff differences={differences.filter(one => !isStamp(one, change))} />
+      <FieldDiff differences={differences.filter(one => !isStamp(one, change.commit?.time))} />
       {unselected.length > 0 && <span class="mono muted diff">{unselected.join(', ')}</span>}
-      <FieldDiff differences={differences.filter(one => isStamp(one, change))} />
+      <FieldDiff differences={differences.filter(one => isStamp(one, change.commit?.time))} />
     </>
   );
 }

@@ -6,6 +6,7 @@ import { schema } from '../../state/server';
 import { saveFile } from '../../ui/download';
 import { columnsOf, Grid } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
+import { Time } from '../../ui/Time';
 import { count, counted } from '../../words';
 import { Faults } from '../query/Faults';
 import type { List } from '../query/lists';
@@ -109,9 +110,17 @@ function Status({ feed }: { feed: Feed }) {
       </span>
       <span>{counted(feed.received.value, log ? 'change' : 'result')}</span>
       {log && log.length < feed.received.value && <span>last {count(log.length)} kept</span>}
-      {feed.resumedAfter.value && <span>resumed after {feed.resumedAfter.value}</span>}
+      {feed.resumedAfter.value && (
+        <span>
+          resumed after <Time short of={feed.resumedAfter.value} />
+        </span>
+      )}
       <span class="grow" />
-      {feed.version && <span>version {feed.version}</span>}
+      {feed.version && (
+        <span>
+          as of <Time short of={feed.version} />
+        </span>
+      )}
     </div>
   );
 }

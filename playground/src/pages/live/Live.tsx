@@ -67,7 +67,12 @@ function Panes({ collection }: { collection: Collection }) {
   const messages = feed.value ? (
     <FeedView feed={feed.value} onPlace={showPlace} />
   ) : (
-    <p class="pad muted">Start the subscription, then change a record on the Data page or from your app.</p>
+    <div class="empty">
+      <h2>No subscription yet</h2>
+      <p>
+        Start one, then change a record on the Data page or from your app. It keeps running while other pages are open.
+      </p>
+    </div>
   );
   const panes = [
     { name: 'Operation', width: 460, content: operation },

@@ -11,10 +11,16 @@ type Options = Parameters<typeof execute>[1];
 /** The server reports a limited number of validation errors at a time. */
 const ATTEMPTS_MAX = 4;
 
-/** The present by the server's clock: the browser's may be ahead, and a future time is refused. */
-export async function serverNow(): Promise<string> {
+/** The version of the newest commit, and the server's clock. */
+export async function serverState(): Promise<{ version: string; date?: string }> {
   const { version, date, body } = await execute({ query: '{ __typename }' });
   if (!version) throw new Error(body.errors?.[0]?.message ?? 'The server did not report its version.');
+  return { version, date };
+}
+
+/** The present by the server's clock: the browser's may be ahead, and a future time is refused. */
+export async function serverNow(): Promise<string> {
+  const { version, date } = await serverState();
   return date && Date.parse(date) > millisOf(version) ? new Date(date).toISOString() : version;
 }
 

@@ -1,0 +1,90 @@
+//! The one mutation that undoes a commit. It begins with guards, which fail it if a record was written since it was
+//! checked: `ifVersion` for a record that exists, and a bulk write with `maxAffected: 0` for records that must not.
+
+import type { Operation } from '../../../api/http';
+import type { Collection } from '../../../collection';
+import type { Declarations } from './declarations';
+import { linksNotIn } from './links';
+import { type Present, referringTo } from './present';
+import { idsOf, RECORDS_MAX, type Written, type WrittenCollection } from './written';
+
+/** The aliases of guards begin with this. */
+export const GUARD = 'guard';
+
+const bulk = (verb: string, { plural }: Collection) => `${verb}${plural.replace(/^./, char => char.toUpperCase())}`;
+
+/** A value of strings, lists and objects as a GraphQL literal. Its strings are ids, which hold no quote. */
+const literal = (value: object): string => JSON.stringify(value).replace(/"(\w+)":/g, '$1: ');
+
+/** Each collection behind those that it refers to. In a cycle, optional references give way. */
+function targetsFirst(declared: Declarations, parts: readonly WrittenCollection[]): WrittenCollection[] {
+  const [left, ordered] = [[...parts], [] as WrittenCollection[]];
+  const awaited = ({ collection }: WrittenCollection) =>
+    declared
+      .restoredFields(collection)
+      .filter(({ type }) => type !== collection.name && left.some(other => other.collection.name === type));
+  while (left.length > 0) {
+    const free = left.findIndex(part => awaited(part).length === 0);
+    const next = free >= 0 ? free : left.findIndex(part => awaited(part).every(field => !field.required));
+    ordered.push(...left.splice(Math.max(0, next), 1));
+  }
+  return ordered;
+}
+
+export function undoMutationOf(declared: Declarations, written: Written, present: Present): Operation {
+  const fields: string[] = [];
+  const add = (alias: string, field: string) => fields.push(`${alias}${fields.length}: ${field} { __typename }`);
+  const guardAbsence = (collection: Collection, where: object) => {
+    const { name, writes } = collection;
+    if (!writes.update && !writes.delete)
+      throw new Error(`The API of ${name} offers no write that could check its records.`);
+    add(GUARD, `${bulk(writes.update ? 'update' : 'delete', collection)}(where: ${literal(where)}, maxAffected: 0)`);
+  };
+  const having = (effect: 'created' | 'deleted') =>
+    targetsFirst(
+      declared,
+      written.parts.filter(part => idsOf(part, effect).length > 0),
+    );
+  const restore = ({ writes }: Collection, ids: readonly string[]) =>
+    add('restore', `${writes.restore}(ids: ${literal(ids)}, version: "${written.version - 1}")`);
+
+  for (const part of written.parts) {
+    const { update } = part.collection.writes;
+    for (const id of update ? idsOf(part, 'created', 'updated') : [])
+      add(GUARD, `${update}(by: { id: "${id}" }, ifVersion: "${present.rows.get(id)?._meta.version}")`);
+  }
+  for (const part of having('deleted')) guardAbsence(part.collection, { id: { in: idsOf(part, 'deleted') } });
+
+  for (const part of having('deleted')) restore(part.collection, idsOf(part, 'deleted'));
+  // The deleted ones again, for their references and links to records that came back after them.
+  for (const part of written.parts) {
+    const ids = idsOf(part, 'updated', 'deleted');
+    if (ids.length > 0) restore(part.collection, ids);
+  }
+  // A restore leaves newer links.
+  const added = linksNotIn(written.links.after, written.links.before);
+  for (const part of written.parts) {
+    for (const id of added.length > 0 ? idsOf(part, 'updated') : []) {
+      const data: Record<string, { disconnect: object[] }> = {};
+      for (const { relation, to } of added.filter(link => link.from === id))
+        data[relation.field.name] = { disconnect: [...(data[relation.field.name]?.disconnect ?? []), { id: to.id }] };
+      if (Object.keys(data).length > 0)
+        add('unlink', `${part.collection.writes.update}(by: { id: "${id}" }, data: ${literal(data)})`);
+    }
+  }
+
+  // The deletes must not cascade to a record that began to refer to theirs a moment ago.
+  const created = having('created').reverse();
+  for (const part of created) {
+    for (const { type, field, rule } of declared.referrers(part.collection.name)) {
+      const collection = declared.collections.find(one => one.name === type);
+      const own = created.filter(one => one.collection === collection).flatMap(one => idsOf(one, 'created'));
+      if (collection && rule !== 'RESTRICT') guardAbsence(collection, referringTo(field, idsOf(part, 'created'), own));
+    }
+  }
+  for (const part of created) {
+    const where = literal({ id: { in: idsOf(part, 'created') } });
+    add('delete', `${bulk('delete', part.collection)}(where: ${where}, maxAffected: ${RECORDS_MAX})`);
+  }
+  return { query: `mutation UndoCommit {\n${fields.join('\n')}\n}` };
+}
