@@ -1,14 +1,17 @@
 //! The Access page: rules, keys, users and the audit log.
 
-import { loadKeys } from '../../api/access';
+import { loadGrants, loadKeys } from '../../api/access';
 import { href, replace, route } from '../../router';
+import { health } from '../../state/server';
 import { session } from '../../state/session';
 import { Tabs } from '../../ui/Tabs';
 import { useLoaded } from '../../ui/useLoaded';
 import { Audit } from './Audit';
 import { Keys } from './Keys';
 import { Rules } from './Rules';
+import { Summary } from './Summary';
 import { Users } from './Users';
+import './rules.css';
 
 const SECTIONS = [
   { id: 'rules', name: 'Rules' },
@@ -20,6 +23,7 @@ const SECTIONS = [
 export default function Access() {
   const section = SECTIONS.find(one => one.id === route.value.rest)?.id ?? 'rules';
   const keys = useLoaded(loadKeys, [section, session.value]);
+  const grants = useLoaded(loadGrants, [health.value?.schema.version]);
   return (
     <div class="page pane access">
       <h1 class="unseen">Access</h1>
@@ -41,10 +45,15 @@ export default function Access() {
           </span>
         </p>
       )}
-      {section === 'rules' && <Rules />}
-      {section === 'keys' && <Keys keys={keys} />}
-      {section === 'users' && <Users />}
-      {section === 'audit' && <Audit />}
+      <div class="access-body">
+        <div class="access-section">
+          {section === 'rules' && <Rules grants={grants} />}
+          {section === 'keys' && <Keys keys={keys} />}
+          {section === 'users' && <Users />}
+          {section === 'audit' && <Audit />}
+        </div>
+        <Summary grants={grants.value} keys={keys.value} showsAudit={section !== 'audit'} />
+      </div>
     </div>
   );
 }

@@ -4,9 +4,10 @@ import { useState } from 'preact/hooks';
 import { type AuditLog, loadAudit, verifyAudit } from '../../api/access';
 import { privileges } from '../../state/session';
 import { Tabs } from '../../ui/Tabs';
+import { Time } from '../../ui/Time';
 import { useLoaded } from '../../ui/useLoaded';
 import { counted } from '../../words';
-import { dateOf, Listing, usePages } from './Listing';
+import { Listing, millisOfMicros, usePages } from './Listing';
 
 const COLUMNS = ['entry', 'time', 'actor', 'action', 'detail'];
 const LOGS = [
@@ -49,7 +50,9 @@ function Entries({ log }: { log: AuditLog }) {
         {rows?.map(row => (
           <tr key={row.sequence}>
             <td class="mono">{row.sequence}</td>
-            <td>{dateOf(row.atMicros).toLocaleString()}</td>
+            <td>
+              <Time of={millisOfMicros(row.atMicros)} />
+            </td>
             <td>{row.actor}</td>
             <td class="mono">{row.action}</td>
 

@@ -2,9 +2,10 @@
 
 import { useState } from 'preact/hooks';
 import type { Key } from '../../api/access';
+import { Time } from '../../ui/Time';
 import type { Loaded } from '../../ui/useLoaded';
 import { CreateDialog, IssuedDialog, isOwn, RevokeDialog, RotateDialog } from './KeyDialogs';
-import { dateOf, Listing } from './Listing';
+import { Listing, millisOfMicros } from './Listing';
 
 const COLUMNS = ['name', 'roles', 'valid in', 'created', 'expires', 'last used (UTC)', 'actions'];
 /** The server's log warns from the same day on. */
@@ -32,10 +33,12 @@ export function Keys({ keys }: { keys: Loaded<Key[]> }) {
             </td>
             <td class="mono">{key.roles.join(', ')}</td>
             <td>{key.database ?? 'all databases'}</td>
-            <td>{dateOf(key.createdMicros).toLocaleDateString()}</td>
-            <td>{key.expiresMicros ? <Expiry date={dateOf(key.expiresMicros)} /> : 'never'}</td>
             <td>
-              {key.lastUsedMicros ? dateOf(key.lastUsedMicros).toLocaleDateString(undefined, { timeZone: 'UTC' }) : '–'}
+              <Time of={millisOfMicros(key.createdMicros)} precision="day" />
+            </td>
+            <td>{key.expiresMicros ? <Expiry millis={millisOfMicros(key.expiresMicros)} /> : 'never'}</td>
+            <td>
+              {key.lastUsedMicros ? new Date(millisOfMicros(key.lastUsedMicros)).toISOString().slice(0, 10) : '–'}
             </td>
             <td class="row-actions">
               {!key.rotated && (
@@ -70,9 +73,9 @@ export function Keys({ keys }: { keys: Loaded<Key[]> }) {
   );
 }
 
-function Expiry({ date }: { date: Date }) {
-  const leftMs = date.getTime() - Date.now();
-  const day = date.toLocaleDateString();
+function Expiry({ millis }: { millis: number }) {
+  const leftMs = millis - Date.now();
+  const day = <Time of={millis} precision="day" />;
   if (leftMs <= 0) return <span class="bad">✗ expired {day}</span>;
   return leftMs < EXPIRY_WARNING_MS ? <span class="warn">⚠ {day}</span> : <span>{day}</span>;
 }

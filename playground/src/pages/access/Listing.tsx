@@ -22,7 +22,7 @@ export function Listing({ label, columns, error, empty, children: rows }: Props)
           {error}
         </p>
       )}
-      {!error && !rows?.length && <p class="pad muted">{rows ? empty : 'Loading'}</p>}
+      {!error && !rows?.length && <p class="empty">{rows ? empty : 'Loading'}</p>}
       {rows && rows.length > 0 && (
         <table class="grid" aria-label={label}>
           <thead>
@@ -68,4 +68,4 @@ export function usePages<T>(load: (cursor?: string) => Promise<Page<T>>) {
   return { rows: value?.rows, error, reload, pager };
 }
 
-export const dateOf = (micros: string): Date => new Date(Number(micros) / 1000);
+export const millisOfMicros = (micros: string): number => Math.floor(Number(micros) / 1_000);

@@ -1,15 +1,15 @@
-//! What each role may do with each collection, and under which conditions.
+//! What each role may do with each collection, and under which conditions. Equal cells and equal rows are merged.
 
 import { useMemo, useState } from 'preact/hooks';
-import { loadGrants } from '../../api/access';
+import type { Grant } from '../../api/access';
 import { href } from '../../router';
-import { collections, health, hidden } from '../../state/server';
-import { useLoaded } from '../../ui/useLoaded';
+import { collections, hidden } from '../../state/server';
+import type { Loaded } from '../../ui/useLoaded';
 import { Listing } from './Listing';
-import { conditionsOf, type MatrixRow, matrixOf, operationsOf } from './matrix';
+import { type MatrixRow, matrixOf, merged, operationsOf, type Permission } from './matrix';
+import { RuleExamples } from './RuleExamples';
 
-export function Rules() {
-  const { value: grants, error } = useLoaded(loadGrants, [health.value?.schema.version]);
+export function Rules({ grants: { value: grants, error } }: { grants: Loaded<Grant[]> }) {
   const [search, setSearch] = useState('');
   const rows = useMemo(
     () => grants && matrixOf(grants, [...collections.value.map(one => one.name), ...hidden.value.collections]),
@@ -18,6 +18,8 @@ export function Rules() {
   const operations = operationsOf(grants ?? []);
   const matches = (row: MatrixRow) =>
     [row.collection, row.field, row.role].some(name => name?.toLowerCase().includes(search.trim().toLowerCase()));
+  const lines = rows && merged(rows.filter(matches), operations);
+  const subjects = lines?.map(line => `${line.collection}.${line.field}`) ?? [];
   return (
     <>
       <div class="bar wraps">
@@ -28,58 +30,65 @@ export function Rules() {
           onInput={event => setSearch(event.currentTarget.value)}
         />
         <span class="grow" />
-        <a href={href('schema')}>Edit @access in the schema</a>
+        <a href={href('schema', '', { view: 'text' })}>Edit @access in the schema</a>
       </div>
-      <Listing
-        label="Rules"
-        columns={['collection', 'role', ...operations.map(name => name.toLowerCase())]}
-        error={error}
-        empty={search ? 'No matches' : 'No collections yet.'}
-      >
-        {rows?.filter(matches).map(row => (
-          <tr key={`${row.collection} ${row.field} ${row.role}`}>
-            <td class="mono">
-              <span class="type">{row.collection}</span>
-              {row.field && <span class="field">.{row.field}</span>}
-            </td>
-            {row.role === null ? (
-              <td class="muted" colSpan={operations.length + 1}>
-                No rule: admins only
-              </td>
-            ) : (
-              <>
-                <td class="mono">{row.role}</td>
-                {operations.map(operation => (
-                  <Permission key={operation} conditions={conditionsOf(row, operation)} />
-                ))}
-              </>
-            )}
-          </tr>
-        ))}
-      </Listing>
-      <p class="note foot muted">
-        Rules add up: every caller has the role public, and every signed-in user the role user. The rules of a field
-        apply on top of its collection's. Admins bypass all rules.
-      </p>
+      <div class="access-rules">
+        <Listing
+          label="Rules"
+          columns={['collection', 'role', ...operations.map(name => name.toLowerCase())]}
+          error={error}
+          empty={search ? 'No matches' : 'No collections yet.'}
+        >
+          {lines?.map(({ collection, field, roles, permissions }, at) => {
+            const subject = subjects[at] as string;
+            return (
+              <tr key={`${subject} ${roles}`}>
+                {subjects[at - 1] !== subject && (
+                  <td class="mono access-subject" rowSpan={subjects.lastIndexOf(subject) - at + 1}>
+                    <span class="type">{collection}</span>
+                    {field && <span class="field">.{field}</span>}
+                  </td>
+                )}
+                {roles.length === 0 ? (
+                  <td class="muted" colSpan={operations.length + 1}>
+                    No rule: admins only
+                  </td>
+                ) : (
+                  <>
+                    <td class="mono wrap">{roles.join(', ')}</td>
+                    {permissions.map(one => (
+                      <PermissionCell key={one.operations[0]} {...one} />
+                    ))}
+                  </>
+                )}
+              </tr>
+            );
+          })}
+        </Listing>
+        <RuleExamples />
+      </div>
     </>
   );
 }
 
-function Permission({ conditions }: { conditions: string[] | 'always' }) {
-  if (conditions === 'always') return <td class="ok">✓ always</td>;
+function PermissionCell({ operations, conditions }: Permission) {
   if (conditions.length === 0)
     return (
-      <td class="muted" aria-label="no rule">
+      <td class="muted access-permission" aria-label="no rule">
         –
       </td>
     );
   return (
-    <td class="wrap">
-      {conditions.map((condition, index) => (
-        <code key={condition} class="condition">
-          <b class="ok">{index === 0 ? '✓' : 'or'}</b> {condition}
-        </code>
-      ))}
+    <td class="wrap access-permission" colSpan={operations.length}>
+      {conditions === 'always' ? (
+        <span class="access-always">✓ always</span>
+      ) : (
+        conditions.map((condition, index) => (
+          <code key={condition} class="access-condition">
+            <b>{index === 0 ? '✓' : 'or'}</b> {condition}
+          </code>
+        ))
+      )}
     </td>
   );
 }

@@ -2,11 +2,10 @@
 
 import { useState } from 'preact/hooks';
 import { changeUser, loadUsers, type User, type UserChange } from '../../api/access';
-import { switchView } from '../../api/connection';
-import { href } from '../../router';
 import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
 import { toast } from '../../ui/Toast';
 import { Listing, usePages } from './Listing';
+import { viewData } from './view-data';
 
 const COLUMNS = ['login', 'id', 'signs in with', 'sessions', 'state', 'actions'];
 
@@ -74,7 +73,7 @@ export function Users() {
                 type="button"
                 class="ghost"
                 aria-label={`View as ${nameOf(user)}`}
-                onClick={() => viewAsUser(user)}
+                onClick={() => viewData({ kind: 'user', name: nameOf(user) })}
               >
                 View as
               </button>
@@ -88,11 +87,6 @@ export function Users() {
       {request && <ChangeDialog {...request} onDone={reload} onClose={() => setRequest(undefined)} />}
     </>
   );
-}
-
-function viewAsUser(user: User): void {
-  history.pushState(null, '', href('data'));
-  switchView({ kind: 'user', name: nameOf(user) });
 }
 
 function ChangeDialog({ change, user, onDone, onClose }: Request & { onDone(): void; onClose(): void }) {

@@ -29,6 +29,42 @@ export function matrixOf(grants: readonly Grant[], collections: readonly string[
   return [...rows].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, row]) => row);
 }
 
+/** Adjacent operations that a row allows under the same conditions. */
+export interface Permission {
+  operations: string[];
+  conditions: string[] | 'always';
+}
+
+/** A line of the table: the roles that have the same permissions on a collection or field. */
+export interface MergedRow extends Pick<MatrixRow, 'collection' | 'field'> {
+  /** Empty for a collection without rules. */
+  roles: string[];
+  permissions: Permission[];
+}
+
+/** Merges equal cells of a row, and equal rows of a collection or field. */
+export function merged(rows: readonly MatrixRow[], operations: readonly string[]): MergedRow[] {
+  const lines = new Map<string, MergedRow>();
+  for (const row of rows) {
+    const permissions: Permission[] = [];
+    for (const operation of operations) {
+      const [conditions, last] = [conditionsOf(row, operation), permissions.at(-1)];
+      const isSame = conditions.length > 0 && JSON.stringify(last?.conditions) === JSON.stringify(conditions);
+      if (isSame) last?.operations.push(operation);
+      else permissions.push({ operations: [operation], conditions });
+    }
+    const { collection, field, role } = row;
+    const key = JSON.stringify([collection, field, permissions]);
+    lines.set(key, {
+      collection,
+      field,
+      permissions,
+      roles: [...(lines.get(key)?.roles ?? []), ...(role ? [role] : [])],
+    });
+  }
+  return [...lines.values()];
+}
+
 /** The alternative conditions under which a row allows an operation: none, some, or `always`. */
 export function conditionsOf(row: MatrixRow, operation: string): string[] | 'always' {
   const conditions = row.grants
