@@ -1,6 +1,8 @@
 //! The control plane's operations on grants, keys, users and the audit log.
 
 import { admin } from './admin';
+import type { ViewAs } from './connection';
+import { received, requestOk } from './request';
 
 export interface Privileges {
   clusterAdmin: boolean;
@@ -23,6 +25,39 @@ export interface Grant {
 
 export const loadGrants = async () =>
   (await admin<{ grants: Grant[] }>('{ grants { role collection field operation where check } }')).grants;
+
+/** An `@access` rule of a collection, numbered from 1 in the order of the schema. */
+export interface Rule {
+  number: number;
+  roles: string[];
+  operations: string[];
+  where: string | null;
+  /** The view has one of its roles, and all values that it needs. */
+  applies: boolean;
+}
+
+/** The numbers of the rules that allow each operation on a record. */
+export interface Admission {
+  id: string;
+  exists: boolean;
+  read: number[];
+  update: number[];
+  delete: number[];
+}
+
+export interface Admissions {
+  /** No rule applies, and everything is allowed. */
+  admin: boolean;
+  rules: Rule[];
+  records: Admission[];
+}
+
+/** Which rules admit some records for a view, in the present. */
+export async function loadAdmissions(view: ViewAs, collection: string, ids: readonly string[]): Promise<Admissions> {
+  const body = JSON.stringify({ collection, ids });
+  const headers = { 'content-type': 'application/json' };
+  return received((await requestOk('/admin/access', { method: 'POST', headers, body, view })).json());
+}
 
 export interface Key {
   name: string;

@@ -69,4 +69,12 @@ export const PAGES: Page[] = [
     icon: 'M8 3h4v4H8zM3 13h4v4H3zM13 13h4v4h-4zM9 7l-3.5 6M11 7l3.5 6M7 15h6',
     load: () => import('./cluster/Cluster'),
   },
+  {
+    id: 'compare',
+    name: 'Compare',
+    needs: 'admin',
+    icon: 'M6 9a2.2 2.2 0 100-4.4A2.2 2.2 0 006 9zM14 9a2.2 2.2 0 100-4.4A2.2 2.2 0 0014 9zM2.5 15.5a3.5 4 0 017 0M10.5 15.5a3.5 4 0 017 0',
+    keywords: 'two users roles side by side view as rules access',
+    load: () => import('./compare/Compare'),
+  },
 ];

@@ -1,10 +1,12 @@
 //! "View as": an admin runs operations under the rules of a role or a user.
 
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { loadGrants, loadUsers } from '../api/access';
 import { loadSession } from '../api/auth';
 import { switchView, type ViewAs, viewAs } from '../api/connection';
 import { parseRoles, rolesOf } from '../roles';
+import { href } from '../router';
 import { FormDialog, type FormValues, TextField } from '../ui/FormDialog';
 import { Tabs } from '../ui/Tabs';
 import { useLoaded } from '../ui/useLoaded';
@@ -21,26 +23,43 @@ async function namesOf(kind: ViewAs['kind']): Promise<string[]> {
 }
 
 export function ViewAsDialog() {
-  const [kind, setKind] = useState(viewAs?.kind ?? 'role');
+  return (
+    <ViewDialog initial={viewAs?.kind} onChoose={switchView} onClose={closeDialog}>
+      Query, Data and Live then follow its rules. <a href={href('compare')}>Compare two side by side</a>.
+    </ViewDialog>
+  );
+}
+
+interface Props {
+  initial?: ViewAs['kind'];
+  onChoose(view: ViewAs): void;
+  onClose(): void;
+  /** What follows from the choice. */
+  children: ComponentChildren;
+}
+
+/** Asks for roles or a user that the server accepts. */
+export function ViewDialog({ initial = 'role', onChoose, onClose, children }: Props) {
+  const [kind, setKind] = useState(initial);
   const submit = async (values: FormValues) => {
     const name = kind === 'role' ? parseRoles(values('name')).join(',') : values('name').trim();
     if (kind === 'role' && /[^ -~]/.test(name)) throw new Error('A role name has only ASCII characters.');
     await loadSession({ kind, name });
-    switchView({ kind, name });
+    onChoose({ kind, name });
   };
   return (
-    <FormDialog title="View as" action="View" onSubmit={submit} onClose={closeDialog}>
+    <FormDialog title="View as" action="View" onSubmit={submit} onClose={onClose}>
       <Tabs small label="Kind of view" tabs={KINDS} value={kind} onChange={id => setKind(id as ViewAs['kind'])} />
-      <Choice key={kind} kind={kind} />
+      <Choice key={kind} kind={kind} onChoose={onChoose} />
       <p class="muted">
-        Query, Data and Live then follow the rules for that {kind}.
+        {children}
         {kind === 'role' && ' A role alone has no user, so conditions on $user match nothing.'}
       </p>
     </FormDialog>
   );
 }
 
-function Choice({ kind }: Pick<ViewAs, 'kind'>) {
+function Choice({ kind, onChoose }: Pick<ViewAs, 'kind'> & Pick<Props, 'onChoose'>) {
   const { value: names } = useLoaded(() => namesOf(kind));
   return (
     <>
@@ -52,7 +71,7 @@ function Choice({ kind }: Pick<ViewAs, 'kind'>) {
       />
       <div class="related">
         {names?.slice(0, CHOICES_MAX).map(name => (
-          <button key={name} type="button" class="plain mono ellipsis" onClick={() => switchView({ kind, name })}>
+          <button key={name} type="button" class="plain mono ellipsis" onClick={() => onChoose({ kind, name })}>
             {name}
           </button>
         ))}

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
-import { open, Server, shot, shows, textOf, write } from './stage.mjs';
+import { IS_LONG, open, Server, shot, shows, textOf, write } from './stage.mjs';
 
 const BLOG = `
 type User @collection @account(login: "email")
@@ -241,12 +241,67 @@ describe('access', () => {
     await watched.clean('status of 40');
   });
 
+  test('two users are shown side by side, live, with the rule that admits each row', async () => {
+    const watched = await asAdmin();
+    const { page } = watched;
+    await go(page, '#/compare/Post?left=user:ada@example.com&right=user:bob@example.com');
+    const [left, right] = ['First view', 'Second view'].map(name => page.getByRole('region', { name }));
+    const shown = (pane, pattern) => row(pane, pattern).waitFor();
+    await shown(left, /^rule 2update, deleteDraft by ada.*⊘ hidden/);
+    await shown(left, /^rule 1rule 2update, deleteNews by ada/);
+    await shown(right, /^rule 1only readNews by ada/);
+    await right.getByText('hidden from ada@example.com').waitFor();
+    await right
+      .getByRole('listitem')
+      .filter({ hasText: /editor.*lacks the role/ })
+      .waitFor();
+    assert.equal(await row(right, 'Draft by ada').count(), 0);
+    assert.equal(await row(left, 'Draft by ada').getAttribute('title'), 'Hidden from bob@example.com');
+    await inspect(watched, 'compare');
+
+    const publish = published =>
+      server.data(
+        `mutation { updatePosts(where: { title: { eq: "Draft by ada" } }, data: { published: ${published} }) { affectedCount } }`,
+      );
+    await publish(true);
+    await shown(right, /^rule 1only readDraft by ada/);
+    await shown(left, /^rule 1rule 2update, deleteDraft by ada/);
+    await publish(false);
+    await row(right, 'Draft by ada').waitFor({ state: 'detached' });
+
+    await right.getByLabel('User or role').selectOption('role:editor');
+    await shown(right, /^rule 3updateDraft by ada/);
+    await button(left, 'Other…').click();
+    await page.getByLabel('Login or id').fill('nobody@example.com');
+    await confirm(page, 'View');
+    await page.getByRole('dialog').getByRole('alert').waitFor();
+    await confirm(page, 'Cancel');
+    await right.getByLabel('User or role').selectOption('role:admin');
+    await shown(right, /^adminupdate, deleteDraft by bob/);
+    if (IS_LONG) {
+      for (const width of [1024, 390]) {
+        await page.setViewportSize({ width, height: 844 });
+        await inspect(watched, `compare-${width}`);
+      }
+    }
+    await page.getByLabel('Collection', { exact: true }).selectOption('Invoice');
+    await left.getByText('No rule lets ada@example.com list Invoice.').waitFor();
+    await right.getByText('admin sees no record of Invoice.').waitFor();
+    await watched.clean('status of 4');
+  });
+
   test('the Access page shows rules, manages keys and users, and lists the changes', async () => {
     const watched = await asAdmin();
     const { page } = watched;
     await go(page, '#/access');
     await row(page, /Post\s*public.*where.*published/).waitFor();
     await row(page, /Invoice\s*No rule: admins only/).waitFor();
+    assert.equal(
+      await row(page, /^user.*author/)
+        .locator('td[colspan="4"]')
+        .count(),
+      1,
+    );
     await inspect(watched, 'rules');
 
     await tab(page, 'Keys');

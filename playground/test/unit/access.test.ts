@@ -6,7 +6,8 @@ import { buildSchema } from 'graphql';
 import { expect, test, vi } from 'vitest';
 import type { Grant } from '../../src/api/access';
 import { hiddenOf } from '../../src/hidden';
-import { conditionsOf, matrixOf, operationsOf } from '../../src/pages/access/matrix';
+import { conditionsOf, matrixOf, merged, operationsOf } from '../../src/pages/access/matrix';
+import { defaultCollection, defaultViews, parseView, textOfView } from '../../src/pages/compare/views';
 
 vi.stubGlobal('document', { querySelector: () => null });
 const { completeSdl } = await import('../../src/editor/sdl');
@@ -41,6 +42,30 @@ test('rules are alternatives, and one without a condition outweighs the others',
     'where b\ncheck c',
     'check d',
   ]);
+});
+
+test('equal neighbours are one cell, and roles with equal rights one row', () => {
+  const own = ['READ', 'CREATE', 'DELETE'].map(operation => grant({ operation, where: 'a' }));
+  const grants = [...own, grant({ role: 'a' }), grant({ role: 'b' })];
+  const lines = merged(matrixOf(grants, ['Post']), operationsOf(grants));
+  expect(lines.map(line => [line.roles.join(), line.permissions.map(one => one.operations.join('+'))])).toEqual([
+    ['a,b', ['READ', 'CREATE', 'UPDATE', 'DELETE']],
+    ['user', ['READ+CREATE', 'UPDATE', 'DELETE']],
+  ]);
+});
+
+test('a comparison begins with views and a collection that differ', () => {
+  const grants = [
+    grant({ collection: 'Account', where: '{id: {eq: "$user.id"}}' }),
+    grant({ where: 'a' }),
+    grant({ role: 'editor' }),
+  ];
+  expect(defaultCollection(['Account', 'Closed', 'Post'], grants)).toBe('Post');
+  expect(defaultViews(['ann', 'bob', 'cy'], grants).map(textOfView)).toEqual(['user:ann', 'user:bob']);
+  expect(defaultViews([], grants).map(textOfView)).toEqual(['role:editor', 'role:public']);
+  expect(defaultViews([], []).map(textOfView)).toEqual(['role:public', 'role:admin']);
+  expect(parseView('user:a:ü')).toEqual({ kind: 'user', name: 'a:ü' });
+  expect(['role:ü', 'role:', 'ann', null].map(parseView)).toEqual([undefined, undefined, undefined, undefined]);
 });
 
 test('a view hides collections, fields, and values on some records', () => {
