@@ -14,6 +14,7 @@ import { CommitLine } from './CommitLine';
 import { Comparison } from './Comparison';
 import { Slider, type Stop } from './Slider';
 import { UndoDialog } from './UndoDialog';
+import { undoCommit, undoing } from './undo-request';
 import { type Timeline, useTimeline } from './useTimeline';
 import './past.css';
 
@@ -30,6 +31,10 @@ const REST_MS = 60;
 
 /** What the slider runs over: a collection's name or a span. Query keeps the collection that Data showed last. */
 const scale = signal('');
+
+function closeUndo(): void {
+  undoing.value = undefined;
+}
 
 export function Scrubber({ moment }: { moment: string }) {
   const { page, rest } = route.value;
@@ -49,7 +54,7 @@ export function Scrubber({ moment }: { moment: string }) {
   const indexAt = (time: number) => Math.max(0, stops.filter(stop => stop.micros <= time).length - 1);
   const at = indexAt(dragged ?? micros);
   const commit = stops[at]?.commit;
-  const [undoing, setUndoing] = useState<number>();
+  useEffect(() => closeUndo, []);
   // Beyond the ends, the timeline lists other commits.
   const earlier = stops[at - 1]?.micros ?? (timeline?.hasEarlier ? timeline.after : undefined);
   const later = stops[at + 1]?.micros ?? (timeline?.hasLater ? timeline.through + 1 : undefined);
@@ -97,13 +102,13 @@ export function Scrubber({ moment }: { moment: string }) {
           )}
           {error && <span class="warn">⚠ Commits cannot be listed: {error}</span>}
           {commit && isUnrestricted.value && (
-            <button type="button" class="plain" onClick={() => setUndoing(commit.version)}>
+            <button type="button" class="plain" onClick={() => undoCommit(String(commit.version))}>
               Undo this commit…
             </button>
           )}
         </div>
       )}
-      {undoing && <UndoDialog key={undoing} version={undoing} onClose={() => setUndoing(undefined)} />}
+      {undoing.value && <UndoDialog key={undoing.value} version={undoing.value} onClose={closeUndo} />}
     </section>
   );
 }

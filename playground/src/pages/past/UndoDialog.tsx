@@ -6,6 +6,7 @@ import { messageOf, NoAnswer } from '../../api/errors';
 import { execute } from '../../api/http';
 import { clockText } from '../../moment';
 import { go, route } from '../../router';
+import { refreshCounts } from '../../state/counts';
 import { travelTo } from '../../state/past';
 import { collections } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
@@ -27,6 +28,7 @@ interface Preview {
 
 const OBSTACLES_SHOWN_MAX = 8;
 const RACED = 'A record was written at the same moment. Nothing was undone: try again.';
+const TOO_LARGE = 'The undo is too large for one mutation. Nothing was undone.';
 const UNKNOWN = 'The server did not answer, so the undo may or may not have happened. Trying again is safe.';
 
 async function loadPreview(version: number, signal: AbortSignal, onProgress: (done: number) => void): Promise<Preview> {
@@ -46,6 +48,7 @@ async function undo({ declared, written }: Preview): Promise<Obstacle[]> {
     throw error instanceof NoAnswer ? new Error(UNKNOWN) : error;
   });
   const [fault] = body.errors ?? [];
+  if (fault?.extensions?.code === 'QUERY_TOO_COMPLEX') throw new Error(`${TOO_LARGE} ${fault.message}`);
   if (fault) throw new Error(String(fault.path?.[0]).startsWith(GUARD) ? RACED : fault.message);
   return [];
 }
@@ -73,6 +76,7 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
       if (obstacles.length > 0) return setPreview({ ...preview, obstacles });
       toast(`Undid the commit of ${clockText(String(version))}: ${counted(size, 'record')}.`);
       travelTo(undefined);
+      void refreshCounts();
     } catch (failure) {
       setError(messageOf(failure));
     } finally {
