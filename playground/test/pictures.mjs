@@ -1,5 +1,6 @@
 //! Takes the pictures that the README shows of the page, with the shop that `vivarium demo` serves.
 
+import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { launch, open, Server, shows, write } from './e2e/stage.mjs';
 
@@ -61,11 +62,64 @@ async function data(chrome, server) {
   await context.close();
 }
 
+/** Commits of a working day in the shop. Returns the version that the picture shows. */
+async function writeCustomers(server) {
+  const listed = '{ customers(first: 20) { nodes { id orders { totalCount } } } }';
+  const { nodes } = (await server.data(listed)).customers;
+  const kept = nodes.filter(one => one.orders.totalCount > 0).map(one => `"${one.id}"`);
+  const idle = nodes.filter(one => one.orders.totalCount === 0).map(one => `"${one.id}"`);
+  const update = (at, change) => `updateCustomer(by: { id: ${kept[at]} }, ${change})`;
+  const reward = (...places) =>
+    `updateCustomers(where: { id: { in: [${places.map(at => kept[at])}] } }, increment: { loyaltyPoints: 25 })`;
+  const create = (...names) =>
+    `createCustomers(data: [${names.map(name => `{ name: "${name}", email: "${name.split(' ')[0].toLowerCase()}@example.com" }`)}])`;
+  const shown = update(3, 'data: { status: BLOCKED }, increment: { loyaltyPoints: 40 }');
+  const versions = new Map();
+  for (const field of [
+    update(0, 'increment: { loyaltyPoints: 5 }'),
+    create('Noor Haddad', 'Emil Sand', 'Yuki Mori'),
+    reward(1, 2, 4, 6, 7, 9),
+    update(5, 'push: { tags: ["newsletter"] }'),
+    'deleteCustomer(by: { email: "emil@example.com" })',
+    create('Ilse Brandt'),
+    update(8, 'increment: { loyaltyPoints: 10 }'),
+    shown,
+    update(1, 'data: { email: "hello@example.net" }'),
+    `deleteCustomer(by: { id: ${idle[0]} })`,
+    reward(0, 5, 10),
+    update(7, 'data: { country: "AT" }, push: { tags: ["moved"] }'),
+    create('Pavel Novak', 'Rosa Vidal'),
+    `deleteCustomer(by: { id: ${idle[1]} })`,
+    update(11, 'data: { status: CLOSED }'),
+  ]) {
+    const { done } = await server.data(`mutation { done: ${field} { commit { version } } }`);
+    versions.set(field, done.commit.version);
+    // So that the times under the slider differ.
+    await setTimeout(500);
+  }
+  return versions.get(shown);
+}
+
+async function time(chrome, server) {
+  const version = await writeCustomers(server);
+  const { page, context } = await open(chrome, server, { ...SIZE, scheme: 'light', hash: '#/data/Customer' });
+  await page.getByRole('button', { name: 'Time travel' }).click();
+  await page.getByLabel('As of').fill(version);
+  await page.keyboard.press('Enter');
+  await page.getByText('status ACTIVE → BLOCKED').waitFor();
+  await page.getByTitle('Deleted since').first().waitFor();
+  await page.getByLabel('As of').blur();
+  await page.mouse.move(0, 0);
+  await page.screenshot({ path: `${FOLDER}playground-time.png` });
+  await context.close();
+}
+
 const server = await new Server(undefined, 'demo').start();
 const chrome = await launch();
 try {
   await plan(chrome, server);
   await data(chrome, server);
+  await time(chrome, server);
 } finally {
   await chrome.close();
   await server.remove();
