@@ -85,12 +85,12 @@ function writesOf(
   };
 }
 
-function inputsOf(schema: GraphQLSchema, name: string): Input[] {
+export function inputsOf(schema: GraphQLSchema, name: string): Input[] {
   const type = schema.getType(name);
   return isInputObjectType(type) ? Object.values(type.getFields()).map(inputOf) : [];
 }
 
-function inputOf(field: GraphQLInputField): Input {
+export function inputOf(field: GraphQLInputField): Input {
   const named = getNamedType(field.type);
   const connect = isInputObjectType(named) ? named.getFields().connect : undefined;
   return {

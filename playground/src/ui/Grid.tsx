@@ -1,10 +1,11 @@
 //! A table of any rows. Rows have one height, and only those in sight are drawn, so ten thousand cost as much as fifty.
-//! Where its cells can be opened it is a grid: one cell is reached by Tab, the others by arrows.
+//! So it is with columns, where they have widths and are many.
 
-import type { ComponentChildren, TargetedEvent, TargetedKeyboardEvent, TargetedPointerEvent } from 'preact';
+import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Field, isNumeric } from '../collection';
 import { NAME_FIELDS } from '../words';
+import { Time } from './Time';
 import './marks.css';
 
 // biome-ignore lint/suspicious/noExplicitAny: a row is what an operation selects.
@@ -15,23 +16,42 @@ export interface Column {
   /** What stands in its head instead of its name. */
   head?: ComponentChildren;
   number?: boolean;
-  /** What stands in its cells. Where these can be opened, Tab passes what leads on from them: Enter on the cell follows it. */
   cell?(row: Row, at: number): ComponentChildren;
   class?: string;
-  /** Said of its cells where they can be opened: these cannot be written. */
+  /** In a grid that is edited: its cells cannot be written. */
   readOnly?: boolean;
   sorted?: 'ascending' | 'descending';
+  /** In pixels. Either all columns have one, or they are as wide as their content. */
+  width?: number;
 }
 
 /** How a row or a cell differs from another state of it. `title` says so in words, for colour alone does not. */
 export interface Mark {
-  kind: 'changed' | 'added' | 'deleted';
+  kind: 'changed' | 'added' | 'deleted' | 'invalid';
   title: string;
 }
 
-const ROW_PIXELS = 28;
+/** A cell by its indexes. The head is row -1. */
+export interface Place {
+  row: number;
+  column: number;
+}
+
+/** What makes a table an interactive grid. */
+export interface Cells {
+  /** Attributes of the table, and of a cell. */
+  table: object;
+  cell(place: Place): object;
+  /** Drawn also while they are out of sight: they have the focus, or an open editor. */
+  kept: readonly Place[];
+}
+
+export const ROW_PIXELS = 28;
 /** Drawn above and below what is in sight, so that scrolling shows no holes. */
 const ROWS_AROUND = 12;
+const PIXELS_AROUND = 300;
+/** Up to so many columns are all drawn, for the browser's search and for screen readers. */
+const COLUMNS_DRAWN_MAX = 30;
 
 interface Props {
   label: string;
@@ -39,11 +59,11 @@ interface Props {
   columns: readonly Column[];
   /** What the rows are an answer to. Another one is shown from its beginning. */
   question?: string;
-  /** Called when the end comes into sight. */
+  /** Called when the end is in sight. */
   onEnd?(): void;
-  /** Called when a cell is to be opened, by Enter, F2, a double click, or a tap when it has the focus; Enter follows what
-   * leads on from a cell. */
-  onOpen?(row: Row, column: Column, cell: HTMLTableCellElement): void;
+  /** Called with the rows that are drawn. */
+  onSight?(first: number, end: number): void;
+  cells?: Cells;
   rowClass?(row: Row, at: number): string;
   rowMark?(row: Row): Mark | undefined;
   cellMark?(row: Row, column: string): Mark | undefined;
@@ -52,158 +72,137 @@ interface Props {
 }
 
 export function Grid(props: Props) {
-  const { label, rows, columns, question, onEnd, onOpen, rowClass, rowKey, rowMark, cellMark } = props;
-  const box = useRef<HTMLDivElement>(null);
-  const [seen, setSeen] = useState({ top: 0, height: 600 });
-  const asked = useRef(0);
-  const { stop, handlers } = useCells(rows, columns, onOpen);
-
-  useLayoutEffect(() => {
-    asked.current = 0;
-    box.current?.scrollTo(0, 0);
-  }, [question]);
-  const look = () => {
-    const element = box.current;
-    if (!element) return;
-    setSeen({ top: element.scrollTop, height: element.clientHeight });
-    const nearEnd = element.scrollTop + element.clientHeight > element.scrollHeight - 10 * ROW_PIXELS;
-    if (nearEnd && onEnd && asked.current !== rows.length) {
-      asked.current = rows.length;
-      onEnd();
-    }
-  };
-  useLayoutEffect(() => {
-    look();
-    const observer = new ResizeObserver(look);
-    observer.observe(box.current as HTMLDivElement);
-    return () => observer.disconnect();
-  }, [rows.length, onEnd]);
-
+  const { label, rows, columns, cells, rowClass, rowKey, rowMark, cellMark } = props;
+  const { box, seen, look } = useSight(props);
   const first = Math.max(0, Math.floor(seen.top / ROW_PIXELS) - ROWS_AROUND);
   const end = Math.min(rows.length, Math.ceil((seen.top + seen.height) / ROW_PIXELS) + ROWS_AROUND);
-  // Tab finds a cell also when the one that it left is not drawn any more.
-  const stopRow = stop.row >= first && stop.row < end ? stop.row : Math.ceil(seen.top / ROW_PIXELS);
+  useLayoutEffect(() => props.onSight?.(first, end), [first, end]);
+
+  const kept = cells?.kept ?? [];
+  const down = runsOf(rows.length, at => (at >= first && at < end) || kept.some(place => place.row === at));
+  const lefts = [0];
+  for (const { width = 0 } of columns) lefts.push((lefts.at(-1) as number) + width);
+  const leftOf = (at: number) => lefts[at] as number;
+  const isSized = leftOf(columns.length) > 0;
+  const isNear = (at: number) =>
+    leftOf(at + 1) > seen.left - PIXELS_AROUND && leftOf(at) < seen.left + seen.width + PIXELS_AROUND;
+  const isWhole = !isSized || columns.length <= COLUMNS_DRAWN_MAX;
+  const across = runsOf(columns.length, at => isWhole || at === 0 || isNear(at) || kept.some(one => one.column === at));
+
+  const headOf = ({ at, skipped }: Run) => {
+    const column = columns[at] as Column;
+    const style = isSized ? { width: `${leftOf(at + (skipped || 1)) - leftOf(at)}px` } : undefined;
+    if (skipped) return <th key={at} aria-hidden="true" style={style} />;
+    return (
+      <th
+        key={column.name}
+        scope="col"
+        class={column.number ? 'number' : ''}
+        style={style}
+        aria-sort={column.sorted}
+        {...cells?.cell({ row: -1, column: at })}
+      >
+        {column.head ?? column.name}
+      </th>
+    );
+  };
+  const rowOf = ({ at, skipped }: Run) => {
+    if (skipped) return <Spacer key={at === 0 ? 'above' : `from ${at}`} rows={skipped} columns={across.length} />;
+    const row = rows[at] as Row;
+    return (
+      <tr key={rowKey?.(row, at) ?? at} aria-rowindex={at + 2} class={rowClass?.(row, at)} {...marked(rowMark?.(row))}>
+        {across.map(run => {
+          if (run.skipped) return <td key={run.at} aria-hidden="true" />;
+          const column = columns[run.at] as Column;
+          return (
+            <td
+              key={column.name}
+              class={`${column.number ? 'number' : ''} ${column.class ?? ''}`}
+              {...marked(cellMark?.(row, column.name))}
+              {...cells?.cell({ row: at, column: run.at })}
+            >
+              {column.cell ? column.cell(row, at) : <Value value={row[column.name]} />}
+            </td>
+          );
+        })}
+      </tr>
+    );
+  };
   return (
-    <div ref={box} class="grow gridbox" role="region" aria-label={label} tabIndex={0} onScroll={look}>
-      <table class="grid" aria-label={label} aria-rowcount={rows.length + 1} {...(onOpen && handlers)}>
+    <div ref={box} class="grow gridbox" role="region" aria-label={label} tabIndex={cells ? -1 : 0} onScroll={look}>
+      <table
+        class={isSized ? 'grid sized' : 'grid'}
+        style={isSized ? { minWidth: `${leftOf(columns.length)}px` } : undefined}
+        aria-label={label}
+        aria-rowcount={rows.length + 1}
+        {...cells?.table}
+      >
         <thead>
-          <tr>
-            {columns.map(column => (
-              <th key={column.name} scope="col" class={column.number ? 'number' : ''} aria-sort={column.sorted}>
-                {column.head ?? column.name}
-              </th>
-            ))}
-          </tr>
+          <tr aria-rowindex={1}>{across.map(headOf)}</tr>
         </thead>
-        <tbody>
-          {first > 0 && <Spacer rows={first} columns={columns.length} />}
-          {rows.slice(first, end).map((row, offset) => {
-            const at = first + offset;
-            return (
-              <tr
-                key={rowKey?.(row, at) ?? at}
-                aria-rowindex={at + 2}
-                class={rowClass?.(row, at)}
-                {...marked(rowMark?.(row))}
-              >
-                {columns.map((column, place) => (
-                  <td
-                    key={column.name}
-                    class={`${column.number ? 'number' : ''} ${column.class ?? ''}`}
-                    {...marked(cellMark?.(row, column.name))}
-                    {...(onOpen && {
-                      role: 'gridcell' as const,
-                      'aria-readonly': column.readOnly ? ('true' as const) : undefined,
-                      tabIndex: at === stopRow && place === stop.column ? 0 : -1,
-                    })}
-                  >
-                    {column.cell ? column.cell(row, at) : <Value value={row[column.name]} />}
-                  </td>
-                ))}
-              </tr>
-            );
-          })}
-          {end < rows.length && <Spacer rows={rows.length - end} columns={columns.length} />}
-        </tbody>
+        <tbody>{down.map(rowOf)}</tbody>
       </table>
     </div>
   );
 }
 
-const marked = (mark: Mark | undefined) => mark && { 'data-mark': mark.kind, title: mark.title };
-
-/** What walks through cells and opens them, and the cell that Tab leads to. */
-function useCells(rows: Props['rows'], columns: Props['columns'], onOpen: Props['onOpen']) {
-  const [stop, setStop] = useState({ row: 0, column: 0 });
-  const open = (cell: HTMLTableCellElement) => {
-    const place = placeOf(cell);
-    const row = rows[place.row];
-    const column = columns[place.column];
-    if (row && column) onOpen?.(row, column, cell);
-  };
-  const onKeyDown = (event: TargetedKeyboardEvent<HTMLElement>) => {
-    const target = event.target as Element;
-    const cell = target.closest('td');
-    if (!cell || target.closest('.cell') || event.ctrlKey || event.metaKey || event.altKey) return;
-    // What leads on takes Enter itself when it has the focus.
-    if (event.key === 'Enter' && target !== cell) return;
-    const leads = event.key === 'Enter' ? cell.querySelector<HTMLElement>('a, button') : null;
-    const next = neighbour(cell, event.key);
-    // A key that is held down does a thing once; arrows go on.
-    if (event.repeat && !next) return;
-    if (leads) leads.click();
-    else if (event.key === 'Enter' || event.key === 'F2') open(cell);
-    else if (next instanceof HTMLElement) next.focus();
-    else return;
-    event.preventDefault();
-  };
-  const plainCell = (target: Element) => (target.closest('a, button, .cell') ? null : target.closest('td'));
-  const onDblClick = (event: TargetedEvent<HTMLElement>) => {
-    const cell = plainCell(event.target as Element);
-    if (cell) open(cell);
-  };
-  // A finger has no double click that all browsers know: the first tap chooses the cell, the second one opens it.
-  const tapped = useRef<Element | null>(null);
-  const onPointerDown = (event: TargetedPointerEvent<HTMLElement>) => {
-    const cell = event.pointerType === 'touch' ? plainCell(event.target as Element) : null;
-    tapped.current = cell === document.activeElement ? cell : null;
-  };
-  const onClick = (event: TargetedEvent<HTMLElement>) => {
-    const cell = plainCell(event.target as Element);
-    if (cell && cell === tapped.current) open(cell);
-  };
-  const onFocusIn = (event: TargetedEvent<HTMLElement>) => {
-    const cell = (event.target as Element).closest('td');
-    if (cell) setStop(placeOf(cell));
-  };
-  return { stop, handlers: { role: 'grid' as const, onKeyDown, onDblClick, onPointerDown, onClick, onFocusIn } };
+/** One that is drawn, or so many that are skipped. */
+interface Run {
+  at: number;
+  skipped: number;
 }
 
-/** The cell that a key leads to. */
-function neighbour(cell: HTMLTableCellElement, key: string): Element | null | undefined {
-  const row = cell.parentElement as HTMLTableRowElement;
-  const within = (other: Element | null) => (other as HTMLTableRowElement | null)?.cells[cell.cellIndex];
-  switch (key) {
-    case 'ArrowLeft':
-      return cell.previousElementSibling;
-    case 'ArrowRight':
-      return cell.nextElementSibling;
-    case 'ArrowUp':
-      return within(row.previousElementSibling);
-    case 'ArrowDown':
-      return within(row.nextElementSibling);
-    case 'Home':
-      return row.firstElementChild;
-    case 'End':
-      return row.lastElementChild;
+function runsOf(count: number, isDrawn: (at: number) => boolean): Run[] {
+  const runs: Run[] = [];
+  for (let at = 0; at < count; at += 1) {
+    const last = runs.at(-1);
+    if (isDrawn(at)) runs.push({ at, skipped: 0 });
+    else if (last?.skipped) last.skipped += 1;
+    else runs.push({ at, skipped: 1 });
   }
+  return runs;
 }
 
-/** Where a cell stands among all rows, drawn or not. */
-const placeOf = (cell: HTMLTableCellElement) => ({
-  row: Number(cell.parentElement?.getAttribute('aria-rowindex')) - 2,
-  column: cell.cellIndex,
-});
+/** What is scrolled to. In a grid that is edited, rows that come or go above it do not move it. */
+function useSight({ rows, question, cells, rowKey, onEnd }: Props) {
+  const box = useRef<HTMLDivElement>(null);
+  const [seen, setSeen] = useState({ top: 0, height: 600, left: 0, width: 1_200 });
+  const before = useRef({ rows, question });
+  const look = () => {
+    if (!box.current) return;
+    const { scrollTop: top, clientHeight: height, scrollLeft: left, clientWidth: width, scrollHeight } = box.current;
+    const next = { top, height, left, width };
+    setSeen(old => (JSON.stringify(old) === JSON.stringify(next) ? old : next));
+    if (height > 0 && top + height > scrollHeight - 10 * ROW_PIXELS) onEnd?.();
+  };
+  useLayoutEffect(() => {
+    const element = box.current as HTMLDivElement;
+    const old = before.current;
+    before.current = { rows, question };
+    if (old.question !== question) element.scrollTop = 0;
+    else if (cells && rowKey && seen.top > 0) {
+      const places = new Map(rows.map((row, at) => [rowKey(row, at), at]));
+      const top = Math.floor(seen.top / ROW_PIXELS);
+      const moves = old.rows
+        .slice(top, top + Math.ceil(seen.height / ROW_PIXELS))
+        .flatMap((row, offset) => {
+          const at = places.get(rowKey(row, top + offset));
+          return at === undefined ? [] : at - top - offset;
+        })
+        .sort((one, other) => one - other);
+      // The median: a single row may have moved far.
+      const move = moves[moves.length >> 1];
+      if (move) element.scrollTop = seen.top + move * ROW_PIXELS;
+    }
+    look();
+    const observer = new ResizeObserver(look);
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, [rows, question, onEnd]);
+  return { box, seen, look };
+}
+
+const marked = (mark: Mark | undefined) => mark && { 'data-mark': mark.kind, title: mark.title };
 
 function Spacer({ rows, columns }: { rows: number; columns: number }) {
   return (
@@ -225,8 +224,13 @@ export function Value({ value, field }: { value: unknown; field?: Field }) {
   if (value === null || value === undefined) return <span class="muted">null</span>;
   if (typeof value === 'object' && (field?.kind === 'reference' || field?.kind === 'many'))
     return <span class="reference">{field.kind === 'many' || field.list ? countOf(value) : summary(value)}</span>;
-  return <>{cut(textOfValue(value, field))}</>;
+  if (typeof value === 'string' && field?.type === 'DateTime') return <Time of={value} />;
+  const text = cut(textOfValue(value, field));
+  return RIGHT_TO_LEFT.test(text) ? <bdi>{text}</bdi> : <>{text}</>;
 }
+
+/** Hebrew, Arabic and their neighbours. */
+const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc]/;
 
 /** A text stands for itself, unless it is empty or could be taken for other JSON. */
 export const textOfValue = (value: unknown, field?: Field): string =>

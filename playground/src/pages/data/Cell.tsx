@@ -1,179 +1,116 @@
-//! The input that stands in a cell while it is open, and why it was not saved.
+//! The editor that lies over a cell while it is open.
 
-import type { TargetedKeyboardEvent } from 'preact';
-import type { Collection } from '../../collection';
+import type { TargetedFocusEvent, TargetedKeyboardEvent } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { fieldNamed } from '../../collection';
 import { parseJson } from '../../json';
 import { collections } from '../../state/server';
-import { type Row, summary, Value } from '../../ui/Grid';
-import { TextArea } from '../../ui/TextArea';
-import { toast } from '../../ui/Toast';
-import { type Draft, discard, draft, isTouched, leave, openCell, save, type } from './draft';
+import { summary } from '../../ui/Grid';
+import { cancel, close, type Draft, draft, type } from './draft';
+import { editsById, isCommitting } from './edits';
 import { areLinked } from './Finder';
 import { RelationField } from './RelationField';
-import { tellSaved } from './undo';
-import { choicesOf, write } from './values';
-
-type Control = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
-
-/** Opens the cell of a field and puts the cursor into it, or says why not. */
-export function changeCell(collection: Collection, name: string, row: Row, cell: HTMLElement): void {
-  const why = openCell(collection, name, row);
-  if (why) {
-    // The cell that waits may be out of sight, or of a record that is gone.
-    toast(why, draft.value && { name: `Discard ${draft.value.input.name}`, act: discard });
-    return;
-  }
-  const control = cell.querySelector<Control>('.cell :is(input, textarea, select)');
-  control?.focus();
-  if (control && !(control instanceof HTMLSelectElement)) control.select();
-}
-
-/** The focus goes from what stands in a cell back to the cell: the arrows go on from there. */
-const giveBack = (within: Element): void => {
-  const cell = within.closest('td');
-  if (cell?.contains(document.activeElement)) cell.focus();
-};
-
-async function saveFrom(within: Element): Promise<void> {
-  const name = draft.value?.input.name ?? '';
-  if (await areLinked(finderOf(name))) await save(() => giveBack(within), tellSaved);
-}
-
-/** Where related records are searched for in the cell of a field. */
-const finderOf = (name: string): string => `cell-${name}`;
-
-function discardFrom(within: Element): void {
-  if (draft.value?.busy) return;
-  giveBack(within);
-  discard();
-}
-
-function onKeyDown(event: TargetedKeyboardEvent<HTMLElement>): void {
-  const control = event.currentTarget;
-  // What is chosen from a list is chosen by the same keys, and lines are broken by one of them.
-  if (event.shiftKey && event.target instanceof HTMLTextAreaElement) return;
-  if (event.defaultPrevented || event.isComposing || (event.key !== 'Enter' && event.key !== 'Escape')) return;
-  event.preventDefault();
-  // A key that is held down opened the cell: it does not close it too.
-  if (event.repeat) return;
-  if (event.key === 'Escape') discardFrom(control);
-  else void saveFrom(control);
-}
+import { cellOf, isNullable } from './typing';
+import { ValueEditor } from './ValueEditor';
 
 const FAULT = 'cell-fault';
-const intoSight = (element: HTMLElement | null): void =>
-  element?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+const FINDER = 'cell-finder';
 
-export function CellInput({ open }: { open: Draft }) {
-  return open.input.kind === 'relation' ? <RelationInput open={open} /> : <ValueInput open={open} />;
-}
+export function CellEditor({ open }: { open: Draft }) {
+  const { collection, input, row, cell, before } = open;
+  const box = useRef<HTMLDivElement>(null);
+  // A text is not called wrong while it is being typed.
+  const [isTried, setTried] = useState(before.faults?.[input.name] !== undefined);
+  const faultOf = () => editsById.value.get(row.id)?.faults?.[input.name];
+  const fault = isTried ? faultOf() : undefined;
+  useLayoutEffect(() => {
+    const control = box.current?.querySelector<HTMLElement>('input, textarea, select, button');
+    control?.focus({ preventScroll: true });
+    if (!(control instanceof HTMLInputElement || control instanceof HTMLTextAreaElement)) return;
+    // A cell that was opened by typing holds that first letter.
+    if (open.isTouched) control.setSelectionRange(cell.text.length, cell.text.length);
+    else control.select();
+  }, []);
+  useLayoutEffect(() => {
+    box.current?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  }, [fault, cell]);
 
-/** Related records by their names, over the cells around. */
-function RelationInput({ open }: { open: Draft }) {
-  const { collection, input, row, text, busy, fault } = open;
-  const field = collection.fields.find(one => one.name === input.name);
-  const target = collections.value.find(one => one.name === field?.type);
-  if (!target) return null;
-  return (
-    <div
-      class="cell"
-      onKeyDown={onKeyDown}
-      onFocusOut={event => {
-        if (!event.currentTarget.contains(event.relatedTarget as Node | null)) leave(open);
-      }}
-    >
-      {/* Where a browser gives buttons no focus, it stays within. */}
-      <div class="links" tabIndex={-1} role="group" aria-label={`${input.name} of ${summary(row)}`} aria-busy={busy}>
-        <RelationField
-          id={finderOf(input.name)}
-          input={input}
-          target={target}
-          of={{ collection, id: row.id }}
-          value={text ? parseJson(text) : undefined}
-          onChange={value => type(write(input, value))}
-        />
-        {fault && <Fault text={fault} />}
-        <Buttons busy={busy} isSame={!isTouched(open)} />
-      </div>
-    </div>
-  );
-}
-
-function Fault({ text }: { text: string }) {
-  return (
-    <p id={FAULT} ref={intoSight} class="bad" role="alert">
-      {text}
-    </p>
-  );
-}
-
-function ValueInput({ open }: { open: Draft }) {
-  const { collection, input, row, text, busy, fault } = open;
-  const isNullable = !collection.fields.find(one => one.name === input.name)?.required;
-  const choices = choicesOf(input);
-  const shared = {
-    'aria-label': `${input.name} of ${summary(row)}`,
-    'aria-invalid': fault ? ('true' as const) : undefined,
-    'aria-describedby': fault ? FAULT : undefined,
-    'aria-busy': busy,
-    value: text,
-    onKeyDown,
-    onBlur: () => leave(open),
+  const isOpen = () => draft.value?.before === before;
+  const leave = (act: () => void) => {
+    box.current?.closest('td')?.focus({ preventScroll: true });
+    if (isOpen()) act();
   };
-  const below = (
-    <div class="below">
-      {fault && <Fault text={fault} />}
-      <Buttons busy={busy} />
-    </div>
-  );
-  if (input.type === 'String') {
-    return (
-      <div class="cell">
-        {/* The column keeps the width that its value gives it. */}
-        <span class="room" aria-hidden="true">
-          <Value value={row[input.name]} />
-        </span>
-        <div class="over">
-          <TextArea {...shared} readOnly={busy} placeholder={isNullable ? 'null' : undefined} onText={type} />
-          {below}
-        </div>
-      </div>
-    );
-  }
+  const done = async () => {
+    if (input.kind === 'relation' && !(await areLinked(FINDER))) return;
+    if (faultOf()) setTried(true);
+    else leave(close);
+  };
+  const onKeyDown = (event: TargetedKeyboardEvent<HTMLElement>) => {
+    // What is chosen from a list is chosen by the same keys, and lines are broken by one of them.
+    if (event.defaultPrevented || event.isComposing || !['Enter', 'Escape'].includes(event.key)) return;
+    if (event.key === 'Enter' && (event.shiftKey || event.target instanceof HTMLButtonElement)) return;
+    event.preventDefault();
+    // A key that is held down opened the cell: it does not close it too.
+    if (event.repeat) return;
+    if (event.key === 'Enter') return void done();
+    cancel();
+    leave(close);
+  };
+  const onFocusOut = async ({ currentTarget, relatedTarget }: TargetedFocusEvent<HTMLElement>) => {
+    // Without a target the window lost the focus, or a control within was replaced.
+    if (!relatedTarget || currentTarget.contains(relatedTarget as Node)) return;
+    if ((input.kind !== 'relation' || (await areLinked(FINDER))) && isOpen()) close();
+  };
+
+  const label = `${input.name} of ${before.kind === 'create' ? 'a new record' : summary(row)}`;
+  const target = collections.value.find(one => one.name === fieldNamed(collection, input.name)?.type);
   return (
-    <div class="cell">
-      {choices.length > 0 ? (
-        <select {...shared} onChange={event => type(event.currentTarget.value)}>
-          {isNullable && <option value="">null</option>}
-          {choices.map(value => (
-            <option key={value} value={value}>
-              {value}
-            </option>
-          ))}
-        </select>
+    <div ref={box} class="cell" tabIndex={-1} onKeyDown={onKeyDown} onFocusOut={event => void onFocusOut(event)}>
+      {input.kind === 'relation' && target ? (
+        <div role="group" aria-label={label}>
+          <RelationField
+            id={FINDER}
+            input={input}
+            target={target}
+            of={before.kind === 'update' ? { collection, id: row.id } : undefined}
+            isLocked={isCommitting.value}
+            value={cell.empty ? undefined : parseJson(cell.text)}
+            onChange={value => type(cellOf(input, value))}
+          />
+        </div>
       ) : (
-        <input
-          {...shared}
-          readOnly={busy}
-          placeholder={isNullable ? 'null' : undefined}
-          onInput={event => type(event.currentTarget.value)}
+        <ValueEditor
+          input={input}
+          cell={cell}
+          label={label}
+          hint={before.kind === 'update' ? 'null' : input.required ? 'required' : 'default'}
+          isOptional={before.kind === 'update' ? isNullable(collection, input.name) : !input.required}
+          faultId={fault && FAULT}
+          isLocked={isCommitting.value}
+          onChange={type}
         />
       )}
-      {below}
-    </div>
-  );
-}
-
-/** What Enter and Escape do, for those who have no such keys: they are in sight where a finger points. */
-function Buttons({ busy, isSame }: { busy: boolean; isSame?: boolean }) {
-  return (
-    <div class="buttons" ref={intoSight}>
-      <button type="button" class="plain" disabled={busy} onClick={event => discardFrom(event.currentTarget)}>
-        Discard
-      </button>
-      <button type="button" class="run" disabled={busy || isSame} onClick={event => void saveFrom(event.currentTarget)}>
-        Save
-      </button>
+      {fault && (
+        <p id={FAULT} class="bad" role="alert">
+          {fault}
+        </p>
+      )}
+      <div class="buttons">
+        <span class="grow muted">Pending until you commit</span>
+        <button
+          type="button"
+          class="ghost"
+          onClick={() => {
+            cancel();
+            leave(close);
+          }}
+        >
+          Cancel
+        </button>
+        <button type="button" class="plain" onClick={() => void done()}>
+          Done
+        </button>
+      </div>
     </div>
   );
 }

@@ -1,4 +1,4 @@
-//! Before a record goes: what goes with it, and what keeps it from going, by the rules that the schema declares.
+//! Before records go: what goes with them, and what keeps them from going, by the rules that the schema declares.
 
 import { useEffect, useState } from 'preact/hooks';
 import { declaredSchema } from '../../api/admin';
@@ -10,7 +10,7 @@ import { isAdmin, isUnrestricted } from '../../state/session';
 import { Dialog } from '../../ui/Dialog';
 import { type Row, summary } from '../../ui/Grid';
 import { countedRecords } from '../../words';
-import { edits, put } from './edits';
+import { edits, putAll } from './edits';
 import { ruleOf } from './rules';
 
 interface Consequence {
@@ -20,27 +20,34 @@ interface Consequence {
   rule: string;
 }
 
-export function DeleteDialog({ collection, row, onClose }: { collection: Collection; row: Row; onClose(): void }) {
+interface Props {
+  collection: Collection;
+  rows: readonly Row[];
+  onClose(): void;
+}
+
+export function DeleteDialog({ collection, rows, onClose }: Props) {
+  const [single] = rows.length === 1 ? rows : [];
   const [consequences, setConsequences] = useState<Consequence[]>();
   const [fault, setFault] = useState('');
   useEffect(() => {
     // Delete rules are part of the declared schema, which only admins can read.
     if (!isAdmin.value) setConsequences([]);
-    else consequencesOf(collection, row.id).then(setConsequences, error => setFault(messageOf(error)));
+    else consequencesOf(collection, rows).then(setConsequences, error => setFault(messageOf(error)));
   }, []);
   const related = consequences?.filter(one => one.count > 0) ?? [];
   const kept = consequences?.filter(one => one.rule === 'RESTRICT' && one.count > 0) ?? [];
   // Pending changes may be those that let it go.
   const isRefused = kept.length > 0 && edits.value.length === 0;
   const confirm = () => {
-    const why = put({ kind: 'delete', collection, id: row.id, version: row._meta.version, before: row });
+    const why = putAll(rows.map(row => ({ kind: 'delete', collection, id: row.id, version: row._meta.version, before: row })));
     if (why) setFault(why);
     else onClose();
   };
   return (
     <Dialog label={`Delete ${collection.name}`} onClose={onClose}>
       <div class="body">
-        <h2>Delete {summary(row)}?</h2>
+        <h2>Delete {single ? summary(single) : countedRecords(rows.length, collection)}?</h2>
         {fault && <p class="bad">{fault}</p>}
         {!consequences && !fault && <p class="muted">Looking for related records.</p>}
         <ul>
@@ -51,9 +58,9 @@ export function DeleteDialog({ collection, row, onClose }: { collection: Collect
           ))}
         </ul>
         {isUnrestricted.value ? (
-          consequences && related.length === 0 && <p>No other records are related to it.</p>
+          consequences && related.length === 0 && <p>No other records are related to {single ? 'it' : 'them'}.</p>
         ) : (
-          <p>The schema may delete related records with it, including records that the rules hide.</p>
+          <p>The schema may delete related records too, including records that the rules hide.</p>
         )}
         {kept.length > 0 && <p class="warn">⚠ Delete or change them first.</p>}
       </div>
@@ -82,22 +89,21 @@ function Rule({ field, type, count, rule }: Consequence) {
   return <b class="warn">{`${records}${by} ${one ? 'prevents' : 'prevent'} this`}</b>;
 }
 
-async function consequencesOf(collection: Collection, id: string): Promise<Consequence[]> {
+async function consequencesOf(collection: Collection, rows: readonly Row[]): Promise<Consequence[]> {
   const many = collection.fields.filter(field => field.kind === 'many');
-  if (many.length === 0 || !collection.single) return [];
+  if (many.length === 0) return [];
+  const counts = many.map(field => `${field.name}(first: 1) { totalCount }`).join(' ');
+  const list = `${collection.plural}(first: ${rows.length}, where: { id: { in: $ids } })`;
   const [{ sdl }, data] = await Promise.all([
     declaredSchema(),
-    ask(
-      `query ($id: ID!) { ${collection.single}(by: { id: $id }) { ${many.map(field => `${field.name} { totalCount }`).join(' ')} } }`,
-      { id },
-    ),
+    ask(`query ($ids: [ID!]) { records: ${list} { nodes { ${counts} } } }`, { ids: rows.map(row => row.id) }),
   ]);
-  const record = data[collection.single];
-  if (!record) throw new Error('This record was already deleted.');
+  const records: Row[] = data.records.nodes;
+  if (records.length === 0) throw new Error('Already deleted.');
   return many.map(field => ({
     field: field.name,
     type: field.type,
-    count: record[field.name].totalCount,
+    count: records.reduce((sum, record) => sum + record[field.name].totalCount, 0),
     rule: ruleOf(sdl, collection.name, field.name),
   }));
 }

@@ -13,6 +13,8 @@ import { Editor, useEditor } from '../../ui/Editor';
 interface Props {
   schema: GraphQLSchema;
   plural: string;
+  /** An example that fits the collection. */
+  hint: string;
   /** The filter that is applied. What is typed is the editor's. */
   value: string;
   onChange(text: string): void;
@@ -54,7 +56,7 @@ export function Filter(props: Props) {
       doc={props.value}
       language={language(latest)}
       oneLine
-      hint="Search, or filter like { name: { startsWith: &quot;A&quot; } }"
+      hint={props.hint}
       keys={[{ key: 'Enter', run: apply }]}
       onChange={text => latest.current.onChange(text)}
       view={view}

@@ -1,7 +1,6 @@
 //! The fields of a record, to edit. What is typed is part of the record's pending change at once; a new record gets one
 //! when it is added.
 
-import type { TargetedKeyboardEvent } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Collection, Input } from '../../collection';
 import { parseJson } from '../../json';
@@ -9,16 +8,16 @@ import { collections } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
-import { TextArea } from '../../ui/TextArea';
 import { recordsOf } from '../../words';
 import { declared } from './browse';
-import { type Cell, edits, isCommitting, obstacleTo, put } from './edits';
+import { editOf, TO_BE_DELETED } from './draft';
+import { type Cell, editsById, isCommitting, obstacleTo, put } from './edits';
 import { areLinked } from './Finder';
 import { RelationField } from './RelationField';
 import { defaultsOf } from './rules';
-import { cellIn, cellOf, isPartly, type Typed, untouched, withCell } from './typing';
+import { cellIn, cellOf, isNullable, isPartly, type Typed, untouched, withCell } from './typing';
 import { unfinished } from './unsaved';
-import { choicesOf, isJson } from './values';
+import { ValueEditor } from './ValueEditor';
 
 interface Props {
   collection: Collection;
@@ -51,8 +50,9 @@ function useEdit({ collection, row, pendingId, onDone }: Props) {
   const [unadded, setUnadded] = useState(() => resumed(collection));
   const newest = useRef(unadded);
   const id = row?.id ?? pendingId;
-  const pending = () => edits.value.find((one): one is Typed => one.id === id && one.kind !== 'delete');
-  const latest = () => pending() ?? (row ? untouched(collection, row) : newest.current);
+  const pending = () => editsById.value.get(id ?? '');
+  const latest = () =>
+    row ? (editOf(collection, row) ?? untouched(collection, row)) : ((pending() as Typed | undefined) ?? newest.current);
   // It was committed or discarded: adding it again would create a second record.
   const isGone = pendingId !== undefined && !pending();
   useEffect(() => {
@@ -60,12 +60,12 @@ function useEdit({ collection, row, pendingId, onDone }: Props) {
   }, [isGone]);
   const change = (input: Input, cell: Cell) => {
     const next = withCell(latest(), input, cell);
-    if (id !== undefined) return void put(next);
+    if (id !== undefined) return void put(next, `${id}.${input.name}`);
     newest.current = next;
     setUnadded(next);
     unfinished.set(collection.name, next.typed ?? {});
   };
-  return { latest, change, obstacle: id && obstacleTo(id) };
+  return { latest, change, obstacle: pending()?.kind === 'delete' ? TO_BE_DELETED : id && obstacleTo(id) };
 }
 
 export function Form(props: Props) {
@@ -80,7 +80,10 @@ export function Form(props: Props) {
     if (row || !(await areLinked())) return;
     for (const input of inputs) if (input.required) change(input, cellIn(latest(), input));
     const invalid = inputs.find(input => latest().faults?.[input.name]);
-    if (invalid) return document.getElementById(idOf(invalid))?.focus();
+    if (invalid) {
+      const field = document.getElementById(idOf(invalid));
+      return (field?.querySelector<HTMLElement>('input, textarea, select, button') ?? field)?.focus();
+    }
     const why = pendingId ? undefined : put(latest());
     if (why) return setFault(why);
     if (!pendingId) unfinished.delete(collection.name);
@@ -97,7 +100,7 @@ export function Form(props: Props) {
     row ? 'null' : required ? 'required' : (defaults.get(name) ?? (isAdmin.value ? 'null' : 'optional'));
   return (
     <form class="form" onSubmit={event => void add(event)}>
-      {row && edit.kind === 'update' && <Origin row={row} version={edit.version} />}
+      {row && <p class="mono muted">id {row.id}</p>}
       {obstacle && !isCommitting.value && <p class="warn">{obstacle}</p>}
       {inputs.map(input => (
         <FieldInput
@@ -108,7 +111,7 @@ export function Form(props: Props) {
           of={row && { collection, id: row.id }}
           target={targetOf(collection, input)}
           hint={hintOf(input)}
-          nullable={!collection.fields.find(one => one.name === input.name)?.required}
+          isOptional={row ? isNullable(collection, input.name) : !input.required}
           isFixed={row !== undefined && input.list && isPartly(collection, input)}
           isLocked={Boolean(obstacle)}
           onChange={cell => change(input, cell)}
@@ -128,30 +131,7 @@ export function Form(props: Props) {
   );
 }
 
-/** The version that is edited, which may be older than the row. */
-function Origin({ row, version }: { row: Row; version: string }) {
-  return (
-    <>
-      <p class="mono muted">
-        id {row.id} · version {version}
-      </p>
-      {BigInt(row._meta.version) > BigInt(version) && (
-        <p class="warn" role="status">
-          This record has a newer version than the one that you are editing. A commit will be refused.
-        </p>
-      )}
-    </>
-  );
-}
-
 const idOf = ({ name }: Input): string => `field-${name}`;
-
-/** Enter does what it does in a field of one line. */
-function submit(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
-  if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
-  event.preventDefault();
-  event.currentTarget.form?.requestSubmit();
-}
 
 interface FieldInputProps {
   input: Input;
@@ -164,7 +144,7 @@ interface FieldInputProps {
   target?: Collection;
   /** What stands where nothing is given. */
   hint: string;
-  nullable: boolean;
+  isOptional: boolean;
   /** A list whose values hold more than the page sees: writing it would lose that. */
   isFixed: boolean;
   /** The record cannot get a pending change now. */
@@ -177,18 +157,27 @@ const targetOf = ({ fields }: Collection, { name, kind }: Input): Collection | u
     ? collections.value.find(one => one.name === fields.find(field => field.name === name)?.type)
     : undefined;
 
+/** Drawn again only when what it shows has changed: a form may have hundreds. */
 function FieldInput(props: FieldInputProps) {
-  const { input, cell, fault, of, target, isLocked, onChange } = props;
+  const { input, cell, fault, of, hint, isFixed, isLocked } = props;
+  const latest = useRef(props);
+  latest.current = props;
+  return useMemo(
+    () => <Field {...props} onChange={next => latest.current.onChange(next)} />,
+    [input, cell.text, cell.empty, fault, of?.id, hint, isFixed, isLocked],
+  );
+}
+
+function Field(props: FieldInputProps) {
+  const { input, cell, fault, of, target, hint, isOptional, isFixed, isLocked, onChange } = props;
   const id = idOf(input);
-  const type = target?.name ?? input.type;
+  const named = target?.name ?? (input.kind === 'value' ? input.type.replace(/Input$/, '') : input.type);
+  const type = `${input.list || input.many ? `[${named}]` : named}${input.required ? '!' : ''}`;
   return (
     <div class="form-row">
       <label htmlFor={id}>
         <span class="field">{input.name}</span>{' '}
-        <small class="type">
-          {input.list || input.many ? `[${type}]` : type}
-          {input.required ? '!' : ''}
-        </small>
+        <small class="type">{type}</small>
       </label>
       {target ? (
         <RelationField
@@ -201,69 +190,24 @@ function FieldInput(props: FieldInputProps) {
           onChange={value => onChange(cellOf(input, value))}
         />
       ) : (
-        <ValueField {...props} />
+        <ValueEditor
+          id={id}
+          label={`${input.name} ${type}`}
+          input={input}
+          cell={cell}
+          hint={hint}
+          isOptional={isOptional}
+          faultId={fault && `${id}-fault`}
+          isLocked={isFixed || isLocked}
+          onChange={onChange}
+        />
       )}
+      {isFixed && <p class="muted fault">Read-only here: an edit would remove hidden or read-only members.</p>}
       {fault && (
         <p id={`${id}-fault`} class="bad fault" role="alert">
           {fault}
         </p>
       )}
     </div>
-  );
-}
-
-function ValueField({ input, cell, fault, of, hint, nullable, isFixed, isLocked, onChange }: FieldInputProps) {
-  const id = idOf(input);
-  const isNew = !of;
-  // As in a cell, no text is null where there can be one; a new record is given nothing then.
-  const set = (text: string) => onChange({ text, empty: text === '' && (isNew || nullable) });
-  const marked = {
-    id,
-    'aria-invalid': fault ? ('true' as const) : undefined,
-    'aria-describedby': fault ? `${id}-fault` : undefined,
-  };
-  const shared = { ...marked, class: 'grow mono', value: cell.text, placeholder: hint, readOnly: isFixed || isLocked };
-  const choices = choicesOf(input);
-  return (
-    <>
-      {choices.length > 0 ? (
-        <select
-          {...marked}
-          class="grow"
-          disabled={isLocked}
-          value={cell.empty ? '' : cell.text}
-          onChange={event =>
-            event.currentTarget.value ? set(event.currentTarget.value) : onChange({ text: '', empty: true })
-          }
-        >
-          <option value="">{hint}</option>
-          {choices.map(value => (
-            <option key={value} value={value}>
-              {value}
-            </option>
-          ))}
-        </select>
-      ) : isJson(input) ? (
-        <textarea
-          {...shared}
-          rows={2}
-          title={isFixed ? 'These values have hidden or read-only fields. An edit here would remove them.' : undefined}
-          onInput={event => set(event.currentTarget.value)}
-        />
-      ) : input.type === 'String' ? (
-        <TextArea {...shared} onText={set} onKeyDown={submit} />
-      ) : (
-        <input {...shared} onInput={event => set(event.currentTarget.value)} />
-      )}
-      <button
-        type="button"
-        class="ghost"
-        aria-label={isNew ? `Clear ${input.name}` : `Set ${input.name} to null`}
-        disabled={cell.empty || shared.readOnly || (!isNew && !nullable)}
-        onClick={() => onChange({ text: '', empty: true })}
-      >
-        {isNew ? 'clear' : 'null'}
-      </button>
-    </>
   );
 }

@@ -1,112 +1,101 @@
 //! What is changed and not committed: every change as a diff, the mutation that it becomes, and the commit.
 
-import type { Input } from '../../collection';
+import { useMemo, useState } from 'preact/hooks';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { openTab } from '../../state/tabs';
-import { labelOfValue } from '../../ui/FieldDiff';
-import { summary } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
-import { counted } from '../../words';
-import { again } from './browse';
-import {
-  checkEdits,
-  commit,
-  drop,
-  type Edit,
-  edits,
-  isCommitting,
-  mutationOf,
-  type Refusal,
-  refused,
-  returner,
-  textOf,
-} from './edits';
-import { areLinked } from './Finder';
-import { type Linked, linksOf, nameOfKey } from './linking';
+import { count, counted } from '../../words';
+import { commitAndTell, focusRecords, isAllTaken } from './commit';
+import { type Conflict, conflicts, forgetReread } from './conflicts';
+import { Choice, Conflicting, Diff, Refused } from './Diff';
+import { close } from './draft';
+import { drop, type Edit, edits, isCommitting, mutationOf, nextTransaction, type Refusal, refused, returner, textOf, transactionsOf } from './edits';
 
-/** Whether all that is typed is part of the edits. If not, `refused` says so. */
-async function isAllTaken(): Promise<boolean> {
-  if (await areLinked()) return checkEdits();
-  refused.value = [{ message: 'Nothing was saved. Choose the related record, or clear its search.' }];
-  return false;
-}
-
-/** Commits, and says what came of it. */
-export async function commitAndTell(): Promise<void> {
-  if (!(await isAllTaken()) || edits.value.length === 0) return;
-  const count = edits.value.length;
-  if (await commit(again)) toast(`Committed ${counted(count, 'change')}.`);
-}
+/** Listed at once, and added by each "Show more". */
+const LISTED = 50;
 
 /** Discards a change, or all, and offers them back. */
 function discard(id?: string): void {
   const before = edits.value.length;
   const act = returner();
+  close();
   drop(id);
   const gone = before - edits.value.length;
   if (gone > 0) toast(`Discarded ${counted(gone, 'change')}.`, { name: 'Undo', act });
+  if (edits.value.length > 0) return;
+  forgetReread();
+  focusRecords();
 }
+
+async function showMutation(): Promise<void> {
+  if (!(await isAllTaken())) return;
+  const { query, variables } = mutationOf(nextTransaction());
+  void openTab({ query, variables: textOf(variables) });
+  go('query');
+}
+
+const faultsOf = (edit: Edit): number => Object.keys(edit.faults ?? {}).length;
 
 export function Pending({ open }: { open(edit: Edit): void }) {
   const list = edits.value;
+  const [listed, setListed] = useState(LISTED);
   if (list.length === 0) return null;
-  const show = async () => {
-    if (!(await isAllTaken())) return;
-    const { query, variables } = mutationOf(edits.value);
-    void openTab({ query, variables: textOf(variables) });
-    go('query');
-  };
-  const refusalsOf = (at?: number) =>
-    refused.value.filter(one => one.at === at).map(one => <Refused key={one.message} refusal={one} />);
-  const changed = refused.value.find(one => one.code === 'PRECONDITION_FAILED');
+  const entries = list.map((edit, at) => ({
+    edit,
+    conflict: conflicts.value.get(edit.id),
+    refusals: refused.value.filter(one => one.at === at),
+  }));
+  // In a long list, what stands in the way of the commit comes first.
+  const isClear = ({ edit, conflict, refusals }: (typeof entries)[number]) =>
+    Number(!conflict && refusals.length + faultsOf(edit) === 0);
+  if (list.length > 3) entries.sort((one, other) => isClear(one) - isClear(other));
+  const invalid = list.reduce((sum, edit) => sum + faultsOf(edit), 0);
+  const transactions = transactionsOf(list).length;
+  const isBusy = isCommitting.value;
   return (
     <section class="pending" aria-label="Pending changes">
       <ul class="entries">
-        {list.map((edit, at) => (
-          <li key={edit.id}>
-            <span class="grow">
-              <button
-                type="button"
-                class="link change-link"
-                disabled={edit.kind === 'delete'}
-                onClick={() => open(edit)}
-              >
-                <Diff edit={edit} />
-              </button>
-              {refusalsOf(at)}
-            </span>
-            <button type="button" class="ghost icon" aria-label="Discard this change" onClick={() => discard(edit.id)}>
-              ×
+        {entries.slice(0, listed).map(entry => (
+          <Entry key={entry.edit.id} {...entry} isBusy={isBusy} open={open} />
+        ))}
+        {list.length > listed && (
+          <li>
+            <button type="button" class="ghost" onClick={() => setListed(listed + 4 * LISTED)}>
+              Show more ({count(list.length - listed)} not listed)
             </button>
           </li>
-        ))}
+        )}
       </ul>
-      {refusalsOf()}
-      {changed && (
+      {refused.value.map(one => one.at === undefined && <Refused key={one.message} refusal={one} />)}
+      {conflicts.value.size > 1 && (
         <p class="note warn-note">
-          Someone else changed this record. Nothing was saved.
-          <button
-            type="button"
-            class="plain"
-            onClick={() => {
-              if (changed.at !== undefined) drop(list[changed.at]?.id);
-              void again();
-            }}
-          >
-            Keep their changes
-          </button>
+          {count(conflicts.value.size)} records were changed by someone else.
+          <Choice all={[...conflicts.value.values()]} suffix=" in all" />
+        </p>
+      )}
+      {transactions > 1 && (
+        <p class="note warn-note">
+          These exceed one mutation, and are committed in {transactions} transactions. If one is refused, the earlier ones
+          stay committed and the rest stays pending.
         </p>
       )}
       <div class="bar wraps foot">
-        <span class="grow muted">{counted(list.length, 'pending change')}</span>
-        <button type="button" class="ghost" onClick={() => void show()}>
-          Show mutation
+        <span class="grow">
+          <b>{counted(list.length, 'pending change')}</b>{' '}
+          {invalid > 0 && (
+            <span class="badge" data-tone="bad">
+              {counted(invalid, 'invalid value')}
+            </span>
+          )}
+        </span>
+        <button type="button" class="ghost optional" onClick={() => void showMutation()}>
+          {transactions > 1 ? 'Show first mutation' : 'Show mutation'}
         </button>
-        <button type="button" class="ghost" onClick={() => discard()}>
+        <button type="button" class="ghost" disabled={isBusy} onClick={() => discard()}>
           Discard all
         </button>
-        <button type="button" class="run" disabled={isCommitting.value} onClick={() => void commitAndTell()}>
+        <button type="button" class="run" disabled={isBusy} onClick={() => void commitAndTell()}>
           Commit <kbd class="optional">{shown(SHORTCUTS.commit.key)}</kbd>
         </button>
       </div>
@@ -114,61 +103,27 @@ export function Pending({ open }: { open(edit: Edit): void }) {
   );
 }
 
-function Refused({ refusal: { fields = [], message } }: { refusal: Refusal }) {
-  return (
-    <p class="bad refusal" role="alert">
-      ✗ {fields.length > 0 && <b class="mono">{fields.join(', ')}: </b>}
-      {message}
-    </p>
-  );
+interface EntryProps {
+  edit: Edit;
+  conflict?: Conflict;
+  refusals: Refusal[];
+  isBusy: boolean;
+  open(edit: Edit): void;
 }
 
-/** What is linked and what is let go of, by name. */
-function LinksDiff({ name, value, before }: { name: string; value: unknown; before: unknown }) {
-  const linked = before && typeof before === 'object' && 'id' in before ? [before as Linked] : [];
-  const { connect, disconnect, create } = linksOf(value, linked);
-  const added = [...connect, ...create];
+function Entry({ edit, conflict, refusals, isBusy, open }: EntryProps) {
+  const diff = useMemo(() => <Diff edit={edit} />, [edit]);
   return (
-    <code class="mono diff">
-      <span class="field">{name}</span> {disconnect.length > 0 && <del>{disconnect.map(nameOfKey).join(', ')}</del>}{' '}
-      {added.length > 0 && <ins>{added.map(nameOfKey).join(', ')}</ins>}
-    </code>
-  );
-}
-
-function Diff({ edit }: { edit: Edit }) {
-  if (edit.kind === 'delete') {
-    return (
-      <>
-        <b class="bad">delete</b> {edit.collection.name} {summary(edit.before)}
-      </>
-    );
-  }
-  const { collection } = edit;
-  const before = edit.kind === 'update' ? edit.before : undefined;
-  const diffOf = ({ name, kind }: Input) => {
-    const field = collection.fields.find(one => one.name === name);
-    const isInvalid = edit.faults?.[name] !== undefined;
-    if (!isInvalid && !(name in edit.data)) return null;
-    if (!isInvalid && kind === 'relation')
-      return <LinksDiff key={name} name={name} value={edit.data[name]} before={before?.[name]} />;
-    return (
-      <code key={name} class="mono diff">
-        <span class="field">{name}</span>{' '}
-        {before && (
-          <>
-            <del>{labelOfValue(before[name] ?? null, field)}</del> →{' '}
-          </>
-        )}
-        {isInvalid ? <b class="bad">✗ invalid</b> : <ins>{labelOfValue(edit.data[name], field)}</ins>}{' '}
-      </code>
-    );
-  };
-  return (
-    <>
-      {!before && <b class="ok">create </b>}
-      {collection.name}
-      {before && ` ${summary(before)}`}: {(before ? collection.update : collection.create).map(diffOf)}
-    </>
+    <li>
+      <div class="grow">
+        <button type="button" class="link change-link" disabled={edit.kind === 'delete'} onClick={() => open(edit)}>
+          {diff}
+        </button>
+        {conflict ? <Conflicting conflict={conflict} /> : refusals.map(one => <Refused key={one.message} refusal={one} />)}
+      </div>
+      <button type="button" class="ghost icon" aria-label="Discard this change" disabled={isBusy} onClick={() => discard(edit.id)}>
+        ×
+      </button>
+    </li>
   );
 }

@@ -13,7 +13,7 @@ import { useLoaded } from '../../ui/useLoaded';
 import { countedRecords } from '../../words';
 import { again, declared } from './browse';
 import { type Dependents, type Records, restorableOf } from './dependents';
-import { isPending, PENDING } from './draft';
+import { isPending, PENDING } from './edits';
 import {
   canProlong,
   checkedProlongationOf,

@@ -1,17 +1,19 @@
 //! Reading a collection page by page. Nothing is read without a limit, and no large scan without being asked for.
+//! One read runs at a time; between reads, `live.ts` keeps the rows current.
 
-import { computed, signal } from '@preact/signals';
+import { batch, computed, signal } from '@preact/signals';
 import { declaredSchema } from '../../api/admin';
 import { isCancelled, messageOf } from '../../api/errors';
-import { ask, type Body, type Extensions, warningsOf } from '../../api/http';
+import { ask, type Body, dataOf, type Extensions, type Operation, warningsOf } from '../../api/http';
 import type { Collection } from '../../collection';
 import { rowsOf } from '../../plan';
 import { asOf } from '../../state/past';
 import { collections, schema } from '../../state/server';
 import { isAdmin } from '../../state/session';
 import type { Row } from '../../ui/Grid';
-import { askAsOf, readAsOf } from '../past/as-of';
-import { filterFault, pageQuery, type Sort, selectionOf } from './read';
+import { readAsOf } from '../past/as-of';
+import { type Page, type Range, rangeAfter, rangeOf, variablesOf, withPage } from './range';
+import { filterFault, PAGE, PAGE_MAX, rangeOperation, type Sort, selectionOf } from './read';
 import { inversesOf } from './rules';
 import { isLargeScan } from './scan';
 
@@ -24,14 +26,27 @@ export interface View {
 export interface Found {
   /** The collection that the rows are of. */
   of: string;
+  /** The filter and the order that they answer. */
+  question?: string;
+  /** There is no filter. */
+  isWhole?: boolean;
   rows: Row[];
-  cursor?: string;
   more: boolean;
   version?: string;
   /** Set if the rows are from the past. */
   moment?: string;
-  /** How many records match, if somebody asked since these rows were read. */
+  /** How many records match, if they were counted with these rows. */
   total?: number;
+}
+
+/** What the rows are read from. */
+export interface Source {
+  view: View;
+  collection: Collection;
+  selection: string;
+  moment?: string;
+  /** Somebody asked for the total: every read counts from then on. */
+  counts: boolean;
 }
 
 const UNREAD: Found = { of: '', rows: [], more: false };
@@ -43,6 +58,10 @@ export const trouble = signal('');
 export const served = signal<{ warning?: string; index?: string }>({});
 /** The view that waits for a yes, because it reads everything. */
 export const waiting = signal<View | undefined>(undefined);
+/** Set while the rows are read and no other read runs. */
+export const settled = signal<Source | undefined>(undefined);
+/** The indexes of the rows that are drawn. */
+export const sight = signal({ first: 0, end: 0 });
 
 /** The schema as it is declared, which says what the generated one does not. Empty while it is not known. */
 export const declared = signal('');
@@ -59,50 +78,62 @@ export async function loadDeclared(): Promise<void> {
   }
 }
 
-let turn = 0;
-let current: { view: View; query: string; collection: Collection; moment?: string } | undefined;
+let wanted: View | undefined;
+/** The question for which somebody agreed to a scan. */
+let agreedTo: string | undefined;
+let current: Source | undefined;
 let controller: AbortController | undefined;
 
-/** Shows a view from its beginning. */
+const questionOf = ({ collection, filter, sort }: View): string => JSON.stringify([collection, filter, sort]);
+
+/** Ends the read that runs, and runs this one. */
+async function alone(work: (signal: AbortSignal) => Promise<void>, fail: (reason: string) => void): Promise<void> {
+  controller?.abort();
+  controller = new AbortController();
+  const { signal } = controller;
+  batch(() => {
+    settled.value = undefined;
+    trouble.value = '';
+    reading.value = true;
+  });
+  try {
+    await work(signal);
+  } catch (error) {
+    if (!signal.aborted && !isCancelled(error)) fail(messageOf(error));
+  }
+  if (!signal.aborted) reading.value = false;
+}
+
+/** Shows a view. The rows of before stay until its own are there. */
 export async function browse(view: View, agreed = false): Promise<void> {
   const collection = collections.value.find(one => one.name === view.collection);
   if (!collection || !schema.value) return;
-  turn += 1;
-  const mine = turn;
-  controller?.abort();
-  controller = new AbortController();
-  waiting.value = undefined;
-  const moment = asOf.value;
-  // Rows of another moment must not stay on screen if this one cannot be read.
-  if (found.value.moment !== moment) found.value = UNREAD;
-  reading.value = false;
-  trouble.value = '';
-  current = undefined;
-  const fault = filterFault(view.filter);
-  if (fault) return refuse(fault);
+  const question = questionOf(view);
+  if (agreed || agreedTo !== question) agreedTo = agreed ? question : undefined;
   const selection = selectionOf(schema.value, collection, collections.value);
-  const query = pageQuery(collection, selection, view.filter, view.sort);
-  current = { view, query, collection, moment };
-  try {
+  const source: Source = { view, collection, selection, moment: asOf.value, counts: false };
+  // The same view at another moment, or under another schema, keeps its scroll position.
+  const first = Math.min(PAGE_MAX, Math.max(PAGE, found.value.question === question ? found.value.rows.length : 0));
+  const range: Range = { head: [], tail: [], first, more: true };
+  wanted = view;
+  current = undefined;
+  waiting.value = undefined;
+  await alone(async signal => {
+    const fault = filterFault(view.filter);
+    if (fault) throw new Error(fault);
     // Only admins get plans.
     const body: Body = isAdmin.value
-      ? (await readAsOf({ query }, moment, { explain: 'plan', signal: controller.signal })).body
+      ? (await readAsOf(operationOf('query', source, range), source.moment, { explain: 'plan', signal })).body
       : {};
-    if (mine !== turn) return;
-    if (body.errors) return refuse(body.errors.map(error => error.message).join(' '));
-    const asks = !agreed && (await isLargeScan(body.extensions?.plan, collection));
-    if (mine !== turn) return;
+    if (body.errors) throw new Error(body.errors.map(error => error.message).join(' '));
+    const asks = !agreedTo && (await isLargeScan(body.extensions?.plan, collection));
+    signal.throwIfAborted();
     served.value = readPlan(body.extensions?.plan);
     if (asks) {
       waiting.value = view;
       found.value = UNREAD;
-      return;
-    }
-    found.value = { of: view.collection, rows: [], more: true };
-    await next(mine);
-  } catch (error) {
-    if (mine === turn) refuse(messageOf(error));
-  }
+    } else await read(source, range, signal);
+  }, refuse);
 }
 
 /** The rows of another view must not stay under the reason for which this one is not shown. */
@@ -120,88 +151,77 @@ export function readPlan(plan: Extensions['plan']): { warning?: string; index?: 
   return { warning, index: list?.depth === 2 ? (list.node.index ?? undefined) : undefined };
 }
 
-async function next(mine: number): Promise<void> {
-  if (!current) return;
-  const { query, collection, moment } = current;
-  const { cursor } = found.value;
-  reading.value = true;
-  try {
-    const reply = await readAsOf({ query, variables: JSON.stringify({ after: cursor ?? null }) }, moment, {
-      signal: controller?.signal,
-    });
-    if (mine !== turn) return;
-    const page = reply.body.data?.[collection.plural];
-    const fault = reply.body.errors?.[0];
-    if (!page) {
-      trouble.value = fault?.message ?? 'The answer is empty.';
-      return;
-    }
-    const warning = warningsOf(reply.body.extensions)[0];
+export const operationOf = (kind: 'query' | 'subscription', source: Source, range: Range): Operation => ({
+  query: `${kind} ${rangeOperation(source.collection, source.selection, source.view, source.counts)}`,
+  variables: JSON.stringify(variablesOf(range)),
+});
+
+async function read(source: Source, range: Range, signal: AbortSignal): Promise<void> {
+  const { collection, view, moment } = source;
+  const reply = await readAsOf(operationOf('query', source, range), moment, { signal });
+  signal.throwIfAborted();
+  const page: Page = reply.body.data?.[collection.plural] ?? dataOf(reply)[collection.plural];
+  const warning = warningsOf(reply.body.extensions)[0];
+  current = source;
+  batch(() => {
     if (warning) served.value = { ...served.value, warning };
-    // A row of before may have been renewed meanwhile.
-    const rows = [...found.value.rows, ...page.nodes];
-    const { total = -1 } = found.value;
     found.value = {
       of: collection.name,
-      rows,
-      // A later page may prove that the count is out of date.
-      total: (page.pageInfo.hasNextPage ? total > rows.length : total === rows.length) ? total : undefined,
-      cursor: page.pageInfo.endCursor ?? undefined,
-      more: page.pageInfo.hasNextPage,
+      question: questionOf(view),
+      isWhole: view.filter.trim() === '',
+      ...withPage(range, page),
+      total: page.totalCount,
       version: reply.version,
       moment,
     };
-  } catch (error) {
-    if (mine === turn && !isCancelled(error)) trouble.value = messageOf(error);
-  } finally {
-    if (mine === turn) reading.value = false;
-  }
+    reading.value = false;
+    settled.value = { ...source };
+  });
+}
+
+/** Reads another range of the view that is shown. If that fails, its rows stay. */
+async function extend(range: Range, source = current): Promise<void> {
+  if (!source) return;
+  await alone(
+    signal => read(source, range, signal),
+    reason => {
+      trouble.value = reason;
+    },
+  );
 }
 
 /** Reads the next page, if there is one. */
 export function more(): void {
-  if (found.value.more && !reading.value && !trouble.value && found.value.cursor) void next(turn);
+  if (found.value.more && settled.value) void extend(rangeAfter(found.value.rows, PAGE));
+}
+
+/** Reads rows until so many are listed. */
+export async function listUpTo(count: number): Promise<void> {
+  const { rows, more } = found.value;
+  if (more && rows.length < count) await extend(rangeAfter(rows, Math.min(PAGE_MAX, count - rows.length)));
+}
+
+/** All rows, or as many around those in sight as one page holds. */
+function rangeInReach(): Range {
+  const { rows, more } = found.value;
+  if (rows.length <= PAGE_MAX) return { head: [], tail: [], first: Math.min(PAGE_MAX, Math.max(PAGE, rows.length + (more ? 0 : PAGE))), more };
+  return rangeOf(found.value, sight.value.first - PAGE_MAX / 4, sight.value.end + PAGE_MAX / 4);
 }
 
 /** Counts the records of the view. */
-export async function countAll(): Promise<void> {
-  if (!current) return;
-  const { collection, view } = current;
-  const mine = turn;
-  const data = await askAsOf(
-    `{ all: ${collection.plural}${view.filter.trim() && `(where: ${view.filter})`} { totalCount } }`,
-  );
-  if (mine === turn) found.value = { ...found.value, total: data.all.totalCount };
-}
+export const countAll = (): Promise<void> => extend(rangeInReach(), current && { ...current, counts: true });
 
-/** Shows a record as it is now, where it stands. */
-export function renew(of: string, row: Row): void {
-  if (found.value.of !== of || found.value.moment) return;
-  // The record may have left the filter, so the count goes.
-  const rows = found.value.rows.map(one => (one.id === row.id ? row : one));
-  found.value = { ...found.value, rows, total: undefined };
-}
-
-/** Records of one page, at most. */
-const RENEWED_MAX = 1_000;
-
-/** Shows the rows as they are now, where they stand: what is linked to one record may have left another. */
-export async function renewAll(): Promise<void> {
-  if (!current || !schema.value) return;
-  const { collection } = current;
-  const mine = turn;
-  const ids = found.value.rows.slice(0, RENEWED_MAX).map(row => row.id);
-  const selection = selectionOf(schema.value, collection, collections.value);
-  try {
-    const where = `{ id: { in: ${JSON.stringify(ids)} } }`;
-    const data = await ask(pageQuery(collection, selection, where, undefined, ids.length));
-    if (mine === turn) for (const row of data[collection.plural].nodes) renew(collection.name, row);
-  } catch {
-    // The rows stay as they were read.
-  }
-}
-
-/** Reads the view anew. */
+/** Reads the view anew, and keeps the scroll position. */
 export async function again(): Promise<void> {
-  if (current) await browse(current.view, !waiting.value);
+  if (current && current.moment === asOf.value) await extend(rangeInReach());
+  else if (wanted) await browse(wanted);
+}
+
+/** Records as they are now, whether the view lists them or not. Those that are gone are left out. */
+export async function readByIds(collection: Collection, ids: readonly string[]): Promise<Map<string, Row>> {
+  if (!schema.value || ids.length === 0) return new Map();
+  const selection = selectionOf(schema.value, collection, collections.value);
+  const list = `${collection.plural}(first: ${ids.length}, where: { id: { in: $ids } })`;
+  const { records } = await ask(`query ($ids: [ID!]) { records: ${list} { nodes { ${selection} } } }`, { ids });
+  return new Map(records.nodes.map((row: Row) => [row.id, row]));
 }

@@ -1,14 +1,17 @@
-//! What was changed and is not committed: it becomes one mutation, a root field each, so that all of it happens or none.
+//! What was changed and is not committed, in a cell, a form or a paste. It becomes one mutation, a root field each, so that
+//! all of it happens or none; what exceeds the server's limits becomes several, and the user is told so first.
 
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 import { type GraphQLFault, messageOf } from '../../api/errors';
 import { execute } from '../../api/http';
 import type { Collection } from '../../collection';
 import { parseJson } from '../../json';
+import { isUnrestricted } from '../../state/session';
 import { newId } from '../../state/store';
 import type { Row } from '../../ui/Grid';
+import { count } from '../../words';
 
-/** What a field of a form holds. */
+/** What the editor of a field holds. */
 export interface Cell {
   text: string;
   /** Nothing is given: null when it is changed, the default when it is created. */
@@ -18,7 +21,7 @@ export interface Cell {
 interface Of {
   collection: Collection;
   id: string;
-  /** The fields that were touched in a form, as they were typed. */
+  /** The fields that were touched, as they were typed. */
   typed?: Record<string, Cell>;
   /** Why some of these are no values. They are not in `data`, and nothing is committed while there is one. */
   faults?: Record<string, string>;
@@ -38,10 +41,16 @@ export type Edit = Of &
     | { kind: 'delete'; version: string; before: Row }
   );
 
-/** One mutation is one transaction; larger ones belong into an import. */
-export const EDITS_MAX = 20;
+/** One page of records. More belong into an import or a bulk mutation. */
+export const EDITS_MAX = 1_000;
+/** The root fields that the server takes in one mutation. */
+const ROOT_FIELDS_MAX = { admin: 20, others: 20 };
+/** The server takes a body of 1 MiB. */
+const MUTATION_BYTES_MAX = 900_000;
 
 export const edits = signal<readonly Edit[]>([]);
+/** By the id of their records. */
+export const editsById = computed(() => new Map(edits.value.map(edit => [edit.id, edit])));
 /** One reason for which the server refused edits, and the place of the edit that it is about. */
 export interface Refusal {
   at?: number;
@@ -52,7 +61,9 @@ export interface Refusal {
 }
 export const refused = signal<readonly Refusal[]>([]);
 
-const FULL = `Commit first: there are already ${EDITS_MAX} pending changes.`;
+export const FULL = `At most ${count(EDITS_MAX)} records can have pending changes. Commit first, or use Import.`;
+export const PENDING = 'Commit or discard the pending changes to this record first.';
+export const isPending = (row: Row): boolean => editsById.value.has(row.id);
 const BUSY = 'Wait for the commit to end.';
 const UNKNOWN = 'Commit again first: the last commit got no answer.';
 
@@ -64,27 +75,69 @@ export const isCommitting = signal(false);
 export function obstacleTo(id: string): string | undefined {
   if (isCommitting.value) return BUSY;
   if (isUnknown.value) return UNKNOWN;
-  return edits.value.length >= EDITS_MAX && !edits.value.some(one => one.id === id) ? FULL : undefined;
+  return edits.value.length >= EDITS_MAX && !editsById.value.has(id) ? FULL : undefined;
 }
 
 /** Whether all edits can be sent. If not, `refused` says so. */
 export function checkEdits(): boolean {
-  const names = edits.value.flatMap(edit => Object.keys(edit.faults ?? {}));
+  const names = [...new Set(edits.value.flatMap(edit => Object.keys(edit.faults ?? {})))];
   if (names.length > 0) refused.value = [{ message: `Nothing was saved. Correct ${names.join(', ')} first.` }];
   return names.length === 0;
 }
 
-/** Takes over an edit; one of the same record is replaced. Answers why it cannot, as a sentence. */
-export function put(edit: Edit): string | undefined {
-  const why = obstacleTo(edit.id);
-  if (why) return why;
-  const at = edits.value.findIndex(one => one.id === edit.id);
-  const isNothing = edit.kind === 'update' && Object.keys({ ...edit.data, ...edit.faults }).length === 0;
-  if (isNothing) edits.value = edits.value.filter(one => one.id !== edit.id);
-  else edits.value = at < 0 ? [...edits.value, edit] : edits.value.with(at, edit);
+/** The lists before the last steps, and those that were undone. */
+const steps = { done: [] as (readonly Edit[])[], undone: [] as (readonly Edit[])[], last: '' };
+const STEPS_MAX = 100;
+
+/** Changes with the same `step` in a row, such as the keys typed into one field, are undone together. */
+function change(next: readonly Edit[], step = ''): void {
+  if (step === '' || step !== steps.last) steps.done = [...steps.done.slice(1 - STEPS_MAX), edits.value];
+  steps.last = step;
+  steps.undone = [];
+  edits.value = next;
+  refused.value = [];
+}
+
+/** Goes one step back or forth in the pending changes. Answers why it cannot, as a sentence. */
+export function walk(direction: 'undo' | 'redo'): string | undefined {
+  const [from, to] = direction === 'undo' ? [steps.done, steps.undone] : [steps.undone, steps.done];
+  if (isCommitting.value) return BUSY;
+  if (isUnknown.value) return UNKNOWN;
+  const list = from.pop();
+  if (!list) return `There is no pending change to ${direction}.`;
+  to.push(edits.value);
+  steps.last = '';
+  edits.value = list;
   refused.value = [];
   return undefined;
 }
+
+/** Some edits were written, and these are left. No step may bring the others back. */
+function written(left: readonly Edit[]): void {
+  Object.assign(steps, { done: [], undone: [], last: '' });
+  edits.value = left;
+  refused.value = [];
+  isUnknown.value = false;
+}
+
+export const isNothing = (edit: Edit): boolean =>
+  edit.kind === 'update' && Object.keys({ ...edit.data, ...edit.faults }).length === 0;
+
+/** Takes over all of these edits or none; those of the same records are replaced. Answers why it cannot, as a sentence. */
+export function putAll(list: readonly Edit[], step?: string): string | undefined {
+  if (isCommitting.value) return BUSY;
+  if (isUnknown.value) return UNKNOWN;
+  const byId = new Map(editsById.value);
+  for (const edit of list) {
+    if (isNothing(edit)) byId.delete(edit.id);
+    else byId.set(edit.id, edit);
+  }
+  if (byId.size > EDITS_MAX) return FULL;
+  change([...byId.values()], step);
+  return undefined;
+}
+
+export const put = (edit: Edit, step?: string): string | undefined => putAll([edit], step);
 
 /** Discards an edit, or all. One alone stays while it is not known what became of them together. */
 export function drop(id?: string): void {
@@ -92,9 +145,8 @@ export function drop(id?: string): void {
     refused.value = [{ message: UNKNOWN }];
     return;
   }
-  edits.value = id === undefined ? [] : edits.value.filter(one => one.id !== id);
-  refused.value = [];
-  isUnknown.value = false;
+  if (isUnknown.value) written([]);
+  else change(id === undefined ? [] : edits.value.filter(one => one.id !== id));
 }
 
 /** What brings the present edits back after some of them were discarded. */
@@ -132,8 +184,41 @@ function keyOf(list: readonly Edit[]): string {
 
 const COMMIT = 'commit { version }';
 
-/** The edits as one mutation, whatever collections they are of. `answer` is what it selects of those that write. */
-export function mutationOf(list: readonly Edit[], answer = COMMIT): Mutation {
+const parts = new WeakMap<readonly Edit[], (readonly Edit[])[]>();
+const sizes = new WeakMap<Edit, number>();
+
+/** What an edit adds to a request, about. */
+function bytesOf(edit: Edit): number {
+  const bytes = sizes.get(edit) ?? 350 + (edit.kind === 'delete' ? 0 : new TextEncoder().encode(JSON.stringify(edit.data, null, 4)).length);
+  sizes.set(edit, bytes);
+  return bytes;
+}
+
+/** The transactions that a list is committed in. They are the same objects each time, so they keep their keys. */
+export function transactionsOf(list: readonly Edit[]): (readonly Edit[])[] {
+  const known = parts.get(list);
+  if (known) return known;
+  const fieldsMax = ROOT_FIELDS_MAX[isUnrestricted.value ? 'admin' : 'others'];
+  const found: Edit[][] = [];
+  let bytes = 0;
+  for (const edit of list) {
+    const last = found.at(-1);
+    bytes += bytesOf(edit);
+    if (last && last.length < fieldsMax && bytes <= MUTATION_BYTES_MAX) last.push(edit);
+    else {
+      found.push([edit]);
+      bytes = bytesOf(edit);
+    }
+  }
+  const all = found.length > 1 ? found : [list];
+  parts.set(list, all);
+  return all;
+}
+
+export const nextTransaction = (): readonly Edit[] => transactionsOf(edits.value)[0] as readonly Edit[];
+
+/** The edits as one mutation, whatever collections they are of. */
+export function mutationOf(list: readonly Edit[]): Mutation {
   const declared: string[] = [];
   const fields: string[] = [];
   const variables: Record<string, unknown> = {};
@@ -146,18 +231,18 @@ export function mutationOf(list: readonly Edit[], answer = COMMIT): Mutation {
     const { writes, name } = edit.collection;
     if (edit.kind === 'create') {
       fields.push(
-        `e${at}: ${writes.create}(data: ${variable(`data${at}`, `${name}Create!`, edit.data)}) { ${answer} }`,
+        `e${at}: ${writes.create}(data: ${variable(`data${at}`, `${name}Create!`, edit.data)}) { ${COMMIT} }`,
       );
       return;
     }
     const by = `by: { id: ${variable(`id${at}`, 'ID!', edit.id)} }, ifVersion: ${variable(`version${at}`, 'CommitVersion', edit.version)}`;
-    if (edit.kind === 'delete') fields.push(`e${at}: ${writes.delete}(${by}) { deletedId }`);
+    if (edit.kind === 'delete') fields.push(`e${at}: ${writes.delete}(${by}) { ${COMMIT} }`);
     else {
       const { data, merge = {} } = edit;
       const whole = Object.fromEntries(Object.entries(data).filter(([field]) => !(field in merge)));
       let values = `data: ${variable(`data${at}`, `${name}Update`, whole)}`;
       if (Object.keys(merge).length > 0) values += `, merge: ${variable(`merge${at}`, `${name}Merge`, merge)}`;
-      fields.push(`e${at}: ${writes.update}(${by}, ${values}) { ${answer} }`);
+      fields.push(`e${at}: ${writes.update}(${by}, ${values}) { ${COMMIT} }`);
     }
   });
   const head = `mutation Edit(${declared.join(', ')}) @idempotent(key: "${keyOf(list)}")`;
@@ -176,13 +261,9 @@ export function settle(query: string): number {
   // One that was changed since is still to be made, but for a record that is there now.
   const isDone = (edit: Edit) => done.some(one => one === edit || (one.kind === 'create' && one.id === edit.id));
   const left = edits.value.filter(edit => !isDone(edit));
-  const count = edits.value.length - left.length;
-  if (count > 0) {
-    edits.value = left;
-    refused.value = [];
-    isUnknown.value = false;
-  }
-  return count;
+  const settled = edits.value.length - left.length;
+  if (settled > 0) written(left);
+  return settled;
 }
 
 /** How a message begins that is about a value: the edit that it is of has a number in the variable's name. */
@@ -198,15 +279,11 @@ function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
   };
 }
 
-/** Sends edits as one transaction. Answers its data, or why the server refused it: then nothing was written. */
-export async function send(
-  list: readonly Edit[],
-  answer?: string,
-  // biome-ignore lint/suspicious/noExplicitAny: the shape of data is the answer's.
-): Promise<{ data?: any; refusals: Refusal[] }> {
-  const { query, variables } = mutationOf(list, answer);
+/** Sends edits as one transaction. Answers its version, or why the server refused it: then nothing was written. */
+async function send(list: readonly Edit[]): Promise<{ version?: string; refusals: Refusal[] }> {
+  const { query, variables } = mutationOf(list);
   const { body } = await execute({ query, operationName: 'Edit', variables: textOf(variables) });
-  return { data: body.data, refusals: (body.errors ?? []).map(refusalOf) };
+  return { version: body.data?.e0?.commit?.version, refusals: (body.errors ?? []).map(refusalOf) };
 }
 
 /** Pending changes as a text that another page can take up, with the key that the server may know them by. */
@@ -214,7 +291,7 @@ export function pack(): string | undefined {
   const list = edits.value;
   if (list.length === 0) return undefined;
   const plain = list.map(edit => ({ ...edit, collection: edit.collection.name }));
-  return JSON.stringify({ key: keyOf(list), isUnknown: isUnknown.value, list: plain });
+  return JSON.stringify({ key: keyOf(nextTransaction()), isUnknown: isUnknown.value, list: plain });
 }
 
 /** Takes up what another page packed. Answers how many changes are of collections that are gone. */
@@ -226,30 +303,53 @@ export function unpack(text: string, collections: readonly Collection[]): number
   });
   edits.value = list;
   if (list.length === packed.list.length) {
-    keys.set(packed.key, list);
+    keys.set(packed.key, nextTransaction());
     isUnknown.value = packed.isUnknown;
   }
   return packed.list.length - list.length;
 }
 
-/** Commits all edits. Those that were refused stay, with the reason. No edit is taken until `reread` has ended. */
-export async function commit(reread?: () => Promise<void>): Promise<boolean> {
+interface Hooks {
+  /** Moves the edits onto newer versions of their records. Answers whether all could follow, so that a retry may pass. */
+  merge?(): Promise<boolean>;
+  /** Called if anything was written, with a version for each transaction. No edit is taken until it has ended. */
+  reread?(versions: (string | undefined)[]): Promise<void>;
+}
+
+/** A record that is written all the time may be newer at every attempt. */
+const MERGES_MAX = 5;
+
+/** Commits all edits. Those that were refused stay, with the reason. */
+export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
   if (isCommitting.value || !checkEdits()) return false;
   isCommitting.value = true;
+  const versions: (string | undefined)[] = [];
+  let refusals: Refusal[] = [];
   try {
-    const { refusals } = await send(edits.value);
-    isUnknown.value = refusals.some(one => one.code === 'UNAVAILABLE');
-    if (refusals.length > 0) refused.value = refusals;
-    else {
-      drop();
-      await reread?.();
+    for (let merges = 0; edits.value.length > 0; ) {
+      const list = nextTransaction();
+      const answer = await send(list);
+      refusals = answer.refusals;
+      isUnknown.value = refusals.some(one => one.code === 'UNAVAILABLE');
+      if (refusals.length === 0) {
+        versions.push(answer.version);
+        written(edits.value.filter(edit => !list.includes(edit)));
+        continue;
+      }
+      const isStale = refusals.some(one => one.code === 'PRECONDITION_FAILED' || one.code === 'NOT_FOUND');
+      merges += 1;
+      if (!isStale || merges > MERGES_MAX || !(await merge?.())) break;
+      refusals = [];
     }
-    return refusals.length === 0;
   } catch (error) {
     isUnknown.value = true;
-    refused.value = [{ message: `${messageOf(error)} Committing again does not repeat anything.` }];
-    return false;
+    refusals = [{ message: `${messageOf(error)} Committing again does not repeat anything.` }];
+  }
+  refused.value = refusals;
+  try {
+    if (versions.length > 0) await reread?.(versions);
   } finally {
     isCommitting.value = false;
   }
+  return refusals.length === 0;
 }

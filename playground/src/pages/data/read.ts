@@ -5,6 +5,8 @@ import type { Collection, Field } from '../../collection';
 import { count, NAME_FIELDS, recordsOf } from '../../words';
 
 export const PAGE = 50;
+/** The server's largest page. */
+export const PAGE_MAX = 1_000;
 /** Up to so many records are scanned without a question, and the page says that it happened. */
 export const SCAN_RECORDS_MAX = 5_000;
 /** Relations that a row shows as a count each: more would read too much for a look. */
@@ -67,13 +69,30 @@ export function selectionOf(
 /** Where a filter is wrong, as a sentence; nothing when it is a literal of the collection's filter language. */
 export function filterFault(filter: string): string | undefined {
   if (filter.trim() === '') return undefined;
-  if (!filter.trim().startsWith('{')) return 'Write a filter like { title: { contains: "Glass" } }.';
+  if (!filter.trim().startsWith('{')) return 'Write a filter like { field: { eq: 1 } }.';
   try {
     parse(`{ a(where: ${filter}) }`, { noLocation: true });
     return undefined;
   } catch (error) {
     return `Invalid filter: ${error instanceof Error ? error.message.replace(/^Syntax Error: /, '') : error}`;
   }
+}
+
+const argumentsOf = (filter: string, sort: Sort | undefined): string[] => [
+  ...(filter.trim() ? [`where: ${filter.trim()}`] : []),
+  ...(sort ? [`orderBy: [{ ${sort.field}: ${sort.descending ? 'DESC' : 'ASC'} }]`] : []),
+];
+
+/** An operation for the records between two cursors, without its keyword: it serves as a query and as a live query. */
+export function rangeOperation(
+  collection: Collection,
+  selection: string,
+  view: { filter: string; sort?: Sort },
+  counts: boolean,
+): string {
+  const args = ['first: $first', 'after: $after', 'before: $before', ...argumentsOf(view.filter, view.sort)];
+  const fields = `edges { cursor node { ${selection} } } pageInfo { hasNextPage }${counts ? ' totalCount' : ''}`;
+  return `Browse($first: Int, $after: String, $before: String) { ${collection.plural}(${args.join(', ')}) { ${fields} } }`;
 }
 
 /** A query for one page. The cursor is its only variable. */
@@ -84,9 +103,7 @@ export function pageQuery(
   sort: Sort | undefined,
   first = PAGE,
 ): string {
-  const args = [`first: ${first}`, 'after: $after'];
-  if (filter.trim()) args.push(`where: ${filter.trim()}`);
-  if (sort) args.push(`orderBy: [{ ${sort.field}: ${sort.descending ? 'DESC' : 'ASC'} }]`);
+  const args = [`first: ${first}`, 'after: $after', ...argumentsOf(filter, sort)];
   return `query Browse($after: String) { ${collection.plural}(${args.join(', ')}) { nodes { ${selection} } pageInfo { hasNextPage endCursor } } }`;
 }
 

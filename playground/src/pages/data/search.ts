@@ -5,6 +5,7 @@ import { type GraphQLNamedType, getNamedType, isEnumType, isInputObjectType } fr
 import type { Collection } from '../../collection';
 import { collections, schema } from '../../state/server';
 import { nameFieldOf } from './read';
+import { BITS } from './values';
 
 /** What other types than texts can equal. Longer numbers may be out of their type's range, which the server refuses. */
 const FORMS: Record<string, RegExp> = {
@@ -14,7 +15,7 @@ const FORMS: Record<string, RegExp> = {
   Decimal: /^-?\d{1,14}(\.\d{1,14})?$/,
   UUID: /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i,
 };
-const BITS: Record<string, number> = { Int: 32, BigInt: 64 };
+const ID = /^[\w-]{27}$/;
 
 const membersOf = (type: GraphQLNamedType | null | undefined) => (isInputObjectType(type) ? type.getFields() : {});
 
@@ -56,5 +57,6 @@ export function searchFilter(collection: Collection, word: string): string {
     const members = kind === 'value' ? Object.keys(membersOf(inner)) : [nameFieldOf(target) ?? 'id'];
     return members.flatMap(member => conditionOn(inner, member, word) ?? []).map(one => `{ ${name}: ${one} }`);
   });
+  if (ID.test(word)) conditions.unshift(`{ id: { eq: "${word}" } }`);
   return conditions.length > 1 ? `{ or: [${conditions.join(', ')}] }` : (conditions[0] ?? NOTHING);
 }

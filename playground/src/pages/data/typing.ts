@@ -1,16 +1,22 @@
-//! What typing into a form makes of a pending change. It holds only the fields that were touched, and keeps the record
+//! What typing into a cell or a form makes of a pending change. It holds only the fields that were touched, and keeps the record
 //! and the version at which the typing began.
 
+import { computed } from '@preact/signals';
 import { messageOf } from '../../api/errors';
-import type { Collection, Input } from '../../collection';
+import { type Collection, fieldNamed, type Input } from '../../collection';
+import { asOf, READ_ONLY } from '../../state/past';
 import { schema } from '../../state/server';
+import { isUnrestricted, session } from '../../state/session';
 import type { Row } from '../../ui/Grid';
+import { recordsOf } from '../../words';
 import { declared } from './browse';
 import type { Cell, Edit } from './edits';
 import { hasUnseen } from './rules';
-import { asInput, patchOf, read, write } from './values';
+import { asInput, isObject, membersOf, patchOf, read, write } from './values';
 
 export type Typed = Edit & { kind: 'create' | 'update' };
+
+export const EMPTY: Cell = { text: '', empty: true };
 
 export const cellOf = (input: Input, value: unknown): Cell => ({
   text: write(input, value),
@@ -28,8 +34,30 @@ export const untouched = (collection: Collection, row: Row): Typed => ({
 });
 
 /** Whether the page sees only a part of what an embedded value holds. */
-export const isPartly = ({ fields }: Collection, { name, kind }: Input): boolean =>
-  kind === 'value' && hasUnseen(declared.value, fields.find(one => one.name === name)?.type ?? '');
+export function isPartly(collection: Collection, { name, kind }: Input): boolean {
+  if (kind !== 'value') return false;
+  const type = fieldNamed(collection, name)?.type ?? '';
+  const { sdl, types } = unseen.value;
+  if (!types.has(type)) types.set(type, hasUnseen(sdl, type));
+  return types.get(type) as boolean;
+}
+
+/** By type, for each declared schema: finding out parses all of it. */
+const unseen = computed(() => ({ sdl: declared.value, types: new Map<string, boolean>() }));
+
+export const isNullable = (collection: Collection, name: string): boolean => !fieldNamed(collection, name)?.required;
+
+/** Why a field of existing records cannot be changed, as a sentence; nothing where it can. */
+export function fixed(collection: Collection, name: string): string | undefined {
+  if (asOf.value) return READ_ONLY;
+  if (!collection.writes.update) return `The API does not allow changing ${recordsOf(collection)}.`;
+  const input = collection.update.find(one => one.name === name);
+  if (!input && session.value && !isUnrestricted.value) return `${name} is read-only, or no rule allows changing it.`;
+  if (!input) return `The database sets ${name}. It cannot be changed.`;
+  return input.list && isPartly(collection, input)
+    ? `${name} may have hidden or read-only members. An edit here would remove them.`
+    : undefined;
+}
 
 /** What a field held when the typing began. Of a relation it is nothing, for its text is what changes. */
 function originalOf(edit: Typed, input: Input): unknown {
@@ -42,8 +70,20 @@ function originalOf(edit: Typed, input: Input): unknown {
 export const cellIn = (edit: Typed, input: Input): Cell =>
   edit.typed?.[input.name] ?? cellOf(input, input.name in edit.data ? edit.data[input.name] : originalOf(edit, input));
 
-const without = <T>(members: Record<string, T> = {}, name: string): Record<string, T> =>
+export const without = <T>(members: Record<string, T> = {}, name: string): Record<string, T> =>
   Object.fromEntries(Object.entries(members).filter(([other]) => other !== name));
+
+/** A patch may leave out what a whole value must have. */
+function requireMembers(input: Input, value: unknown): void {
+  if (input.kind !== 'value') return;
+  for (const one of [value].flat().filter(isObject)) {
+    for (const member of membersOf(input)) {
+      const name = `${input.name}.${member.name}`;
+      if (member.required && one[member.name] === undefined) throw new Error(`${name} is required.`);
+      requireMembers({ ...member, name }, one[member.name]);
+    }
+  }
+}
 
 /** The edit after one field was changed. A text that is no value replaces the field's last value by a fault. */
 export function withCell(edit: Typed, input: Input, cell: Cell): Typed {
@@ -56,8 +96,13 @@ export function withCell(edit: Typed, input: Input, cell: Cell): Typed {
   try {
     if (edit.kind === 'create' && cell.empty && input.required) throw new Error(`${name} is required.`);
     if (cell.text !== was.text || cell.empty !== was.empty) {
-      data[name] = cell.empty ? null : read(input, cell.text);
-      if (!cell.empty && !was.empty && isPartly(edit.collection, input)) merge[name] = patchOf(original, data[name]);
+      if (cell.empty && !isNullable(edit.collection, name)) throw new Error(`${name} is required.`);
+      const value = cell.empty ? null : read(input, cell.text);
+      const isPatch = !cell.empty && !was.empty && isPartly(edit.collection, input);
+      if (!cell.empty && !isPatch) requireMembers(input, value);
+      // Another spelling of the same value changes nothing.
+      if (was.empty || cell.empty || write(input, value) !== was.text) data[name] = value;
+      if (isPatch && name in data) merge[name] = patchOf(original, value);
     }
   } catch (error) {
     faults[name] = messageOf(error);

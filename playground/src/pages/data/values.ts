@@ -1,13 +1,25 @@
 //! Values as people type them, and back.
 
-import { type GraphQLType, getNamedType, isInputObjectType } from 'graphql';
+import { type GraphQLSchema, type GraphQLType, getNamedType, isInputObjectType } from 'graphql';
+import { inputsOf } from '../../catalog';
 import type { Input } from '../../collection';
 import { parseJson } from '../../json';
+import { isVersion, parseMoment } from '../../moment';
+import { schema } from '../../state/server';
 
 const WHOLE = { form: /^[+-]?\d+$/, wanted: 'a number without a fraction or separators, like 1200' };
 const FRACTION = { form: /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i, wanted: 'a number, like 1200.5' };
 /** `Number` alone would read `1.000` as the Int 1, and `0x10` as 16. */
 export const NUMBERS: Record<string, typeof WHOLE> = { Int: WHOLE, BigInt: WHOLE, Float: FRACTION, Decimal: FRACTION };
+export const BITS: Record<string, number> = { Int: 32, BigInt: 64 };
+/** The rough forms of other scalars. The server has the last word. */
+const TEXTS: Record<string, typeof WHOLE> = {
+  Date: { form: /^\d{4}-\d\d-\d\d$/, wanted: 'a date, like 2026-01-31' },
+  Duration: { form: /^-?P[\d.,TWDHMS]+$/i, wanted: 'a duration, like P1DT12H' },
+  UUID: { form: /^[\da-f]{8}(-?[\da-f]{4}){3}-?[\da-f]{12}$/i, wanted: 'a UUID' },
+  Email: { form: /^[^\s@]+@[^\s@]+$/, wanted: 'an email address' },
+  CountryCode: { form: /^[A-Z]{2}$/, wanted: 'two capital letters, like DE' },
+};
 
 /** A value as a text that `read` reads back. */
 export function write(input: Input, value: unknown): string {
@@ -45,7 +57,7 @@ export function asInput(type: GraphQLType | undefined, value: unknown): unknown 
   return Object.fromEntries(fields.map(([name, field]) => [name, asInput(field.type, members[name])]));
 }
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
+export const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value) && !('rawJSON' in value);
 
 /** What changes one value into another, as a merge patch (RFC 7396): members that it does not name stay, seen or not. */
@@ -62,31 +74,80 @@ export function choicesOf(input: Input): string[] {
   return input.type === 'Boolean' ? ['true', 'false'] : input.values;
 }
 
-/** The value of a text, where no text stands for null if there can be one. Fails with a sentence. */
-export const readOrNull = (input: Input, text: string, isNullable: boolean): unknown =>
-  isNullable && text === '' ? null : read(input, text);
+/** The members of an embedded value. */
+export function membersOf({ type }: Input): Input[] {
+  const api = schema.value;
+  if (!api) return [];
+  const byType = members.get(api) ?? new Map<string, Input[]>();
+  members.set(api, byType);
+  if (!byType.has(type)) byType.set(type, inputsOf(api, type));
+  return byType.get(type) as Input[];
+}
+const members = new WeakMap<GraphQLSchema, Map<string, Input[]>>();
+
+/** One element of a list. */
+export const elementOf = (input: Input): Input => ({ ...input, list: false, required: true });
 
 /** The value of a text. Fails with a sentence. */
 export function read(input: Input, text: string): unknown {
-  if (isJson(input)) {
-    try {
-      return parseJson(text);
-    } catch {
-      throw new Error(`${input.name} is written as JSON, for example ${input.list ? '["a", "b"]' : '{ "key": 1 }'}.`);
-    }
+  if (!isJson(input)) return readScalar(input, text);
+  let value: unknown;
+  try {
+    value = parseJson(text);
+  } catch {
+    throw new Error(`${input.name} is written as JSON, for example ${input.list ? '["a", "b"]' : '{ "key": 1 }'}.`);
   }
-  const number = NUMBERS[input.type];
+  return checked(input, value);
+}
+
+/** A value within a list or an embedded value may still be the text that was typed for it. */
+function checked(input: Input, value: unknown): unknown {
+  if (value === null || input.kind === 'relation') return value;
+  if (input.list) {
+    if (!Array.isArray(value)) throw new Error(`${input.name} is a list, for example ["a", "b"].`);
+    return value.map((one, at) => checked({ ...elementOf(input), name: `${input.name}[${at}]` }, one));
+  }
+  if (input.type === 'JSON') return value;
+  if (input.kind !== 'value') {
+    if (isObject(value) || Array.isArray(value)) throw new Error(`${input.name} must be a single ${input.type}.`);
+    return readScalar(input, write(input, value));
+  }
+  if (!isObject(value)) throw new Error(`${input.name} is an object, for example { "key": 1 }.`);
+  const known = membersOf(input);
+  const missing = known.find(member => member.required && value[member.name] === null);
+  if (missing) throw new Error(`${input.name}.${missing.name} is required.`);
+  return Object.fromEntries(
+    Object.entries(value).map(([name, one]) => {
+      const member = known.find(other => other.name === name);
+      if (!member) throw new Error(`${input.name} has no member ${name}.`);
+      return [name, checked({ ...member, name: `${input.name}.${name}` }, one)];
+    }),
+  );
+}
+
+function readScalar({ name, type, kind, values }: Input, text: string): unknown {
+  const trimmed = text.trim();
+  const refuse = (wanted: string): never => {
+    throw new Error(`${name} must be ${wanted}.`);
+  };
+  const number = NUMBERS[type];
   if (number) {
-    const digits = text.trim();
-    const isText = input.type === 'BigInt' || input.type === 'Decimal';
-    if (!number.form.test(digits) || !Number.isFinite(Number(digits)))
-      throw new Error(`${input.name} must be ${number.wanted}.`);
-    return isText ? digits : Number(digits);
+    if (!number.form.test(trimmed) || !Number.isFinite(Number(trimmed))) refuse(number.wanted);
+    const bits = BITS[type];
+    if (bits && BigInt.asIntN(bits, BigInt(trimmed)) !== BigInt(trimmed)) refuse(`a number that fits into ${bits} bits`);
+    return type === 'BigInt' || type === 'Decimal' ? trimmed : Number(trimmed);
   }
-  if (input.type === 'Boolean') {
-    const lower = text.trim().toLowerCase();
-    if (!['true', 'false'].includes(lower)) throw new Error(`${input.name} must be true or false.`);
-    return lower === 'true';
+  const among = (choices: string[]) =>
+    choices.find(one => one === trimmed) ?? choices.find(one => one.toLowerCase() === trimmed.toLowerCase());
+  if (type === 'Boolean') return (among(['true', 'false']) ?? refuse('true or false')) === 'true';
+  if (kind === 'enum') return among(values) ?? refuse(`one of ${values.join(', ')}`);
+  if (type === 'DateTime') {
+    const moment = isVersion(trimmed) ? undefined : parseMoment(trimmed);
+    if (!moment) refuse('a time, like 2026-01-31 09:00');
+    return /T\d\d:\d\d:.*(Z|[+-]\d\d:\d\d)$/.test(trimmed) ? trimmed : moment;
   }
-  return text;
+  const shape = TEXTS[type];
+  if (!shape) return text;
+  if (!shape.form.test(trimmed) || (type === 'Date' && !parseMoment(trimmed))) refuse(shape.wanted);
+  return trimmed;
 }

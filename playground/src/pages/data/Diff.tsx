@@ -1,0 +1,106 @@
+//! One pending change in words: what its record was, what it will be, and what stands in the way.
+
+import { fieldNamed, type Input } from '../../collection';
+import { FieldDiff, labelOfValue } from '../../ui/FieldDiff';
+import { summary } from '../../ui/Grid';
+import { toast } from '../../ui/Toast';
+import { type Conflict, keepMine, keepTheirs } from './conflicts';
+import type { Edit, Refusal } from './edits';
+import { type Linked, linksOf, nameOfKey } from './linking';
+
+/** The record's form shows the rest. */
+const SHOWN_CHARS_MAX = 300;
+const brief = (text: string): string => (text.length > SHOWN_CHARS_MAX ? `${text.slice(0, SHOWN_CHARS_MAX)}…` : text);
+
+export function Refused({ refusal: { fields = [], message } }: { refusal: Refusal }) {
+  return (
+    <p class="bad refusal" role="alert">
+      ✗ {fields.length > 0 && <b class="mono">{fields.join(', ')}: </b>}
+      {message}
+    </p>
+  );
+}
+
+/** What is linked and what is let go of, by name. */
+function LinksDiff({ name, value, before }: { name: string; value: unknown; before: unknown }) {
+  const linked = before && typeof before === 'object' && 'id' in before ? [before as Linked] : [];
+  const { connect, disconnect, create } = linksOf(value, linked);
+  const added = [...connect, ...create];
+  return (
+    <code class="mono diff">
+      <span class="field">{name}</span> {disconnect.length > 0 && <del dir="auto">{disconnect.map(nameOfKey).join(', ')}</del>}{' '}
+      {added.length > 0 && <ins dir="auto">{added.map(nameOfKey).join(', ')}</ins>}
+    </code>
+  );
+}
+
+export function Diff({ edit }: { edit: Edit }) {
+  if (edit.kind === 'delete') {
+    return (
+      <>
+        <span class="badge" data-tone="removed">delete</span> {edit.collection.name} {summary(edit.before)}
+      </>
+    );
+  }
+  const { collection } = edit;
+  const before = edit.kind === 'update' ? edit.before : undefined;
+  const diffOf = ({ name, kind }: Input) => {
+    const isInvalid = edit.faults?.[name] !== undefined;
+    if (!isInvalid && !(name in edit.data)) return null;
+    const field = fieldNamed(collection, name);
+    if (!isInvalid && kind === 'relation')
+      return <LinksDiff key={name} name={name} value={edit.data[name]} before={before?.[name]} />;
+    return (
+      <code key={name} class="mono diff">
+        <span class="field">{name}</span>{' '}
+        {before && (
+          <>
+            <del dir="auto">{brief(labelOfValue(before[name] ?? null, field))}</del> →{' '}
+          </>
+        )}
+        {isInvalid ? <b class="bad" title={edit.faults?.[name]}>✗ invalid</b> : <ins dir="auto">{brief(labelOfValue(edit.data[name], field))}</ins>}{' '}
+      </code>
+    );
+  };
+  return (
+    <>
+      <span class="badge" data-tone={before ? 'changed' : 'added'}>{before ? 'update' : 'create'}</span>{' '}
+      {collection.name}
+      {before && ` ${summary(before)}`}: {(before ? collection.update : collection.create).map(diffOf)}
+    </>
+  );
+}
+
+/** The two ways out of conflicts. */
+export function Choice({ all, suffix = '' }: { all: readonly Conflict[]; suffix?: string }) {
+  const choose = (keep: typeof keepMine) => () => {
+    const why = keep(all);
+    if (why) toast(why);
+  };
+  const isGone = all.every(({ now }) => !now);
+  return (
+    <>
+      {!isGone && (
+        <button type="button" class="plain" onClick={choose(keepMine)}>
+          Keep mine{suffix}
+        </button>
+      )}
+      <button type="button" class="plain" onClick={choose(keepTheirs)}>
+        {isGone ? 'Discard mine' : 'Keep theirs'}
+        {suffix}
+      </button>
+    </>
+  );
+}
+
+export function Conflicting({ conflict }: { conflict: Conflict }) {
+  return (
+    <p class="conflict" role="status">
+      <span>
+        <b class="warn">⚠ Someone else {conflict.now ? 'changed' : 'deleted'} this record.</b>{' '}
+        <FieldDiff differences={conflict.differences} />
+      </span>
+      <Choice all={[conflict]} />
+    </p>
+  );
+}

@@ -1,0 +1,107 @@
+//! What is said between the filter and the grid: why nothing is read, what a read costs, and what to do without records.
+
+import type { Index } from '../../api/admin';
+import type { Collection } from '../../collection';
+import { asOf } from '../../state/past';
+import { isAdmin, isUnrestricted } from '../../state/session';
+import { recordsOf } from '../../words';
+import { again, browse, found, served, trouble, type View, waiting } from './browse';
+import { firstFieldOf, tellScan } from './read';
+import { suggestIndex } from './suggest-index';
+import { type Query, show } from './view';
+
+interface Props {
+  collection: Collection;
+  query: Query;
+  view: View;
+  indexes: Index[];
+}
+
+export function Notes({ collection, query, view, indexes }: Props) {
+  const { warning } = served.value;
+  const sorted = view.sort && !serves(indexes, view.collection, view.sort.field) ? view.sort.field : undefined;
+  const first = sorted ?? firstFieldOf(query.where);
+  const field = first && !['and', 'or', 'not'].includes(first) ? first : undefined;
+  // What is looked for within a text, for instance, no index leads to.
+  const isIndexed = field !== undefined && serves(indexes, view.collection, field) !== undefined;
+  const suggest =
+    isAdmin.value && !asOf.value && field && !isIndexed ? () => void suggestIndex(view.collection, field) : undefined;
+  // No index serves a search, so there is nothing to advise.
+  const isWorthSaying = waiting.value || query.where !== '' || sorted !== undefined;
+  return (
+    <>
+      {trouble.value && (
+        <p class="note bad-note">
+          <span class="grow" role="alert">{trouble.value}</span>
+          <button type="button" class="plain" onClick={() => void again()}>
+            Try again
+          </button>
+        </p>
+      )}
+      {warning && isWorthSaying && !trouble.value && (
+        <p class="note warn-note">
+          <span class="grow">
+            <b class="warn">⚠</b>{' '}
+            {waiting.value
+              ? tellScan({ collection, sorted: sorted !== undefined, field, isIndexed })
+              : warning}
+          </span>
+          {waiting.value && (
+            <button type="button" class="plain" onClick={() => void browse(view, true)}>
+              {sorted ? 'Sort' : 'Filter'} anyway
+            </button>
+          )}
+          {waiting.value && (
+            <button type="button" class="ghost" onClick={() => show(collection, { where: '', search: '', sort: undefined })}>
+              Cancel
+            </button>
+          )}
+          {suggest && (
+            <button type="button" class="plain" onClick={suggest}>
+              Add index on {field}
+            </button>
+          )}
+        </p>
+      )}
+    </>
+  );
+}
+
+interface NothingProps {
+  collection: Collection;
+  view: View;
+  importFile(): void;
+  create?(): void;
+}
+
+/** What to do where there are no records. */
+export function Nothing({ collection, view, importFile, create }: NothingProps) {
+  const { of, rows, more } = found.value;
+  if (of !== view.collection || rows.length > 0 || more || waiting.value || trouble.value) return null;
+  if (view.filter) return <p class="note muted">No {recordsOf(collection)} match this filter.</p>;
+  return (
+    <p class="note">
+      <span class="grow">
+        No {recordsOf(collection)}{' '}
+        {isUnrestricted.value ? (asOf.value ? 'at this moment' : 'yet') : 'are visible under the rules'}.
+      </span>
+      {create && (
+        <>
+          <button type="button" class="plain" onClick={create}>
+            Add a record
+          </button>
+          {isUnrestricted.value && (
+            <button type="button" class="plain" onClick={importFile}>
+              Import a file
+            </button>
+          )}
+        </>
+      )}
+    </p>
+  );
+}
+
+/** The index of a collection that begins with a field. */
+export const serves = (indexes: readonly Index[], collection: string, field: string): Index | undefined =>
+  indexes.find(one => one.collection === collection && one.ready && one.fields[0] === field);
+

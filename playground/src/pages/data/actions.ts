@@ -1,0 +1,111 @@
+//! What can be done with cells and records of the grid, from a key, a menu or the bar of the selection.
+
+import { messageOf } from '../../api/errors';
+import type { Collection, Field } from '../../collection';
+import { asOf, READ_ONLY } from '../../state/past';
+import type { Row } from '../../ui/Grid';
+import { toast } from '../../ui/Toast';
+import { found, listUpTo } from './browse';
+import { pendingOf } from './CellValue';
+import { readTable, type Table, textOfCell, writeTable } from './clipboard';
+import { editOf, inputOf, openCell, TO_BE_DELETED, draft, type } from './draft';
+import { EDITS_MAX, putAll } from './edits';
+import { linksOf, nameOfKey } from './linking';
+import { pasted, tellPasted } from './paste';
+import { cellOf, EMPTY, isNullable, type Typed, withCell } from './typing';
+import type { Area } from './useCells';
+import { choicesOf, isJson } from './values';
+
+/** The grid as it is shown. */
+export interface Sheet {
+  collection: Collection;
+  rows: readonly Row[];
+  fields: readonly Field[];
+}
+
+const partOf = ({ collection, rows, fields }: Sheet, { top, bottom, left, right }: Area): Sheet => ({
+  collection,
+  rows: rows.slice(Math.max(0, top), bottom),
+  fields: fields.slice(left, right),
+});
+
+/** Opens the editor of a cell. A typed key replaces a plain value, as in a spreadsheet. */
+export function edit(collection: Collection, name: string, row: Row, key?: string): void {
+  const why = openCell(collection, name, row);
+  if (why) return toast(why);
+  const input = draft.value?.input;
+  if (key && input && !isJson(input) && choicesOf(input).length === 0) type({ text: key, empty: false });
+}
+
+/** What the cell shows, be it pending. */
+function textAt(field: Field, row: Row): string | null {
+  const { name, kind } = field;
+  const pending = pendingOf(row);
+  if (!pending || pending.kind === 'delete' || kind === 'many') return textOfCell(field, row[name]);
+  if (pending.faults?.[name]) return pending.typed?.[name]?.text || null;
+  if (!(name in pending.data)) return pending.kind === 'create' ? null : textOfCell(field, row[name]);
+  if (kind !== 'reference') return textOfCell(field, pending.data[name]);
+  const { connect, create } = linksOf(pending.data[name], []);
+  return [...connect, ...create].map(nameOfKey)[0] ?? null;
+}
+
+const tableOf = ({ rows, fields }: Sheet): Table => rows.map(row => fields.map(field => textAt(field, row)));
+
+export const cellsText = (sheet: Sheet, area: Area): string => writeTable(tableOf(partOf(sheet, area)));
+
+/** With a header, by which a paste finds the records and fields again. */
+export const recordsText = (sheet: Sheet): string => writeTable([sheet.fields.map(field => field.name), ...tableOf(sheet)]);
+
+export async function copy(text: string, what: string): Promise<void> {
+  try {
+    await navigator.clipboard.writeText(text);
+    toast(`Copied ${what}.`);
+  } catch {
+    toast('The browser does not allow copying from a button here. Press Ctrl-C in the grid.');
+  }
+}
+
+export async function paste(sheet: Sheet, area: Area, text: string): Promise<void> {
+  if (asOf.value) return toast(READ_ONLY);
+  if (text === '') return toast('The clipboard holds no text.');
+  const { collection, fields } = sheet;
+  const table = readTable(text);
+  try {
+    const top = Math.max(0, area.top);
+    // Lines may reach beyond the rows that were scrolled to.
+    let rows = sheet.rows.slice(top);
+    if (found.value.more && table.length > rows.length && table.length <= EDITS_MAX) {
+      const seen = new Set(sheet.rows.map(row => row.id));
+      await listUpTo(top + table.length);
+      if (found.value.of !== collection.name) return;
+      rows = [...rows, ...found.value.rows.filter(row => !seen.has(row.id))];
+    }
+    const size = { height: area.bottom - area.top, width: area.right - area.left };
+    const result = await pasted({ collection, rows, fields: fields.slice(area.left), ...size, more: found.value.more }, table);
+    const why = putAll(result.edits);
+    if (why) throw new Error(why);
+    toast(tellPasted(result));
+  } catch (error) {
+    toast(`Nothing was pasted. ${messageOf(error)}`);
+  }
+}
+
+/** Sets cells to null, all of them or none. */
+export function clear(sheet: Sheet, area: Area): void {
+  const { collection, rows, fields } = partOf(sheet, area);
+  const list: Typed[] = [];
+  for (const row of rows) {
+    let next = editOf(collection, row);
+    if (!next) return toast(TO_BE_DELETED);
+    for (const { name } of fields) {
+      const input = inputOf(next, name);
+      if (typeof input === 'string') return toast(input);
+      if (input.many || !isNullable(collection, name)) return toast(`${name} cannot be null.`);
+      const isLinked = input.kind === 'relation' && next.kind === 'update' && next.before[name];
+      next = withCell(next, input, isLinked ? cellOf(input, { disconnect: true }) : EMPTY);
+    }
+    list.push(next);
+  }
+  const why = putAll(list);
+  if (why) toast(why);
+}

@@ -1,0 +1,153 @@
+//! What a paste makes of the clipboard: pending changes, never writes. Every cell is checked by its field's type; one that
+//! is no value keeps its text, is marked, and blocks the commit.
+
+import { messageOf } from '../../api/errors';
+import { type Collection, type Field, fieldNamed, type Input } from '../../collection';
+import { collections } from '../../state/server';
+import { newId } from '../../state/store';
+import type { Row } from '../../ui/Grid';
+import { count, counted, recordsOf } from '../../words';
+import { readByIds } from './browse';
+import { type Table, textOfCell } from './clipboard';
+import { editOf, inputOf, TO_BE_DELETED } from './draft';
+import { EDITS_MAX, isNothing } from './edits';
+import { resolve } from './linking';
+import { cellIn, cellOf, EMPTY, isNullable, type Typed, withCell, without } from './typing';
+
+/** Where the cursor is. */
+export interface Target {
+  collection: Collection;
+  /** From the cursor's row and column on. */
+  rows: readonly Row[];
+  fields: readonly Field[];
+  /** The size of the selected range, which a single cell fills. */
+  height: number;
+  width: number;
+  /** Whether records follow that are not listed. */
+  more: boolean;
+}
+
+export interface Pasted {
+  edits: Typed[];
+  /** Columns that cannot be written. */
+  skipped: string[];
+}
+
+/** Each takes a few reads. */
+const NAMES_MAX = 200;
+
+/** A line of the clipboard with its record, or none for a new one. */
+interface Line {
+  row?: Row;
+  cells: Table[number];
+}
+
+interface Lines {
+  fields: readonly Field[];
+  lines: Line[];
+}
+
+/** A first line that names fields says where the cells go, and `id` which records they change. */
+async function byHeader(collection: Collection, [header = [], ...rest]: Table): Promise<Lines | undefined> {
+  const named = (text: string | null) =>
+    fieldNamed(collection, text ?? '') ?? collection.fields.find(one => one.name.toLowerCase() === text?.trim().toLowerCase());
+  const fields = header.flatMap(text => named(text) ?? []);
+  if (rest.length === 0 || fields.length < 2 || 2 * fields.length <= header.length) return undefined;
+  const unknown = header.find(text => !named(text));
+  if (unknown !== undefined) throw new Error(`${collection.name} has no field ${JSON.stringify(unknown ?? '')}.`);
+  if (new Set(fields).size < fields.length) throw new Error('The header names a field twice.');
+  if (rest.some(cells => cells.length > fields.length)) throw new Error('A line has more cells than the header.');
+  const at = fields.findIndex(field => field.name === 'id');
+  const ids = rest.flatMap(cells => cells[at] || []);
+  if (new Set(ids).size < ids.length) throw new Error('Two lines have the same id.');
+  const rows = await readByIds(collection, ids);
+  const gone = ids.find(id => !rows.has(id));
+  if (gone) throw new Error(`No ${collection.name} has the id ${gone}. Leave the id empty for a new record.`);
+  return { fields, lines: rest.map(cells => ({ cells, row: rows.get(cells[at] ?? '') })) };
+}
+
+function byPosition({ rows, fields, height, width, more }: Target, table: Table): Lines {
+  const single = table.length === 1 && table[0]?.length === 1 ? table[0][0] : undefined;
+  const cells = single === undefined ? table : Array.from({ length: height }, () => Array(width).fill(single));
+  const widest = Math.max(...cells.map(line => line.length));
+  if (widest > fields.length)
+    throw new Error(`The clipboard has ${widest} columns, and the grid has ${fields.length} from here on.`);
+  if (more && cells.length > rows.length) throw new Error('The clipboard has more lines than are listed from here on.');
+  return { fields, lines: cells.map((line, at) => ({ cells: line, row: rows[at] })) };
+}
+
+/** Fails with a sentence if the cells do not fit the grid. */
+export async function pasted(target: Target, table: Table): Promise<Pasted> {
+  const { collection } = target;
+  const tooMany = new Error(`A paste holds at most ${count(EDITS_MAX)} records. Use Import for more.`);
+  if (table.length > EDITS_MAX + 1) throw tooMany;
+  const { fields, lines } = (await byHeader(collection, table)) ?? byPosition(target, table);
+  if (lines.length > EDITS_MAX) throw tooMany;
+  const link = linker(collection);
+  const skipped = new Set<string>();
+  const edits: Typed[] = [];
+  for (const { row, cells } of lines) {
+    if (!row && cells.every(text => text === null)) continue;
+    if (!row && !collection.writes.create) throw new Error(`The API does not allow creating ${recordsOf(collection)}.`);
+    let edit: Typed | undefined = row ? editOf(collection, row) : { kind: 'create', collection, id: `new-${newId()}`, data: {} };
+    if (!edit) throw new Error(TO_BE_DELETED);
+    for (const [at, text] of cells.entries()) {
+      const field = fields[at] as Field;
+      const input = inputOf(edit, field.name);
+      const isSame = edit.kind === 'update' && (textOfCell(field, edit.before[field.name]) ?? '') === (text ?? '');
+      if (typeof input === 'string' || input.many) {
+        if (!isSame && text !== null) skipped.add(field.name);
+      } else if (input.kind === 'relation') edit = isSame ? withCell(edit, input, EMPTY) : await link(edit, input, text);
+      // A spreadsheet does not tell null from an empty string, so an empty cell leaves either as it is.
+      else if (isSame && text === null) edit = withCell(edit, input, cellIn({ ...edit, typed: {}, data: {} }, input));
+      else if (text !== null) edit = withCell(edit, input, { text, empty: false });
+      else {
+        const isBlank = edit.kind === 'update' && input.type === 'String' && !input.list && !isNullable(collection, field.name);
+        edit = withCell(edit, input, { text: '', empty: !isBlank });
+      }
+    }
+    if (edit.kind === 'create')
+      for (const input of collection.create)
+        if (input.required && !edit.faults?.[input.name]) edit = withCell(edit, input, cellIn(edit, input));
+    edits.push(edit);
+  }
+  return { edits, skipped: [...skipped] };
+}
+
+/** Links the one record that has a text as its name or key. */
+function linker(collection: Collection) {
+  const known = new Map<string, Promise<unknown>>();
+  return async (edit: Typed, input: Input, text: string | null): Promise<Typed> => {
+    const target = collections.value.find(one => one.name === fieldNamed(collection, input.name)?.type) as Collection;
+    const key = `${input.name} ${text}`;
+    if (text && !known.has(key)) {
+      if (known.size >= NAMES_MAX) throw new Error(`A paste links at most ${NAMES_MAX} different records. Use Import for more.`);
+      known.set(key, resolve(target, input, text.trim()));
+    }
+    try {
+      if (text) return withCell(edit, input, cellOf(input, { connect: await known.get(key) }));
+      if (edit.kind === 'create') return withCell(edit, input, EMPTY);
+      if (!isNullable(collection, input.name)) throw new Error('It is required.');
+      return withCell(edit, input, cellOf(input, { disconnect: true }));
+    } catch (error) {
+      const fault = `${input.name} cannot be ${JSON.stringify(text ?? '')}. ${messageOf(error)}`;
+      const [data, typed] = [without(edit.data, input.name), without(edit.typed, input.name)];
+      return { ...edit, data, typed, faults: { ...edit.faults, [input.name]: fault } };
+    }
+  };
+}
+
+/** What a paste did, in a sentence or three. */
+export function tellPasted({ edits, skipped }: Pasted): string {
+  const created = edits.filter(edit => edit.kind === 'create').length;
+  const changed = edits.filter(edit => edit.kind === 'update' && !isNothing(edit)).length;
+  const invalid = edits.reduce((sum, edit) => sum + Object.keys(edit.faults ?? {}).length, 0);
+  const parts = [changed > 0 && counted(changed, 'changed record'), created > 0 && counted(created, 'new record')].filter(Boolean);
+  return [
+    parts.length > 0 ? `Pending: ${parts.join(' and ')}.` : 'Nothing changed.',
+    invalid > 0 && `Correct ${counted(invalid, 'invalid value')} before you commit.`,
+    skipped.length > 0 && `Skipped ${skipped.join(', ')}, which cannot be written here.`,
+  ]
+    .filter(Boolean)
+    .join(' ');
+}
