@@ -226,7 +226,7 @@ export function Value({ value, field }: { value: unknown; field?: Field }) {
     return <span class="reference">{field.kind === 'many' || field.list ? countOf(value) : summary(value)}</span>;
   if (typeof value === 'string' && field?.type === 'DateTime') return <Time of={value} />;
   const text = cut(textOfValue(value, field));
-  return RIGHT_TO_LEFT.test(text) ? <bdi>{text}</bdi> : <>{text}</>;
+  return RIGHT_TO_LEFT.test(text) ? <bdi>{text}</bdi> : text;
 }
 
 /** Hebrew, Arabic and their neighbours. */

@@ -31,7 +31,10 @@ export function Popover({ label, at, role = 'dialog', onClose, children }: Props
     };
     place();
     const opener = document.activeElement;
-    (element.querySelector<HTMLElement>('[data-first] :is(input, textarea, select)') ?? element.querySelector<HTMLElement>('input, select, button:enabled'))?.focus();
+    (
+      element.querySelector<HTMLElement>('[data-first] :is(input, textarea, select)') ??
+      element.querySelector<HTMLElement>('input, select, button:enabled')
+    )?.focus();
     const onOutside = ({ target }: Event) => element.contains(target as Node) || latest.current();
     document.addEventListener('pointerdown', onOutside, true);
     addEventListener('resize', place);
@@ -60,7 +63,9 @@ export function Popover({ label, at, role = 'dialog', onClose, children }: Props
       tabIndex={-1}
       onKeyDown={onKeyDown}
       onContextMenu={event => role === 'menu' && event.preventDefault()}
-      onFocusOut={({ currentTarget, relatedTarget }) => relatedTarget && !currentTarget.contains(relatedTarget as Node) && onClose()}
+      onFocusOut={({ currentTarget, relatedTarget }) =>
+        relatedTarget && !currentTarget.contains(relatedTarget as Node) && onClose()
+      }
     >
       {children}
     </div>
@@ -95,7 +100,11 @@ export function Menu({ groups, ...props }: Omit<Props, 'children' | 'role'> & { 
               }}
             >
               <span class="ellipsis">{name}</span>
-              {detail && <span class="muted" aria-hidden="true">{detail}</span>}
+              {detail && (
+                <span class="muted" aria-hidden="true">
+                  {detail}
+                </span>
+              )}
             </button>
           ))}
         </div>

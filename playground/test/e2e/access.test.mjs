@@ -182,20 +182,21 @@ describe('access', () => {
     const retitle = async (from, to) => {
       await cell(page, from).press('F2');
       await page.getByLabel(/^title of/).fill(to);
-      await page.keyboard.press('Enter');
+ await page.keyboard.press('Enter');
+ await page.getByRole('button', { name: /^Commit/ }).click();
     };
     await signIn();
     assert.equal(await cell(page, 'Draft by bob').count(), 0);
     await retitle('News by ada', 'More news');
-    await page.getByLabel(/^title of/).waitFor({ state: 'detached' });
+    await page.getByText('Committed 1 change.').waitFor();
     assert.equal(
       (await server.data('{ posts(where: { title: { eq: "More news" } }) { totalCount } }')).posts.totalCount,
       1,
     );
     await retitle('News by bob', 'Not mine');
-    await page.locator('#cell-fault').waitFor();
-    await shot(page, 'access-user');
-    await page.keyboard.press('Escape');
+    await page.locator('.pending').getByRole('alert').waitFor();
+ await shot(page, 'access-user');
+ await button(page, 'Discard all').click();
 
     await server.admin('mutation { signOutUser(user: "ada@example.com") }');
     await go(page, '#/data/Post?orderBy=title');

@@ -7,6 +7,7 @@ import './access.test.mjs';
 import './cluster.test.mjs';
 import './data.test.mjs';
 import './files.test.mjs';
+import './grid.test.mjs';
 import './indexes.test.mjs';
 import './live.test.mjs';
 import './newcomer.test.mjs';
@@ -20,6 +21,7 @@ import { IS_LONG } from './stage.mjs';
 
 if (IS_LONG) {
   await import('./large-answer.test.mjs');
+  await import('./large-grid.test.mjs');
   await import('./large-schema.test.mjs');
   await import('./layout.test.mjs');
 }

@@ -48,8 +48,10 @@ describe('data', () => {
       await page.getByText(shown).waitFor();
     }
     assert.ok((await rows(page).count()) < 80, 'only rows in sight are drawn');
-    await page.getByRole('button', { name: 'Count all' }).click();
-    await page.getByText('130 in total').waitFor();
+    await filter(page, '{ loyaltyPoints: { gte: 10 } }');
+ await page.getByText('First 50').waitFor();
+ await page.getByRole('button', { name: 'Count all' }).click();
+ await page.getByText('120 in total').waitFor();
     await watched.clean();
     await watched.context.close();
   });
@@ -178,142 +180,17 @@ describe('data', () => {
       'mutation { updateCustomer(by: { email: "c2@example.com" }, data: { name: "Theirs" }) { commit { version } } }',
     );
     await page.getByRole('button', { name: /^Commit/ }).click();
-    await page.getByText('Someone else changed this record').waitFor();
+    await page.getByText('Nothing was saved. Choose between your changes and theirs').waitFor();
+ await page.locator('.conflict').getByText('name Customer 002 → Theirs').waitFor();
     assert.equal((await server.data('{ customer(by: { email: "c2@example.com" }) { name } }')).customer.name, 'Theirs');
-    await page.getByRole('button', { name: 'Keep their changes' }).click();
+    await page.getByRole('button', { name: 'Keep theirs' }).click();
     await rows(page).first().getByText('Theirs').waitFor();
     await watched.clean();
     await watched.context.close();
   });
 
-  test('a field is changed in its cell, by keyboard or mouse; what is refused stays there with the reason', async () => {
-    const watched = await show({
-      hash: `#/data/Customer?where=${encodeURIComponent('{ email: { eq: "c4@example.com" } }')}`,
-    });
-    const { page } = watched;
-    const stored = async () =>
-      (await server.data('{ customer(by: { email: "c4@example.com" }) { name status loyaltyPoints } }')).customer;
-    const cell = text => page.getByRole('gridcell', { name: text, exact: true });
-    const focused = text => page.waitForFunction(wanted => document.activeElement?.textContent === wanted, text);
-    const input = page.locator('.cell :is(input, textarea)');
-    const alert = page.locator('.cell').getByRole('alert');
-
-    await page.getByRole('button', { name: 'Count all' }).focus();
-    await page.keyboard.press('Shift+Tab');
-    assert.equal(await page.locator('td:focus').count(), 1, 'Tab finds the cells');
-    for (let column = 0; column < 3; column++) await page.keyboard.press('ArrowRight');
-    await focused('Customer 004');
-    await page.keyboard.press('F2');
-    await page.keyboard.type('Ada');
-    await page.keyboard.press('Enter');
-    await focused('Ada');
-    assert.equal((await stored()).name, 'Ada');
-    await page.getByText('Saved name of Ada.').waitFor();
-    await page.getByRole('button', { name: 'Undo' }).click();
-    await page.getByText('Restored name of Customer 004.').waitFor();
-    assert.equal((await stored()).name, 'Customer 004');
-    await cell('Customer 004').focus();
-    await page.keyboard.press('F2');
-    await page.keyboard.type('Ada');
-    await page.keyboard.press('Enter');
-    await focused('Ada');
-    await page.keyboard.press('ArrowRight');
-    await page.keyboard.press('ArrowLeft');
-    await page.keyboard.press('Enter');
-    await page.keyboard.type('Never');
-    await page.keyboard.press('Escape');
-    await focused('Ada');
-
-    await cell('4').dblclick();
-    await page.keyboard.type('many');
-    await page.keyboard.press('Enter');
-    await alert.getByText('loyaltyPoints must be a number').waitFor();
-    await input.fill('-1');
-    await page.keyboard.press('Enter');
-    await alert.getByText('Points cannot be spent twice').waitFor();
-    await watched.accessible('a cell that is refused');
-    await page.keyboard.press('Escape');
-    await focused('4');
-
-    await cell('ACTIVE').dblclick();
-    await page.locator('.cell select').selectOption('BLOCKED');
-    await page.keyboard.press('Enter');
-    await focused('BLOCKED');
-
-    await cell('Ada').dblclick();
-    await page.keyboard.type('Mine');
-    await server.data(
-      'mutation { updateCustomer(by: { email: "c4@example.com" }, data: { name: "Theirs" }) { commit { version } } }',
-    );
-    await page.keyboard.press('Enter');
-    await alert.getByText('name is Theirs now').waitFor();
-    const heights = await page
-      .locator('.grid tr[aria-rowindex]')
-      .evaluateAll(rows => rows.map(row => row.offsetHeight));
-    assert.deepEqual([...new Set(heights)], [28], 'rows keep their height');
-    assert.equal(await input.inputValue(), 'Mine');
-    assert.equal((await stored()).name, 'Theirs');
-    await shot(page, 'data-cell-dark');
-    await page.keyboard.press('Enter');
-    await focused('Mine');
-    assert.deepEqual(await stored(), { name: 'Mine', status: 'BLOCKED', loyaltyPoints: 4 });
-
-    await page.keyboard.press('Home');
-    const atId = page.locator('td:focus');
-    assert.equal(await atId.getAttribute('aria-readonly'), 'true');
-    await page.keyboard.press('F2');
-    await page.getByText('The database sets id').waitFor();
-    await watched.accessible('cells');
-    await page.keyboard.press('Enter');
-    await page.getByLabel('name String').waitFor();
-    await watched.clean();
-    await watched.context.close();
-  });
-
-  test('what is typed into a cell and not saved is there again after a reload, and meets what others changed', async () => {
-    const watched = await show({
-      hash: `#/data/Customer?where=${encodeURIComponent('{ email: { eq: "c6@example.com" } }')}`,
-    });
-    const { page } = watched;
-    const input = page.locator('.cell :is(input, textarea)');
-    const reload = async () => {
-      await page.reload();
-      await rows(page).first().waitFor();
-    };
-    await page.getByRole('gridcell', { name: 'Customer 006', exact: true }).dblclick();
-    await page.keyboard.type('Mine');
-    await reload();
-    await page.getByText('name of Customer 006 has unsaved changes. Its cell is open again.').waitFor();
-    assert.equal(await input.inputValue(), 'Mine');
-    await shot(page, 'data-again-dark');
-    await server.data(
-      'mutation { updateCustomer(by: { email: "c6@example.com" }, data: { name: "Theirs" }) { commit { version } } }',
-    );
-    await reload();
-    await input.focus();
-    await page.keyboard.press('Enter');
-    await page.locator('.cell').getByRole('alert').getByText('name is Theirs now').waitFor();
-    assert.equal(await input.inputValue(), 'Mine');
-    await page.keyboard.press('Enter');
-    // The open cell says the same while it is being saved, and what is not saved yet is rightly there again.
-    await input.waitFor({ state: 'detached' });
-    await page.getByRole('gridcell', { name: 'Mine', exact: true }).waitFor();
-    await reload();
-    assert.equal(await input.count(), 0, 'it is saved');
-
-    await page.getByRole('gridcell', { name: 'Mine', exact: true }).dblclick();
-    await page.keyboard.type('Never');
-    await reload();
-    await page.getByRole('button', { name: 'Discard name' }).click();
-    await page.getByRole('gridcell', { name: 'Mine', exact: true }).waitFor();
-    await reload();
-    assert.equal(await input.count(), 0, 'it is discarded');
-    await watched.clean();
-    await watched.context.close();
-  });
-
   for (const colorScheme of SCHEMES) {
-    test(`a finger opens a cell, chooses, saves and discards, ${colorScheme}`, async () => {
+    test(`a finger changes cells and a form, and commits, ${colorScheme}`, async () => {
       const email = `c${colorScheme === 'dark' ? 8 : 9}@example.com`;
       const context = await chrome.newContext({
         colorScheme,
@@ -341,29 +218,23 @@ describe('data', () => {
 
       await tapTwice('ACTIVE');
       await page.locator('.cell select').selectOption('BLOCKED');
-      await button('Save').waitFor();
       await watched.accessible('an open cell');
       await shot(page, `data-touch-${colorScheme}`);
-      await button('Save').tap();
-      await page.getByRole('gridcell', { name: 'BLOCKED', exact: true }).waitFor();
-      assert.equal((await stored()).status, 'BLOCKED');
-
-      await tapTwice('BLOCKED');
-      await page.locator('.cell select').selectOption('ACTIVE');
-      await button('Discard').tap();
-      await page.getByRole('gridcell', { name: 'BLOCKED', exact: true }).waitFor();
-
+      await button('Done').tap();
       await tapTwice(before.name);
-      await page.locator('.cell :is(input, textarea)').fill('Mine');
-      await server.data(
-        `mutation { updateCustomer(by: { email: "${email}" }, data: { name: "Theirs" }) { commit { version } } }`,
-      );
-      await button('Save').tap();
-      await page.locator('.cell').getByRole('alert').getByText('name is Theirs now').waitFor();
-      await shot(page, `data-touch-conflict-${colorScheme}`);
-      await button('Save').tap();
-      await page.getByRole('gridcell', { name: 'Mine', exact: true }).waitFor();
-      assert.deepEqual(await stored(), { name: 'Mine', status: 'BLOCKED' });
+      await page.locator('.cell textarea').fill('Never');
+      await button('Cancel').tap();
+      await page.getByRole('gridcell', { name: before.name, exact: true }).waitFor();
+
+      // The commit is in reach from the form too.
+      await rows(page).first().getByRole('button').first().tap();
+      await page.getByLabel('loyaltyPoints Int').fill('3');
+      await shot(page, `data-narrow-${colorScheme}`);
+      assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= 390);
+      await watched.accessible('a form at 390 pixels');
+      await page.getByRole('button', { name: /^Commit/ }).tap();
+      await page.getByText('Committed 1 change.').waitFor();
+      assert.deepEqual(await stored(), { name: before.name, status: 'BLOCKED' });
       await watched.clean();
       await watched.context.close();
     });
@@ -419,7 +290,7 @@ describe('data', () => {
     await watched.context.close();
   });
 
-  test('a relation is changed in its cell by names, and taken back', async () => {
+  test('a relation is changed in its cell by names', async () => {
     await server.data(`mutation { createCategories(data: [{ slug: "wild", title: "Wild" }, { slug: "tame", title: "Tame" }]) { affectedCount }
       createProduct(data: { sku: "B-1", title: "Ivy", price: "5", parcel: { grams: 1 }, categories: { connect: [{ slug: "wild" }] } }) { commit { version } } }`);
     const where = encodeURIComponent('{ sku: { eq: "B-1" } }');
@@ -442,21 +313,10 @@ describe('data', () => {
     await page.keyboard.press('Enter');
     await page.locator('.cell .chip.new', { hasText: 'Tame' }).waitFor();
     await page.keyboard.press('Enter');
-    await page.getByText('Saved categories of Ivy.').waitFor();
+    await page.waitForFunction(() => document.activeElement?.textContent === '+Tame');
+    await page.keyboard.press('Control+Shift+s');
     await page.waitForFunction(() => document.activeElement?.textContent === '2 ›');
     assert.deepEqual(await slugs(), ['tame', 'wild']);
-    await page.getByRole('button', { name: 'Undo' }).click();
-    await page.getByText('Restored categories of Ivy.').waitFor();
-    assert.deepEqual(await slugs(), ['wild']);
-
-    await page.getByRole('gridcell', { name: 'Ivy', exact: true }).dblclick();
-    await page.keyboard.type('Oak');
-    await page.keyboard.press('Enter');
-    await page.waitForFunction(() => document.activeElement?.textContent === 'Oak');
-    await page.keyboard.press('Control+z');
-    await page.getByRole('gridcell', { name: 'Ivy', exact: true }).waitFor();
-    await page.keyboard.press('Control+z');
-    await page.getByText('There is no saved cell to undo.').waitFor();
 
     // Other rows show the change too: a category counts its children.
     await page.evaluate(() => {
@@ -465,7 +325,7 @@ describe('data', () => {
     const tame = page.getByRole('row', { name: /Tame/ });
     const wild = page.getByRole('row', { name: /Wild/ });
     await page.getByRole('columnheader', { name: 'children' }).waitFor();
-    const column = await page.getByRole('columnheader').allInnerTexts();
+    const column = await page.getByRole('columnheader').allTextContents();
     const setParent = async (row, parent) => {
       await row.getByRole('gridcell').nth(column.indexOf('parent')).focus();
       await page.keyboard.press('F2');
@@ -476,15 +336,8 @@ describe('data', () => {
       await page.locator('.cell').waitFor({ state: 'detached' });
     };
     await setParent(tame, 'Wild');
-    await wild.getByRole('gridcell', { name: '1 ›' }).first().waitFor();
-    await page.goBack();
-
-    await cell.hover();
-    await cell.locator('.pen').click();
-    await page.getByRole('button', { name: 'Remove Wild' }).click();
-    await page.locator('.cell').getByRole('button', { name: 'Discard' }).click();
-    await page.locator('.cell').waitFor({ state: 'detached' });
-    assert.deepEqual(await slugs(), ['wild']);
+    await page.getByRole('button', { name: /^Commit/ }).click();
+    await wild.getByRole('gridcell').nth(column.indexOf('children')).getByText('1 ›').waitFor();
     await watched.clean();
     await watched.context.close();
   });
@@ -530,17 +383,4 @@ describe('data', () => {
       await watched.context.close();
     });
   }
-
-  test('at 390 pixels it is usable', async () => {
-    const watched = await show({ width: 390, height: 844, hash: '#/data/Customer' });
-    const { page } = watched;
-    await page.getByRole('tab', { name: 'Records' }).click();
-    await rows(page).first().getByRole('button').first().click();
-    await page.getByLabel('name String').waitFor();
-    await shot(page, 'data-narrow');
-    assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= 390);
-    await watched.accessible('narrow');
-    await watched.clean();
-    await watched.context.close();
-  });
 });

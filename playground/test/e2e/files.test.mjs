@@ -115,8 +115,10 @@ describe('files', () => {
 
     // Nor does a digit go when the value is changed by hand.
     await page.getByRole('gridcell', { name: '{"n":12345678901234567890}' }).dblclick();
-    await page.locator('.cell input').fill('{"n":12345678901234567890,"m":1.10}');
+    await page.locator('.cell textarea').fill('{"n":12345678901234567890,"m":1.10}');
     await page.keyboard.press('Enter');
+    await page.getByRole('button', { name: /^Commit/ }).click();
+    await page.getByText('Committed 1 change.').waitFor();
     await page.getByRole('gridcell', { name: '{"n":12345678901234567890,"m":1.10}' }).waitFor();
     await watched.clean();
     await watched.context.close();
@@ -233,7 +235,8 @@ describe('files', () => {
     const watched = await show();
     const { page } = watched;
     await page.getByRole('gridcell').first().getByRole('button').click();
-    await page.getByLabel('place PlaceInput').fill('{ "city": "York" }');
+    await page.getByLabel('place.city', { exact: true }).fill('York');
+ await page.getByLabel('Set zip to null').click();
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText(/^Committed 1 change/).waitFor();
     const exported = await (await fetch(`${server.url}/admin/export?collection=Person`)).text();
@@ -254,7 +257,8 @@ describe('files', () => {
     await page.keyboard.type('three');
     await shot(page, 'data-cell-lines-dark');
     await page.keyboard.press('Enter');
-    await page.getByText('Saved text of').waitFor();
+    await page.getByRole('button', { name: /^Commit/ }).click();
+ await page.locator('.pending').waitFor({ state: 'detached' });
     assert.deepEqual(await texts(), ['one\ntwo!\nthree']);
 
     await page.getByRole('gridcell').first().getByRole('button').click();
@@ -264,8 +268,8 @@ describe('files', () => {
     await page.getByText('1 pending change').waitFor();
     await watched.accessible('a text of several lines');
     await page.getByRole('button', { name: /^Commit/ }).click();
-    await page.getByText(/^Committed 1 change/).waitFor();
-    assert.deepEqual(await texts(), ['one\ntwo!\nthree?']);
+    await page.locator('.pending').waitFor({ state: 'detached' });
+ assert.deepEqual(await texts(), ['one\ntwo!\nthree?']);
     await watched.clean();
     await watched.context.close();
   });

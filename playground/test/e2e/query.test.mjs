@@ -178,7 +178,7 @@ describe('query', () => {
     await watched.accessible('a scan');
     await shot(page, 'query-scan-dark');
     await page.getByRole('button', { name: 'Add index' }).click();
-    await page.getByText(/^Index added: [\d.]+ ms → [\d.]+ ms$/).waitFor();
+    await page.getByText(/^Index added\. Records read: [1-9]\d* → \d+$/).waitFor();
     await page.getByRole('button', { name: 'Add index' }).waitFor({ state: 'detached' });
     await shows(page, 'Result', 'totalCount');
     const response = await fetch(`${server.url}/admin/graphql`, {

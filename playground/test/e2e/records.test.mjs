@@ -69,7 +69,8 @@ describe('records', () => {
     await price.clear();
     await price.pressSequentially('19,99');
     await stock.fill('1.000');
-    await tags.fill('a, b');
+    await button(page, 'Edit tags as JSON').click();
+ await tags.fill('a, b');
     await body.fill('A paragraph.');
     await commit(page);
     await page.getByText('Nothing was saved. Correct price, stock, tags first.').waitFor();
@@ -106,29 +107,23 @@ describe('records', () => {
     await watched.clean();
   });
 
-  test('a form sends the fields that were touched, with the version at which the editing began', async () => {
+  test('a form sends the fields that were touched, and keeps what others wrote in the rest', async () => {
     await create('Memo', [{ title: 'one', body: 'old', stock: 1 }]);
     const watched = await show('Memo');
     const { page } = watched;
     await openRecord(page, 'one');
     await page.locator('#field-stock').fill('2');
     await server.data('mutation { updateMemo(by: { title: "one" }, data: { body: "theirs" }) { __typename } }');
-    await button(page, 'title').click();
-    await page.getByText('This record has a newer version').waitFor();
-    await page.locator('#field-stock').fill('3');
+    await page.waitForFunction(() => document.querySelector('#field-body').value === 'theirs');
     const [request] = await Promise.all([
       page.waitForRequest(one => one.postData()?.includes('mutation Edit')),
-      commit(page),
+      committed(page),
     ]);
-    assert.deepEqual(request.postDataJSON().variables.data0, { stock: 3 });
-    await page.getByText('Someone else changed this record').waitFor();
-    await shot(page, 'records-conflict');
-    assert.deepEqual(await all('memos', 'body stock'), [{ body: 'theirs', stock: 1 }]);
+    assert.deepEqual(request.postDataJSON().variables.data0, { stock: 2 });
+    assert.deepEqual(await all('memos', 'body stock'), [{ body: 'theirs', stock: 2 }]);
 
     // The form follows its record also when the grid does not list it any more.
-    await button(page, 'Keep their changes').click();
-    await filter(page, '{ stock: { eq: 1 } }');
-    await page.waitForFunction(() => document.querySelector('#field-body').value === 'theirs');
+    await filter(page, '{ stock: { eq: 2 } }');
     await page.locator('#field-stock').fill('4');
     await committed(page);
     await status(page, '0 records');
@@ -200,17 +195,17 @@ describe('records', () => {
     await committed(page);
     assert.deepEqual(await all('cards', 'data'), [{ data: '1234' }]);
     await page.getByRole('gridcell', { name: '"1234"' }).dblclick();
-    assert.equal(await page.locator('.cell input').inputValue(), '"1234"');
-    await page.locator('.cell input').fill('1234');
+    assert.equal(await page.locator('.cell textarea').inputValue(), '"1234"');
+    await page.locator('.cell textarea').fill('1234');
     await page.keyboard.press('Enter');
-    await page.getByText('Saved data of one.').waitFor();
+    await committed(page);
     assert.deepEqual(await all('cards', 'data'), [{ data: 1234 }]);
     await page.getByRole('tab', { name: 'Versions' }).click();
     await page.getByRole('article').getByText('data "1234" → 1234').waitFor();
     await watched.clean();
   });
 
-  test('JSON and lists are shown as JSON, in the grid and in the table of Query, which omits no field', async () => {
+  test('JSON is shown as JSON and a list by its elements, in the grid and in the table of Query, which omits no field', async () => {
     const values = [
       { name: 'Ann', role: 'admin' },
       { id: 7, x: true },
@@ -229,7 +224,9 @@ describe('records', () => {
     const asJson = list => list.map(one => JSON.stringify(one));
     await status(page, '6 records');
     assert.deepEqual(await column(page, 6), asJson(values));
-    assert.deepEqual(await column(page, 7), asJson(lists));
+    const elements = await page.locator('.grid tbody td:nth-child(7)').evaluateAll(cells => cells.map(cell => [...cell.querySelectorAll('.pill')].map(pill => pill.textContent)));
+    assert.deepEqual(elements, lists.with(3, ['""']));
+    assert.equal((await column(page, 7))[2], '[]');
     assert.equal((await column(page, 3))[0], '""');
     assert.equal(await page.locator('.grid .reference').count(), 0, 'nothing looks like a link');
     await narrow(page, 'records-json');
@@ -251,18 +248,17 @@ describe('records', () => {
     await watched.clean();
   });
 
-  test('a count goes with the rows that it was made for, and rows go when their filter is refused', async () => {
+  test('the count follows a commit, and rows go when their filter is refused', async () => {
     await create('Item', [{ title: 'one' }, { title: 'two' }]);
     const watched = await show('Item');
     const { page } = watched;
-    await button(page, 'Count all').click();
-    await status(page, '2 in total');
+    await status(page, '2 records');
     await button(page, 'New').click();
     await page.locator('#field-title').fill('three');
     await page.keyboard.press('Enter');
     await committed(page);
     await status(page, '3 records');
-    assert.equal(await page.getByText('in total').count(), 0);
+    await button(page, 'Item').getByText('3').waitFor();
     for (const refused of ['{ nothing: { eq: 1 } }', '{ title: ']) {
       await filter(page, refused);
       await page.getByRole('alert').waitFor();

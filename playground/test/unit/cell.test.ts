@@ -1,20 +1,23 @@
-//! Changing a field in its cell: what can be, what is sent, and what becomes of a refusal.
+//! Changing a field in its cell: what can be, what becomes pending, and what becomes of the writes of others.
 
 import { beforeEach, expect, test, vi } from 'vitest';
 import shop from '../../../examples/shop/schema.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
 import type { Collection, Input } from '../../src/collection';
 import { declared, found } from '../../src/pages/data/browse';
-import { discard, draft, fixed, leave, openCell, save, type } from '../../src/pages/data/draft';
-import { edits, put } from '../../src/pages/data/edits';
-import { reverseOf } from '../../src/pages/data/undo';
+import { conflicts, forgetReread, keepMine, keepTheirs, merge } from '../../src/pages/data/conflicts';
+import { cancel, close, draft, openCell, type } from '../../src/pages/data/draft';
+import { commit, drop, EDITS_MAX, edits, put, putAll, transactionsOf, walk } from '../../src/pages/data/edits';
+import { fixed } from '../../src/pages/data/typing';
+import { read } from '../../src/pages/data/values';
 import * as server from '../../src/state/server';
 import sdl from './shop.api.graphql?raw';
 
-const collections = collectionsOf(buildSchema(parseSdl(sdl)));
+const schema = buildSchema(parseSdl(sdl));
+const collections = collectionsOf(schema);
 const customer = collections.find(one => one.name === 'Customer') as Collection;
 const row = { id: 'a', name: 'Ada', loyaltyPoints: 3, birthday: '1815-12-10', _meta: { version: '1' } };
-const record = (name: string, version: string) => ({ ...row, name, _meta: { version } });
+const newer = (changes: object) => ({ ...row, ...changes, _meta: { version: '7' } });
 
 /** What the server was asked; its answers are given beforehand, and the last one is given again. */
 let asked: { query: string; variables: Record<string, unknown> }[] = [];
@@ -25,134 +28,135 @@ function answer(...bodies: object[]): void {
     return new Response(JSON.stringify(bodies[Math.min(asked.length, bodies.length) - 1]));
   });
 }
-const saved = (name: string) => ({ data: { e0: { customer: record(name, '2') } } });
-const CONFLICT = { errors: [{ message: 'no', path: ['e0'], extensions: { code: 'PRECONDITION_FAILED' } }] };
+const SAVED = { data: {} };
+const STALE = { errors: [{ message: 'no', path: ['e0'], extensions: { code: 'PRECONDITION_FAILED' } }] };
+const records = (...nodes: object[]) => ({ data: { records: { nodes } } });
+
+function enter(name: string, text: string): void {
+  expect(openCell(customer, name, row)).toBeUndefined();
+  type({ text, empty: false });
+  close();
+}
 
 beforeEach(() => {
-  draft.value = undefined;
-  edits.value = [];
-  found.value = { of: 'Customer', rows: [row], more: false };
-  answer({});
-});
-
-test('scalars, enums and relations that can be written are changed in cells, and everything else says why not', () => {
-  const writable = customer.fields.filter(field => fixed(customer, field.name) === undefined).map(one => one.name);
-  expect(writable).toEqual(expect.arrayContaining(['name', 'status', 'loyaltyPoints', 'birthday', 'orders']));
-  expect(fixed(customer, 'id')).toContain('The database sets');
-  expect(fixed(customer, 'updatedAt')).toContain('The database sets');
-  expect(fixed(customer, 'tags')).toContain('Open the record');
-  expect(fixed({ ...customer, writes: {} }, 'name')).toContain('does not allow');
-});
-
-test('a save sends the version that was seen, and shows the record as it is then', async () => {
-  answer(saved('Grace'));
-  openCell(customer, 'name', row);
-  type('Grace');
-  expect(await save()).toBe(true);
-  expect(asked[0]?.variables).toEqual({ id0: 'a', version0: '1', data0: { name: 'Grace' } });
-  expect(found.value.rows[0]).toMatchObject({ name: 'Grace', _meta: { version: '2' } });
-  expect(draft.value).toBeUndefined();
-});
-
-test('nothing is sent for what nobody changed, for what is no value, or when other changes wait', async () => {
-  openCell(customer, 'name', row);
-  expect(await save()).toBe(true);
-  openCell(customer, 'loyaltyPoints', row);
-  type('many');
-  expect(await save()).toBe(false);
-  expect(draft.value).toMatchObject({
-    text: 'many',
-    fault: 'loyaltyPoints must be a number without a fraction or separators, like 1200.',
-    busy: false,
-  });
-  type('4');
-  expect(draft.value?.fault).toBe('');
-  put({ kind: 'update', collection: customer, id: 'a', version: '1', before: row, data: { name: 'x' } });
-  expect(await save()).toBe(false);
-  expect(draft.value?.fault).toContain('first');
-  discard();
-  expect(openCell(customer, 'name', row)).toContain('first');
-  expect(asked).toEqual([]);
-});
-
-test('no text is null where there can be one', async () => {
-  answer(saved('Ada'));
-  openCell(customer, 'birthday', row);
-  type('');
-  await save();
-  expect(asked[0]?.variables.data0).toEqual({ birthday: null });
-});
-
-test('a conflict keeps the text, shows theirs, and a second save writes over what is known then', async () => {
-  answer(CONFLICT, { data: { record: record('Theirs', '7') } }, saved('Mine'));
-  openCell(customer, 'name', row);
-  type('Mine');
-  expect(await save()).toBe(false);
-  expect(draft.value).toMatchObject({ text: 'Mine', busy: false });
-  expect(draft.value?.fault).toContain('name is Theirs now');
-  expect(found.value.rows[0]?.name).toBe('Theirs');
-  expect(await save()).toBe(true);
-  expect(asked[2]?.variables.version0).toBe('7');
-});
-
-test('a save whose answer was lost is done when it is tried again', async () => {
-  answer(CONFLICT, { data: { record: record('Mine', '7') } });
-  openCell(customer, 'name', row);
-  type('Mine');
-  expect(await save()).toBe(true);
-  expect(draft.value).toBeUndefined();
-});
-
-test('a record that is gone, and a server that does not answer, leave the text', async () => {
-  answer(CONFLICT, { data: { record: null } });
-  openCell(customer, 'name', row);
-  type('Mine');
-  await save();
-  expect(draft.value).toMatchObject({ text: 'Mine', fault: 'Someone else deleted this record.' });
-  vi.stubGlobal('fetch', () => Promise.reject(new TypeError('no network')));
-  await save();
-  expect(draft.value).toMatchObject({ text: 'Mine', busy: false });
-  expect(draft.value?.fault).toContain('did not answer');
-});
-
-test('while a cell is being saved nothing else happens to it', async () => {
-  answer(saved('Mine'));
-  openCell(customer, 'name', row);
-  type('Mine');
-  const saving = save();
-  discard();
-  type('other');
-  expect(await save()).toBe(false);
-  expect(openCell(customer, 'loyaltyPoints', row)).toContain('unsaved changes');
-  expect(draft.value?.text).toBe('Mine');
-  expect(await saving).toBe(true);
-  expect(asked.length).toBe(1);
-});
-
-test('a cell that the focus leaves closes, unless something was typed', () => {
-  openCell(customer, 'name', row);
-  const opened = draft.value;
-  if (opened) leave(opened);
-  expect(draft.value).toBeUndefined();
-  openCell(customer, 'name', row);
-  type('x');
-  if (opened) leave(opened);
-  expect(draft.value?.text).toBe('x');
-  expect(openCell(customer, 'loyaltyPoints', row)).toContain('name of Ada has unsaved changes');
-});
-
-test('what a relation was is written again, where nothing else was changed by it', () => {
-  const input = customer.update.find(one => one.name === 'orders') as Input;
-  const text = '{"connect":[{"id":"1"},{"id":"2"}],"disconnect":[{"id":"3"}]}';
-  const open = (totalCount: number) =>
-    ({ collection: customer, input, row: { ...row, orders: { totalCount } }, text, busy: false, fault: '' }) as const;
-  const now = { ...row, orders: { totalCount: 5 } };
-  expect(reverseOf(open(4), now)).toEqual({
-    connect: [{ id: '3' }],
-    disconnect: [{ id: '1' }, { id: '2' }],
-  });
-  expect(reverseOf(open(5), now), 'one of them was linked already').toBeUndefined();
+  server.schema.value = schema;
   server.collections.value = collections;
   declared.value = shop;
-  expect(reverseOf(open(4), now), 'each order was another customer’s').toBeUndefined();
+  close();
+  drop();
+  forgetReread();
+  found.value = { of: 'Customer', rows: [row], more: false };
+  answer(SAVED);
+});
+
+test('every field that can be written is changed in its cell, and the others say why not', () => {
+  const writable = customer.fields.filter(field => fixed(customer, field.name) === undefined).map(one => one.name);
+  expect(writable).toEqual(expect.arrayContaining(['name', 'status', 'birthday', 'orders', 'tags', 'address']));
+  expect(fixed(customer, 'id')).toContain('The database sets');
+  expect(fixed(customer, 'updatedAt')).toContain('The database sets');
+  expect(fixed({ ...customer, writes: {} }, 'name')).toContain('does not allow');
+  put({ kind: 'delete', collection: customer, id: 'a', version: '1', before: row });
+  expect(openCell(customer, 'name', row)).toContain('to be deleted');
+  expect(draft.value).toBeUndefined();
+});
+
+test('cells of a record are one pending change, which only the commit sends', async () => {
+  enter('name', 'Grace');
+  enter('loyaltyPoints', '4');
+  expect(asked).toEqual([]);
+  expect(await commit()).toBe(true);
+  expect(asked[0]?.variables).toEqual({ id0: 'a', version0: '1', data0: { name: 'Grace', loyaltyPoints: 4 } });
+});
+
+test('a text that is no value is kept, and blocks the commit', async () => {
+  enter('loyaltyPoints', '1,200');
+  expect(await commit()).toBe(false);
+  expect(asked).toEqual([]);
+  openCell(customer, 'loyaltyPoints', row);
+  expect(draft.value?.cell.text).toBe('1,200');
+});
+
+test('Escape takes back one cell, and undo one step after the other', () => {
+  enter('name', 'Grace');
+  openCell(customer, 'loyaltyPoints', row);
+  for (const text of ['1', '12']) type({ text, empty: false });
+  cancel();
+  expect(edits.value).toMatchObject([{ data: { name: 'Grace' } }]);
+  expect(edits.value[0]).not.toHaveProperty('data.loyaltyPoints');
+  enter('birthday', '2000-01-01');
+  walk('undo');
+  expect(edits.value[0]).not.toHaveProperty('data.birthday');
+  walk('redo');
+  expect(edits.value[0]).toHaveProperty('data.birthday', '2000-01-01');
+});
+
+test('undo does not bring back what was committed', async () => {
+  enter('name', 'Grace');
+  enter('loyaltyPoints', '4');
+  await commit();
+  expect(walk('undo')).toContain('no pending change');
+  expect(edits.value).toEqual([]);
+});
+
+test('a change follows its record where others wrote other fields', async () => {
+  enter('name', 'Mine');
+  answer(STALE, records(newer({ loyaltyPoints: 9 })), SAVED);
+  expect(await commit({ merge })).toBe(true);
+  expect(asked[2]?.variables).toEqual({ id0: 'a', version0: '7', data0: { name: 'Mine' } });
+});
+
+test('where others wrote the same field, nothing is sent again until the user has chosen', async () => {
+  enter('name', 'Mine');
+  enter('loyaltyPoints', '4');
+  answer(STALE, records(newer({ name: 'Theirs' })));
+  expect(await commit({ merge })).toBe(false);
+  expect(asked.length).toBe(2);
+  const all = [...conflicts.value.values()];
+  expect(all).toMatchObject([{ differences: [{ name: 'name', after: 'Theirs' }] }]);
+  keepMine(all);
+  expect(edits.value).toMatchObject([{ version: '7', data: { name: 'Mine', loyaltyPoints: 4 } }]);
+  keepTheirs(all);
+  expect(edits.value[0]).toHaveProperty('data', { loyaltyPoints: 4 });
+  expect(conflicts.value.size).toBe(0);
+});
+
+test('a record that was changed is not deleted unseen, and one that is gone is said to be', async () => {
+  put({ kind: 'delete', collection: customer, id: 'a', version: '1', before: row });
+  answer(STALE, records(newer({ name: 'Theirs' })));
+  expect(await commit({ merge })).toBe(false);
+  found.value = { of: 'Customer', rows: [], more: false };
+  answer(STALE, records());
+  expect(await commit({ merge })).toBe(false);
+  expect(conflicts.value.get('a')?.now).toBeNull();
+});
+
+test('more changes than a mutation takes are several transactions, and a refusal leaves the rest pending', async () => {
+  const creates = (length: number) =>
+    Array.from({ length }, (_, at) => ({ kind: 'create', collection: customer, id: `new-${at}`, data: {} }) as const);
+  expect(putAll(creates(EDITS_MAX + 1))).toContain('At most 1,000');
+  expect(edits.value).toEqual([]);
+  putAll(creates(45));
+  expect(transactionsOf(edits.value).map(list => list.length)).toEqual([20, 20, 5]);
+  answer(SAVED, { errors: [{ message: 'taken', path: ['e3'] }] });
+  expect(await commit()).toBe(false);
+  expect(edits.value.map(edit => edit.id)).toEqual(creates(45).slice(20).map(edit => edit.id));
+});
+
+test('values are checked by their types, also within lists and embedded values', () => {
+  const input = (name: string) => customer.update.find(one => one.name === name) as Input;
+  const refusals = {
+    loyaltyPoints: ['2147483648', '32 bits'],
+    birthday: ['2026-02-30', 'a date'],
+    createdAt: ['yesterday', 'a time'],
+    status: ['GONE', 'one of ACTIVE'],
+    email: ['ada', 'an email address'],
+    tags: ['"a"', 'is a list'],
+    address: ['{"country":"Germany"}', 'address.country must be'],
+  };
+  for (const [name, [text = '', message]] of Object.entries(refusals)) expect(() => read(input(name), text)).toThrow(message);
+  expect(read(input('status'), 'blocked')).toBe('BLOCKED');
+  expect(read(input('createdAt'), '2026-01-31 09:00')).toBe(new Date(2026, 0, 31, 9).toISOString());
+  expect(read(input('createdAt'), '2026-01-31T09:00:00.000001+01:00')).toBe('2026-01-31T09:00:00.000001+01:00');
+  enter('address', '{"city":"York"}');
+  expect(edits.value[0]?.faults).toEqual({ address: 'address.street is required.' });
 });

@@ -35,7 +35,8 @@ export function cellValue({ collection, field, row }: Props) {
     if (edit.kind === 'create') return null;
   }
   const value = row[name];
-  if (found.value.moment && value === undefined && kind !== 'many') return <span class="muted">not in the schema then</span>;
+  if (found.value.moment && value === undefined && kind !== 'many')
+    return <span class="muted">not in the schema then</span>;
   const masked = value === null && hidden.value.nulls.get(`${collection.name}.${name}`);
   if (masked) return <HiddenMark text={masked} />;
   if (!isRelation || value === null) return typed(field, value);
@@ -50,7 +51,13 @@ export function cellValue({ collection, field, row }: Props) {
       : target && filterBack(target, inverses.value.get(`${collection.name}.${name}`), row.id);
   if (!target || !where || !named) return shown;
   return (
-    <a class="reference" dir="auto" tabIndex={-1} href={href('data', field.type, { where })} onClick={() => names.set(named.id, summary(named))}>
+    <a
+      class="reference"
+      dir="auto"
+      tabIndex={-1}
+      href={href('data', field.type, { where })}
+      onClick={() => names.set(named.id, summary(named))}
+    >
       {shown}
     </a>
   );
@@ -58,7 +65,8 @@ export function cellValue({ collection, field, row }: Props) {
 
 function typed(field: Field, value: unknown) {
   if (value && field.kind === 'value') return <Value value={inWords(value) || value} />;
-  if (value === '' || (field.list && Array.isArray(value) && value.length === 0)) return <span class="muted">{JSON.stringify(value)}</span>;
+  if (value === '' || (field.list && Array.isArray(value) && value.length === 0))
+    return <span class="muted">{JSON.stringify(value)}</span>;
   if (field.list && Array.isArray(value))
     return value.slice(0, ELEMENTS_SHOWN_MAX + 1).map((one, at) => (
       <span key={at} class="pill">
@@ -91,7 +99,11 @@ export function cellMark(row: Row, name: string): Mark | undefined {
   if (fault) return { kind: 'invalid', title: fault };
   if (edit.kind === 'create' || !(name in edit.data)) return undefined;
   const old = row[name] ?? null;
-  return { kind: 'changed', title: typeof old === 'object' && old ? 'Not committed' : `Not committed. Stored: ${textOfValue(old).slice(0, 200)}` };
+  return {
+    kind: 'changed',
+    title:
+      typeof old === 'object' && old ? 'Not committed' : `Not committed. Stored: ${textOfValue(old).slice(0, 200)}`,
+  };
 }
 
 /** The width that a column's head and first values need. */

@@ -44,7 +44,14 @@ export function Collections({ chosen, onChosen }: { chosen: string; onChosen(): 
     <>
       <div class="bar">
         {collections.value.length > WITHOUT_SEARCH_MAX ? (
-          <input type="search" class="grow" aria-label="Find a collection" placeholder="Find a collection" value={word} onInput={event => setWord(event.currentTarget.value)} />
+          <input
+            type="search"
+            class="grow"
+            aria-label="Find a collection"
+            placeholder="Find a collection"
+            value={word}
+            onInput={event => setWord(event.currentTarget.value)}
+          />
         ) : (
           <b class="title">Collections</b>
         )}

@@ -39,11 +39,22 @@ export function ColumnsDialog({ collection, onClose }: { collection: Collection;
   return (
     <Dialog label={`Columns of ${collection.name}`} onClose={onClose}>
       <div class="bar">
-        <input type="search" class="grow" aria-label="Find a column" placeholder="Find a column" value={word} onInput={event => setWord(event.currentTarget.value)} />
+        <input
+          type="search"
+          class="grow"
+          aria-label="Find a column"
+          placeholder="Find a column"
+          value={word}
+          onInput={event => setWord(event.currentTarget.value)}
+        />
         <button type="button" class="ghost" onClick={() => changeLayout(collection, { hidden: others })}>
           Show all
         </button>
-        <button type="button" class="ghost" onClick={() => changeLayout(collection, { hidden: [...others, ...matching] })}>
+        <button
+          type="button"
+          class="ghost"
+          onClick={() => changeLayout(collection, { hidden: [...others, ...matching] })}
+        >
           Hide all
         </button>
       </div>
@@ -62,7 +73,9 @@ export function ColumnsDialog({ collection, onClose }: { collection: Collection;
             {mover(name, 1)}
           </li>
         ))}
-        {matching.length > LISTED_MAX && <li class="muted">Type a name to find the other {matching.length - LISTED_MAX}.</li>}
+        {matching.length > LISTED_MAX && (
+          <li class="muted">Type a name to find the other {matching.length - LISTED_MAX}.</li>
+        )}
         {matching.length === 0 && <li class="muted">No column has this name.</li>}
       </ul>
       <div class="buttons">

@@ -48,7 +48,11 @@ export function ConditionForm({ collection, subjects, at, field, changed, onClos
   return (
     <Popover label="Condition" at={at} onClose={onClose}>
       <form class="condition" onSubmit={apply}>
-        <select aria-label="Field" value={subject.path} onChange={event => change(begun(subjects[event.currentTarget.selectedIndex] as Subject))}>
+        <select
+          aria-label="Field"
+          value={subject.path}
+          onChange={event => change(begun(subjects[event.currentTarget.selectedIndex] as Subject))}
+        >
           {subjects.map(({ path }) => (
             <option key={path}>{path}</option>
           ))}
@@ -56,7 +60,9 @@ export function ConditionForm({ collection, subjects, at, field, changed, onClos
         <select
           aria-label="Operator"
           value={operator.label}
-          onChange={event => change({ ...condition, operator: subject.operators[event.currentTarget.selectedIndex] as Operator })}
+          onChange={event =>
+            change({ ...condition, operator: subject.operators[event.currentTarget.selectedIndex] as Operator })
+          }
         >
           {subject.operators.map(({ label }) => (
             <option key={label}>{label}</option>

@@ -77,7 +77,14 @@ function Browser({ collection }: { collection: Collection }) {
   );
   const records = (
     <>
-      <Toolbar key={`bar ${collection.name}`} collection={collection} query={query} view={view} open={setDialog} create={create} />
+      <Toolbar
+        key={`bar ${collection.name}`}
+        collection={collection}
+        query={query}
+        view={view}
+        open={setDialog}
+        create={create}
+      />
       <Notes collection={collection} query={query} view={view} indexes={indexes} />
       <Nothing collection={collection} view={view} importFile={() => setDialog('import')} create={create} />
       <Records

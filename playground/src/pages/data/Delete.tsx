@@ -40,7 +40,9 @@ export function DeleteDialog({ collection, rows, onClose }: Props) {
   // Pending changes may be those that let it go.
   const isRefused = kept.length > 0 && edits.value.length === 0;
   const confirm = () => {
-    const why = putAll(rows.map(row => ({ kind: 'delete', collection, id: row.id, version: row._meta.version, before: row })));
+    const why = putAll(
+      rows.map(row => ({ kind: 'delete', collection, id: row.id, version: row._meta.version, before: row })),
+    );
     if (why) setFault(why);
     else onClose();
   };

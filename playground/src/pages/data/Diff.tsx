@@ -28,7 +28,8 @@ function LinksDiff({ name, value, before }: { name: string; value: unknown; befo
   const added = [...connect, ...create];
   return (
     <code class="mono diff">
-      <span class="field">{name}</span> {disconnect.length > 0 && <del dir="auto">{disconnect.map(nameOfKey).join(', ')}</del>}{' '}
+      <span class="field">{name}</span>{' '}
+      {disconnect.length > 0 && <del dir="auto">{disconnect.map(nameOfKey).join(', ')}</del>}{' '}
       {added.length > 0 && <ins dir="auto">{added.map(nameOfKey).join(', ')}</ins>}
     </code>
   );
@@ -38,7 +39,10 @@ export function Diff({ edit }: { edit: Edit }) {
   if (edit.kind === 'delete') {
     return (
       <>
-        <span class="badge" data-tone="removed">delete</span> {edit.collection.name} {summary(edit.before)}
+        <span class="badge" data-tone="removed">
+          delete
+        </span>{' '}
+        {edit.collection.name} {summary(edit.before)}
       </>
     );
   }
@@ -58,13 +62,21 @@ export function Diff({ edit }: { edit: Edit }) {
             <del dir="auto">{brief(labelOfValue(before[name] ?? null, field))}</del> →{' '}
           </>
         )}
-        {isInvalid ? <b class="bad" title={edit.faults?.[name]}>✗ invalid</b> : <ins dir="auto">{brief(labelOfValue(edit.data[name], field))}</ins>}{' '}
+        {isInvalid ? (
+          <b class="bad" title={edit.faults?.[name]}>
+            ✗ invalid
+          </b>
+        ) : (
+          <ins dir="auto">{brief(labelOfValue(edit.data[name], field))}</ins>
+        )}{' '}
       </code>
     );
   };
   return (
     <>
-      <span class="badge" data-tone={before ? 'changed' : 'added'}>{before ? 'update' : 'create'}</span>{' '}
+      <span class="badge" data-tone={before ? 'changed' : 'added'}>
+        {before ? 'update' : 'create'}
+      </span>{' '}
       {collection.name}
       {before && ` ${summary(before)}`}: {(before ? collection.update : collection.create).map(diffOf)}
     </>

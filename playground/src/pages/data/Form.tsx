@@ -52,7 +52,9 @@ function useEdit({ collection, row, pendingId, onDone }: Props) {
   const id = row?.id ?? pendingId;
   const pending = () => editsById.value.get(id ?? '');
   const latest = () =>
-    row ? (editOf(collection, row) ?? untouched(collection, row)) : ((pending() as Typed | undefined) ?? newest.current);
+    row
+      ? (editOf(collection, row) ?? untouched(collection, row))
+      : ((pending() as Typed | undefined) ?? newest.current);
   // It was committed or discarded: adding it again would create a second record.
   const isGone = pendingId !== undefined && !pending();
   useEffect(() => {
@@ -176,8 +178,7 @@ function Field(props: FieldInputProps) {
   return (
     <div class="form-row">
       <label htmlFor={id}>
-        <span class="field">{input.name}</span>{' '}
-        <small class="type">{type}</small>
+        <span class="field">{input.name}</span> <small class="type">{type}</small>
       </label>
       {target ? (
         <RelationField

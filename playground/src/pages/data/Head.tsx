@@ -24,10 +24,13 @@ export function Head({ collection, field, width, sort, index }: Props) {
   const [isTarget, setTarget] = useState(false);
   const grabbed = useRef<{ x: number; width: number } | undefined>(undefined);
   const isSorted = sort?.field === name;
-  const turn = () => show(collection, { sort: isSorted && sort.descending ? undefined : { field: name, descending: isSorted } });
+  const turn = () =>
+    show(collection, { sort: isSorted && sort.descending ? undefined : { field: name, descending: isSorted } });
   const type = `${field.list || field.kind === 'many' ? `[${field.type}]` : field.type}${field.required ? '!' : ''}`;
   const isSortable = collection.orders.includes(name);
-  const indexed = index ? `Indexed by ${index}` : isAdmin.value && isSortable && 'Not indexed: sorting reads all records';
+  const indexed = index
+    ? `Indexed by ${index}`
+    : isAdmin.value && isSortable && 'Not indexed: sorting reads all records';
   const grab = (event: TargetedPointerEvent<HTMLElement>) => {
     event.preventDefault();
     event.currentTarget.setPointerCapture(event.pointerId);
@@ -64,7 +67,9 @@ export function Head({ collection, field, width, sort, index }: Props) {
       <span
         class="resizer"
         onPointerDown={grab}
-        onPointerMove={({ clientX }) => grabbed.current && resizeColumn(collection, name, grabbed.current.width + clientX - grabbed.current.x)}
+        onPointerMove={({ clientX }) =>
+          grabbed.current && resizeColumn(collection, name, grabbed.current.width + clientX - grabbed.current.x)
+        }
         onLostPointerCapture={() => {
           grabbed.current = undefined;
         }}

@@ -32,7 +32,9 @@ export function Notes({ collection, query, view, indexes }: Props) {
     <>
       {trouble.value && (
         <p class="note bad-note">
-          <span class="grow" role="alert">{trouble.value}</span>
+          <span class="grow" role="alert">
+            {trouble.value}
+          </span>
           <button type="button" class="plain" onClick={() => void again()}>
             Try again
           </button>
@@ -42,9 +44,7 @@ export function Notes({ collection, query, view, indexes }: Props) {
         <p class="note warn-note">
           <span class="grow">
             <b class="warn">⚠</b>{' '}
-            {waiting.value
-              ? tellScan({ collection, sorted: sorted !== undefined, field, isIndexed })
-              : warning}
+            {waiting.value ? tellScan({ collection, sorted: sorted !== undefined, field, isIndexed }) : warning}
           </span>
           {waiting.value && (
             <button type="button" class="plain" onClick={() => void browse(view, true)}>
@@ -52,7 +52,11 @@ export function Notes({ collection, query, view, indexes }: Props) {
             </button>
           )}
           {waiting.value && (
-            <button type="button" class="ghost" onClick={() => show(collection, { where: '', search: '', sort: undefined })}>
+            <button
+              type="button"
+              class="ghost"
+              onClick={() => show(collection, { where: '', search: '', sort: undefined })}
+            >
               Cancel
             </button>
           )}
@@ -104,4 +108,3 @@ export function Nothing({ collection, view, importFile, create }: NothingProps) 
 /** The index of a collection that begins with a field. */
 export const serves = (indexes: readonly Index[], collection: string, field: string): Index | undefined =>
   indexes.find(one => one.collection === collection && one.ready && one.fields[0] === field);
-

@@ -10,7 +10,19 @@ import { commitAndTell, focusRecords, isAllTaken } from './commit';
 import { type Conflict, conflicts, forgetReread } from './conflicts';
 import { Choice, Conflicting, Diff, Refused } from './Diff';
 import { close } from './draft';
-import { drop, type Edit, edits, isCommitting, mutationOf, nextTransaction, type Refusal, refused, returner, textOf, transactionsOf } from './edits';
+import {
+  drop,
+  type Edit,
+  edits,
+  isCommitting,
+  mutationOf,
+  nextTransaction,
+  type Refusal,
+  refused,
+  returner,
+  textOf,
+  transactionsOf,
+} from './edits';
 
 /** Listed at once, and added by each "Show more". */
 const LISTED = 50;
@@ -76,8 +88,8 @@ export function Pending({ open }: { open(edit: Edit): void }) {
       )}
       {transactions > 1 && (
         <p class="note warn-note">
-          These exceed one mutation, and are committed in {transactions} transactions. If one is refused, the earlier ones
-          stay committed and the rest stays pending.
+          These exceed one mutation, and are committed in {transactions} transactions. If one is refused, the earlier
+          ones stay committed and the rest stays pending.
         </p>
       )}
       <div class="bar wraps foot">
@@ -119,9 +131,19 @@ function Entry({ edit, conflict, refusals, isBusy, open }: EntryProps) {
         <button type="button" class="link change-link" disabled={edit.kind === 'delete'} onClick={() => open(edit)}>
           {diff}
         </button>
-        {conflict ? <Conflicting conflict={conflict} /> : refusals.map(one => <Refused key={one.message} refusal={one} />)}
+        {conflict ? (
+          <Conflicting conflict={conflict} />
+        ) : (
+          refusals.map(one => <Refused key={one.message} refusal={one} />)
+        )}
       </div>
-      <button type="button" class="ghost icon" aria-label="Discard this change" disabled={isBusy} onClick={() => discard(edit.id)}>
+      <button
+        type="button"
+        class="ghost icon"
+        aria-label="Discard this change"
+        disabled={isBusy}
+        onClick={() => discard(edit.id)}
+      >
         ×
       </button>
     </li>

@@ -1,6 +1,6 @@
 //! The grid of the Data page: live rows with what is pending in them, their menus, and the selection.
 
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Index } from '../../api/admin';
 import { type Collection, type Field, isNumeric } from '../../collection';
 import { asOf } from '../../state/past';
@@ -47,7 +47,9 @@ function useRows(collection: Collection): { stored: readonly Row[]; rows: readon
   const stored = of === collection.name ? read : NO_ROWS;
   const created = more || moment ? [] : edits.value.filter(one => one.kind === 'create' && one.collection.name === of);
   const rows = useMemo(
-    () => overlay.value?.rows?.(stored) ?? (stored === NO_ROWS || created.length === 0 ? stored : [...stored, ...created.map(({ id }) => ({ id }))]),
+    () =>
+      overlay.value?.rows?.(stored) ??
+      (stored === NO_ROWS || created.length === 0 ? stored : [...stored, ...created.map(({ id }) => ({ id }))]),
     [stored, overlay.value, created.map(one => one.id).join()],
   );
   return { stored, rows };
@@ -60,7 +62,7 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
   const [menu, setMenu] = useState<{ label: string; at: Anchor; groups: MenuGroups }>();
   const [form, setForm] = useState<{ at: Anchor; field: string }>();
   useEffect(followRows, []);
-  useEffect(() => close, [question, asOf.value]);
+  useLayoutEffect(() => close, [question, asOf.value]);
 
   const layout = layoutOf(collection);
   const fields = shownFields(collection, layout);
@@ -88,7 +90,17 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
       readOnly: readOnly.has(name),
       sorted: view.sort?.field === name ? (view.sort.descending ? 'descending' : 'ascending') : undefined,
     } as const;
-    if (at === 0) return { ...column, head: <div class="lead"><TickAll selection={selection} rows={stored} />{head}</div>, cell: (row, index) => <Lead row={row} at={index} selection={selection} open={open} /> };
+    if (at === 0)
+      return {
+        ...column,
+        head: (
+          <div class="lead">
+            <TickAll selection={selection} rows={stored} />
+            {head}
+          </div>
+        ),
+        cell: (row, index) => <Lead row={row} at={index} selection={selection} open={open} />,
+      };
     return {
       ...column,
       head,
@@ -119,20 +131,31 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
     menu(place, area, at) {
       const field = fields[place.column]?.name;
       if (!field) return;
-      const column = { at: place.column, width: columns[place.column]?.width ?? 0, sort: view.sort, filter: () => setForm({ at, field }) };
+      const column = {
+        at: place.column,
+        width: columns[place.column]?.width ?? 0,
+        sort: view.sort,
+        filter: () => setForm({ at, field }),
+      };
       const groups = place.row < 0 ? columnMenu(sheet, column) : cellMenu(sheet, place, area, { open, remove });
       setMenu({ label: `${place.row < 0 ? 'Column' : 'Cell'} ${field}`, at, groups });
     },
-    select: ({ top, bottom }) => selection.toggle(rows.slice(top, bottom).filter(row => pendingOf(row)?.kind !== 'create')),
+    select: ({ top, bottom }) =>
+      selection.toggle(rows.slice(top, bottom).filter(row => pendingOf(row)?.kind !== 'create')),
     selectAll: () => selection.toggle(stored),
     clear: area => clear(sheet, area),
     copy(area) {
       const isOneCell = area.bottom - area.top === 1 && area.right - area.left === 1;
-      return isOneCell && selection.selected.length > 0 ? recordsText({ ...sheet, rows: selection.selected }) : cellsText(sheet, area);
+      return isOneCell && selection.selected.length > 0
+        ? recordsText({ ...sheet, rows: selection.selected })
+        : cellsText(sheet, area);
     },
     paste: (area, text) => void paste(sheet, area, text),
   };
-  const place = editor && { row: rows.findIndex(row => row.id === editor.row.id), column: fields.findIndex(field => field.name === editor.input.name) };
+  const place = editor && {
+    row: rows.findIndex(row => row.id === editor.row.id),
+    column: fields.findIndex(field => field.name === editor.input.name),
+  };
   const cells = useCells(rows, columns, actions, place);
   const { selected } = selection;
   const canGrow = selected.length < EDITS_MAX && (found.value.more || selected.length < stored.length);
@@ -152,7 +175,11 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
         rowMark={row => overlay.value?.rowMark?.(row) ?? rowMark(row)}
         cellMark={(row, name) => overlay.value?.cellMark?.(row, name) ?? cellMark(row, name)}
         rowClass={row =>
-          [(row.id === opened || selection.has(row)) && 'chosen', pendingOf(row)?.kind === 'update' && 'edited', marks.get(row.id) === true && 'arrived']
+          [
+            (row.id === opened || selection.has(row)) && 'chosen',
+            pendingOf(row)?.kind === 'update' && 'edited',
+            marks.get(row.id) === true && 'arrived',
+          ]
             .filter(Boolean)
             .join(' ')
         }
@@ -170,7 +197,14 @@ export function Records({ collection, view, indexes, opened, open, remove }: Pro
         />
       )}
       {menu && <Menu key={menu.label} {...menu} onClose={() => setMenu(undefined)} />}
-      {form && <ConditionForm collection={collection} subjects={subjectsOf(collection)} {...form} onClose={() => setForm(undefined)} />}
+      {form && (
+        <ConditionForm
+          collection={collection}
+          subjects={subjectsOf(collection)}
+          {...form}
+          onClose={() => setForm(undefined)}
+        />
+      )}
     </div>
   );
 }
@@ -215,7 +249,13 @@ function Lead({ row, at, selection, open }: { row: Row; at: number; selection: S
           />
         )}
       </label>
-      <button type="button" class="link mono" tabIndex={-1} title={isNew ? undefined : `Open ${row.id}`} onClick={() => open(row)}>
+      <button
+        type="button"
+        class="link mono"
+        tabIndex={-1}
+        title={isNew ? undefined : `Open ${row.id}`}
+        onClick={() => open(row)}
+      >
         {isNew ? 'new' : String(row.id).slice(-10)}
       </button>
     </div>

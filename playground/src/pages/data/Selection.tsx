@@ -37,7 +37,11 @@ export function SelectionBar({ sheet, field, selectAll, remove, onClear }: Props
       <b role="status">{count(rows.length)} selected</b>
       {selectAll && (
         <button type="button" class="ghost" onClick={selectAll}>
-          {total === undefined ? `Select up to ${count(EDITS_MAX)}` : total > EDITS_MAX ? `Select the first ${count(EDITS_MAX)}` : `Select all ${count(total)}`}
+          {total === undefined
+            ? `Select up to ${count(EDITS_MAX)}`
+            : total > EDITS_MAX
+              ? `Select the first ${count(EDITS_MAX)}`
+              : `Select all ${count(total)}`}
         </button>
       )}
       {rows.length >= EDITS_MAX && <span class="muted">This is the most that one commit holds.</span>}
@@ -47,7 +51,11 @@ export function SelectionBar({ sheet, field, selectAll, remove, onClear }: Props
           Set a field…
         </button>
       )}
-      <button type="button" class="plain" onClick={() => void copy(recordsText(sheet), countedRecords(rows.length, collection))}>
+      <button
+        type="button"
+        class="plain"
+        onClick={() => void copy(recordsText(sheet), countedRecords(rows.length, collection))}
+      >
         Copy
       </button>
       {collection.writes.delete && !asOf.value && (
@@ -58,14 +66,26 @@ export function SelectionBar({ sheet, field, selectAll, remove, onClear }: Props
       <button type="button" class="ghost icon" aria-label="Clear the selection" onClick={onClear}>
         ×
       </button>
-      {isSetting && inputs.length > 0 && <SetDialog sheet={sheet} inputs={inputs} field={field} onClose={() => setSetting(false)} />}
+      {isSetting && inputs.length > 0 && (
+        <SetDialog sheet={sheet} inputs={inputs} field={field} onClose={() => setSetting(false)} />
+      )}
     </div>
   );
 }
 
 const FINDER = 'set-finder';
 
-function SetDialog({ sheet: { collection, rows }, inputs, field, onClose }: { sheet: Sheet; inputs: Input[]; field?: string; onClose(): void }) {
+function SetDialog({
+  sheet: { collection, rows },
+  inputs,
+  field,
+  onClose,
+}: {
+  sheet: Sheet;
+  inputs: Input[];
+  field?: string;
+  onClose(): void;
+}) {
   const [input, setInput] = useState(inputs.find(one => one.name === field) ?? (inputs[0] as Input));
   // A name that is linked while the form is submitted must be seen at once.
   const cell = useSignal(EMPTY);

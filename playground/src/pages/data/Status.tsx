@@ -3,7 +3,7 @@
 import type { Collection } from '../../collection';
 import { Time } from '../../ui/Time';
 import { count, counted } from '../../words';
-import { again, countAll, found, reading, served } from './browse';
+import { again, countAll, found, reading, served, trouble } from './browse';
 import { isPaused, type Liveness, liveness } from './live';
 
 const STATES: Record<Liveness['state'], { name: string; dot: string }> = {
@@ -17,12 +17,14 @@ const STATES: Record<Liveness['state'], { name: string; dot: string }> = {
 export function Status({ collection }: { collection: Collection }) {
   const { of, rows, more, version, total, moment } = found.value;
   const isRead = of === collection.name;
-  const { state, reason } = liveness.value;
+  const { state, reason }: Liveness = trouble.value ? { state: 'stopped', reason: trouble.value } : liveness.value;
   const { name, dot } = isPaused.value ? { name: 'Paused', dot: '' } : STATES[state];
   // What changes with every write is not announced.
   return (
     <div class="status records-status">
-      <span role="status">{!isRead ? 'Not read' : more ? `First ${count(rows.length)}` : counted(rows.length, 'record')}</span>
+      <span role="status">
+        {!isRead ? (reading.value ? 'Reading' : 'Not read') : more ? `First ${count(rows.length)}` : counted(rows.length, 'record')}
+      </span>
       {isRead && more && total !== undefined && <span>{count(total)} in total</span>}
       {isRead && more && total === undefined && (
         <button type="button" class="link" onClick={() => void countAll()}>
@@ -30,7 +32,7 @@ export function Status({ collection }: { collection: Collection }) {
         </button>
       )}
       {served.value.index && <span class="optional">index {served.value.index}</span>}
-      {reading.value && <span>reading</span>}
+      {isRead && reading.value && <span>reading</span>}
       <span class="grow" />
       {isRead && version && (moment || isPaused.value || dot !== 'on') && (
         <span>
@@ -46,7 +48,11 @@ export function Status({ collection }: { collection: Collection }) {
         <button
           type="button"
           class="ghost liveness"
-          title={isPaused.value ? 'Follow changes again' : `${reason ?? 'Rows change as anybody writes them.'} Press to pause.`}
+          title={
+            isPaused.value
+              ? 'Follow changes again'
+              : `${reason ?? 'Rows change as anybody writes them.'} Press to pause.`
+          }
           onClick={() => {
             isPaused.value = !isPaused.value;
           }}

@@ -63,7 +63,10 @@ export function Structure(props: EditorProps) {
   useLayoutEffect(() => {
     if (focusAt.current === undefined) return;
     const part = box.current?.children[focusAt.current];
-    (part?.querySelector<HTMLElement>('input, textarea, select') ?? box.current?.querySelector<HTMLElement>(':scope > button'))?.focus();
+    (
+      part?.querySelector<HTMLElement>('input, textarea, select') ??
+      box.current?.querySelector<HTMLElement>(':scope > button')
+    )?.focus();
     focusAt.current = undefined;
   });
   const value = cell.empty ? null : parseJson(cell.text);
@@ -71,7 +74,7 @@ export function Structure(props: EditorProps) {
     focusAt.current = focus;
     onChange({ text: JSON.stringify(next), empty: false });
   };
-  const shared = { isLocked, hint: 'null' };
+  const shared = { isLocked, isPart: true, hint: 'null' };
 
   const elements = (list: unknown[]) => {
     const element = elementOf(input);
@@ -99,7 +102,13 @@ export function Structure(props: EditorProps) {
             </button>
           </div>
         ))}
-        <button type="button" class="ghost add" aria-label={`Add to ${input.name}`} disabled={isLocked} onClick={() => set([...list, blank], list.length)}>
+        <button
+          type="button"
+          class="ghost add"
+          aria-label={`Add to ${input.name}`}
+          disabled={isLocked}
+          onClick={() => set([...list, blank], list.length)}
+        >
           + Add {list.length === 0 && <span class="muted mono">to {value === null ? hint : '[]'}</span>}
         </button>
       </>
@@ -118,18 +127,34 @@ export function Structure(props: EditorProps) {
           hint={member.required ? 'required' : 'null'}
           isOptional={!member.required}
           cell={partCell(member, object[member.name])}
-          onChange={next => set(next.empty ? without(object, member.name) : { ...object, [member.name]: partOf(member, next) })}
+          onChange={next =>
+            set(next.empty ? without(object, member.name) : { ...object, [member.name]: partOf(member, next) })
+          }
         />
       </div>
     ));
   return (
-    <div ref={box} id={id} class="structure grow" role="group" aria-label={label} aria-describedby={faultId} data-invalid={faultId && ''}>
+    <div
+      ref={box}
+      id={id}
+      class="structure grow"
+      role="group"
+      aria-label={label}
+      aria-describedby={faultId}
+      data-invalid={faultId && ''}
+    >
       {input.list ? (
         elements(Array.isArray(value) ? value : [])
       ) : isObject(value) || input.required ? (
         members(isObject(value) ? value : {})
       ) : (
-        <button type="button" class="ghost add" aria-label={`Fill in ${input.name}`} disabled={isLocked} onClick={() => set({}, 0)}>
+        <button
+          type="button"
+          class="ghost add"
+          aria-label={`Fill in ${input.name}`}
+          disabled={isLocked}
+          onClick={() => set({}, 0)}
+        >
           + Fill in <span class="muted mono">{hint}</span>
         </button>
       )}

@@ -74,11 +74,19 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
           );
         })}
         {subjects.length > 0 && (
-          <button ref={adder} type="button" class="ghost" aria-haspopup="dialog" onClick={event => setForm({ at: event.currentTarget.getBoundingClientRect() })}>
+          <button
+            ref={adder}
+            type="button"
+            class="ghost"
+            aria-haspopup="dialog"
+            onClick={event => setForm({ at: event.currentTarget.getBoundingClientRect() })}
+          >
             + Add filter
           </button>
         )}
-        {form && <ConditionForm collection={collection} subjects={subjects} {...form} onClose={() => setForm(undefined)} />}
+        {form && (
+          <ConditionForm collection={collection} subjects={subjects} {...form} onClose={() => setForm(undefined)} />
+        )}
         <span class="actions">
           <button type="button" class="ghost" onClick={() => open('columns')}>
             Columns{hidden > 0 && ` (${hidden} hidden)`}
@@ -110,7 +118,7 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
             <Filter
               schema={schema.value}
               plural={collection.plural}
-              hint={exampleOf(subjects)}
+              hint={`for example ${exampleOf(subjects)}`}
               value={view.filter}
               onChange={text => {
                 typed.current = text;

@@ -24,6 +24,8 @@ export interface EditorProps {
   /** The id of the message that says why the text is no value. */
   faultId?: string;
   isLocked?: boolean;
+  /** Of a list or an embedded value: only the whole is switched to JSON. */
+  isPart?: boolean;
   onChange(cell: Cell): void;
 }
 
@@ -41,7 +43,8 @@ export function ValueEditor(props: EditorProps) {
   // Deleting all that was typed over no value leaves no value. An empty string takes the button then.
   const [wasEmpty] = useState(cell.empty);
   const isString = input.type === 'String' && !input.list;
-  const set = (text: string) => onChange({ text, empty: text === '' && (isString ? wasEmpty : isOptional || wasEmpty) });
+  const set = (text: string) =>
+    onChange({ text, empty: text === '' && (isString ? wasEmpty : isOptional || wasEmpty) });
   const marked = {
     id: props.id,
     'aria-label': props.label,
@@ -49,14 +52,27 @@ export function ValueEditor(props: EditorProps) {
     'aria-describedby': props.faultId,
   };
   const placeholder = cell.empty ? hint : isString ? '"" (empty string)' : undefined;
-  const shared = { ...marked, class: 'grow mono', value: cell.text, placeholder, readOnly: isLocked, dir: 'auto' as const };
+  const shared = {
+    ...marked,
+    class: 'grow mono',
+    value: cell.text,
+    placeholder,
+    readOnly: isLocked,
+    dir: 'auto' as const,
+  };
   const choices = choicesOf(input);
   const hasStructure = isStructured(input, cell);
   const toggleNull = () => onChange(cell.empty ? { text: '', empty: false } : EMPTY);
   return (
     <div class="value-editor">
       {choices.length > 0 ? (
-        <select {...marked} class="grow" disabled={isLocked} value={cell.text} onChange={event => set(event.currentTarget.value)}>
+        <select
+          {...marked}
+          class="grow"
+          disabled={isLocked}
+          value={cell.text}
+          onChange={event => set(event.currentTarget.value)}
+        >
           {(isOptional || cell.empty) && <option value="">{hint}</option>}
           {[...new Set([...choices, ...(cell.empty ? [] : [cell.text])])].map(value => (
             <option key={value} value={value}>
@@ -67,7 +83,14 @@ export function ValueEditor(props: EditorProps) {
       ) : hasStructure && !isRaw ? (
         <Structure {...props} />
       ) : isJson(input) ? (
-        <TextArea {...shared} dir="ltr" spellcheck={false} onText={set} onKeyDown={submit} onFocus={() => setRaw(true)} />
+        <TextArea
+          {...shared}
+          dir="ltr"
+          spellcheck={false}
+          onText={set}
+          onKeyDown={submit}
+          onFocus={() => setRaw(true)}
+        />
       ) : isString ? (
         <TextArea {...shared} onText={set} onKeyDown={submit} />
       ) : (
@@ -75,13 +98,24 @@ export function ValueEditor(props: EditorProps) {
       )}
       <span class="tools">
         {!input.list && input.type.startsWith('Date') && !isLocked && <DatePicker {...props} />}
-        {hasStructure && (
-          <button type="button" class="ghost" aria-label={`Edit ${input.name} as JSON`} aria-pressed={isRaw} onClick={() => setRaw(!isRaw)}>
+        {hasStructure && !props.isPart && (
+          <button
+            type="button"
+            class="ghost"
+            aria-label={`Edit ${input.name} as JSON`}
+            aria-pressed={isRaw}
+            onClick={() => setRaw(!isRaw)}
+          >
             JSON
           </button>
         )}
         {isJson(input) && (isRaw || !hasStructure) && isIndentable(cell.text) && !isLocked && (
-          <button type="button" class="ghost" aria-label={`Format ${input.name}`} onClick={() => set(indent(cell.text))}>
+          <button
+            type="button"
+            class="ghost"
+            aria-label={`Format ${input.name}`}
+            onClick={() => set(indent(cell.text))}
+          >
             Format
           </button>
         )}

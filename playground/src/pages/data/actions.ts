@@ -8,7 +8,7 @@ import { toast } from '../../ui/Toast';
 import { found, listUpTo } from './browse';
 import { pendingOf } from './CellValue';
 import { readTable, type Table, textOfCell, writeTable } from './clipboard';
-import { editOf, inputOf, openCell, TO_BE_DELETED, draft, type } from './draft';
+import { draft, editOf, inputOf, openCell, TO_BE_DELETED, type } from './draft';
 import { EDITS_MAX, putAll } from './edits';
 import { linksOf, nameOfKey } from './linking';
 import { pasted, tellPasted } from './paste';
@@ -54,7 +54,8 @@ const tableOf = ({ rows, fields }: Sheet): Table => rows.map(row => fields.map(f
 export const cellsText = (sheet: Sheet, area: Area): string => writeTable(tableOf(partOf(sheet, area)));
 
 /** With a header, by which a paste finds the records and fields again. */
-export const recordsText = (sheet: Sheet): string => writeTable([sheet.fields.map(field => field.name), ...tableOf(sheet)]);
+export const recordsText = (sheet: Sheet): string =>
+  writeTable([sheet.fields.map(field => field.name), ...tableOf(sheet)]);
 
 export async function copy(text: string, what: string): Promise<void> {
   try {
@@ -81,7 +82,10 @@ export async function paste(sheet: Sheet, area: Area, text: string): Promise<voi
       rows = [...rows, ...found.value.rows.filter(row => !seen.has(row.id))];
     }
     const size = { height: area.bottom - area.top, width: area.right - area.left };
-    const result = await pasted({ collection, rows, fields: fields.slice(area.left), ...size, more: found.value.more }, table);
+    const result = await pasted(
+      { collection, rows, fields: fields.slice(area.left), ...size, more: found.value.more },
+      table,
+    );
     const why = putAll(result.edits);
     if (why) throw new Error(why);
     toast(tellPasted(result));
@@ -95,13 +99,14 @@ export function clear(sheet: Sheet, area: Area): void {
   const { collection, rows, fields } = partOf(sheet, area);
   const list: Typed[] = [];
   for (const row of rows) {
-    let next = editOf(collection, row);
-    if (!next) return toast(TO_BE_DELETED);
+    const begun = editOf(collection, row);
+ if (!begun) return toast(TO_BE_DELETED);
+ let next = begun;
     for (const { name } of fields) {
       const input = inputOf(next, name);
       if (typeof input === 'string') return toast(input);
       if (input.many || !isNullable(collection, name)) return toast(`${name} cannot be null.`);
-      const isLinked = input.kind === 'relation' && next.kind === 'update' && next.before[name];
+      const isLinked = input.kind === 'relation' && begun.kind === 'update' && begun.before[name];
       next = withCell(next, input, isLinked ? cellOf(input, { disconnect: true }) : EMPTY);
     }
     list.push(next);

@@ -182,8 +182,8 @@ async function read(source: Source, range: Range, signal: AbortSignal): Promise<
 /** Reads another range of the view that is shown. If that fails, its rows stay. */
 async function extend(range: Range, source = current): Promise<void> {
   if (!source) return;
-  await alone(
-    signal => read(source, range, signal),
+ const counts = source.counts || found.value.total !== undefined;
+ await alone(signal => read({ ...source, counts }, range, signal),
     reason => {
       trouble.value = reason;
     },
@@ -204,7 +204,8 @@ export async function listUpTo(count: number): Promise<void> {
 /** All rows, or as many around those in sight as one page holds. */
 function rangeInReach(): Range {
   const { rows, more } = found.value;
-  if (rows.length <= PAGE_MAX) return { head: [], tail: [], first: Math.min(PAGE_MAX, Math.max(PAGE, rows.length + (more ? 0 : PAGE))), more };
+  if (rows.length <= PAGE_MAX)
+    return { head: [], tail: [], first: Math.min(PAGE_MAX, Math.max(PAGE, rows.length + (more ? 0 : PAGE))), more };
   return rangeOf(found.value, sight.value.first - PAGE_MAX / 4, sight.value.end + PAGE_MAX / 4);
 }
 

@@ -13,7 +13,8 @@ export function textOfCell(field: Field, value: unknown): string | null {
   if (value === null || value === undefined) return null;
   if (field.kind === 'many') return String((value as Row).totalCount);
   if (field.kind === 'reference') return summary(value as Row);
-  if (field.kind === 'value') return JSON.stringify(asInput(schema.value?.getType(`${field.type}Input`), value) ?? value);
+  if (field.kind === 'value')
+    return JSON.stringify(asInput(schema.value?.getType(`${field.type}Input`), value) ?? value);
   return typeof value === 'string' && field.type !== 'JSON' ? value : JSON.stringify(value);
 }
 

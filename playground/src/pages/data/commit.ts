@@ -64,7 +64,10 @@ async function reverse(list: readonly Update[]): Promise<void> {
   try {
     for (const collection of new Set(list.map(edit => edit.collection))) {
       const own = list.filter(edit => edit.collection === collection);
-      const rows = await readByIds(collection, own.map(edit => edit.id));
+      const rows = await readByIds(
+        collection,
+        own.map(edit => edit.id),
+      );
       for (const { id, before, data } of own) {
         const row = rows.get(id);
         const edit = row && editOf(collection, row);
@@ -74,7 +77,10 @@ async function reverse(list: readonly Update[]): Promise<void> {
         back.push(inputs.reduce((next, input) => withCell(next, input, cellIn(old, input)), edit));
       }
     }
-    toast(putAll(back) ?? (back.length > 0 ? 'The old values are pending. Commit to restore them.' : 'The records are gone.'));
+    toast(
+      putAll(back) ??
+        (back.length > 0 ? 'The old values are pending. Commit to restore them.' : 'The records are gone.'),
+    );
   } catch (error) {
     toast(messageOf(error));
   }

@@ -65,10 +65,13 @@ export function subjectsOf(collection: Collection): Subject[] {
     const takes = fieldsOf(where[name]?.type);
     if (kind === 'scalar' || kind === 'enum') return [subject(name, takes, one => !required || one.name !== 'isNull')];
     const target = collections.value.find(one => one.name === type);
-    const inner = kind === 'many' || list ? ['count'] : kind === 'value' ? Object.keys(takes) : [nameFieldOf(target), 'id'];
+    const inner =
+      kind === 'many' || list ? ['count'] : kind === 'value' ? Object.keys(takes) : [nameFieldOf(target), 'id'];
     return [
       ...inner.flatMap(member =>
-        member && !['and', 'or', 'not'].includes(member) ? subject(`${name}.${member}`, fieldsOf(takes[member]?.type)) : [],
+        member && !['and', 'or', 'not'].includes(member)
+          ? subject(`${name}.${member}`, fieldsOf(takes[member]?.type))
+          : [],
       ),
       subject(name, takes, one => !required && one.name === 'isNull'),
     ];
@@ -98,8 +101,11 @@ export function filterOf(condition: Condition): string {
   const value = operator.flag ?? read(operand, text);
   const literal = operator.flag === undefined && operand.kind === 'enum' ? value : literalOf(value);
   // The others can use an index, which `ignoreCase` would prevent.
-  const anyCase = ['contains', 'endsWith'].includes(operator.name) && subject.takes.ignoreCase ? ', ignoreCase: true' : '';
-  return subject.path.split('.').reduceRight((inner, name) => `{ ${name}: ${inner} }`, `{ ${operator.name}: ${literal}${anyCase} }`);
+  const anyCase =
+    ['contains', 'endsWith'].includes(operator.name) && subject.takes.ignoreCase ? ', ignoreCase: true' : '';
+  return subject.path
+    .split('.')
+    .reduceRight((inner, name) => `{ ${name}: ${inner} }`, `{ ${operator.name}: ${literal}${anyCase} }`);
 }
 
 /** A clause that is one operator on one path. */
@@ -110,7 +116,9 @@ function leafOf({ name, value }: Clause): { path: string; operator: Operator; op
     if (!field || others.length > 0) return undefined;
     node = field.value;
     const flag = node.kind === Kind.BOOLEAN ? node.value : undefined;
-    const operator = OPERATORS.find(one => one.name === field.name.value && (one.flag === undefined || one.flag === flag));
+    const operator = OPERATORS.find(
+      one => one.name === field.name.value && (one.flag === undefined || one.flag === flag),
+    );
     if (operator && node.kind !== Kind.OBJECT) return { path: path.join('.'), operator, operand: node };
     path.push(field.name.value);
   }
@@ -124,7 +132,11 @@ export function conditionOf(clause: Clause, subjects: readonly Subject[]): Condi
   if (!leaf || !subject?.operators.includes(leaf.operator) || !('value' in leaf.operand)) return undefined;
   const { operator, operand } = leaf;
   const isQuoted = operandOf({ subject, operator }).type === 'JSON';
-  return { subject, operator, text: operator.flag !== undefined ? '' : isQuoted ? print(operand) : String(operand.value) };
+  return {
+    subject,
+    operator,
+    text: operator.flag !== undefined ? '' : isQuoted ? print(operand) : String(operand.value),
+  };
 }
 
 /** A clause in words. A related record is called by its name, where that is known. */
@@ -133,14 +145,23 @@ export function wordsOf(clause: Clause): { path: string; operator: string; value
   if (!leaf) return { path: clause.name, operator: '', value: clause.text.replace(/^\w+\s*:\s*/, '') };
   const { path, operator, operand } = leaf;
   const name = operand.kind === Kind.STRING && /(^|\.)id$/.test(path) ? names.get(operand.value) : undefined;
-  if (name) return { path: path.replace(/(\.some)?\.id$/, '').replace(/^id$/, 'record'), operator: operator.label, value: name };
+  if (name)
+    return {
+      path: path.replace(/(\.some)?\.id$/, '').replace(/^id$/, 'record'),
+      operator: operator.label,
+      value: name,
+    };
   return { path, operator: operator.label, value: operator.flag === undefined ? print(operand) : '' };
 }
 
 /** A filter for the collection, to show how one is written. */
 export function exampleOf(subjects: readonly Subject[]): string {
   const text = subjects.find(one => one.takes.startsWith && !one.path.includes('.'));
-  const number = subjects.find(one => ['Int', 'Float', 'Decimal', 'BigInt'].includes(getNamedType(one.takes.gt?.type)?.name ?? '') && !one.path.includes('.'));
+  const number = subjects.find(
+    one =>
+      ['Int', 'Float', 'Decimal', 'BigInt'].includes(getNamedType(one.takes.gt?.type)?.name ?? '') &&
+      !one.path.includes('.'),
+  );
   if (text) return `{ ${text.path}: { startsWith: "A" } }`;
   return number ? `{ ${number.path}: { gt: 10 } }` : '{ id: { eq: "…" } }';
 }

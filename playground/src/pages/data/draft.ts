@@ -55,7 +55,8 @@ const stepOf = ({ row, input }: Draft): string => `${row.id}.${input.name}`;
 export function type(cell: Cell): void {
   const open = draft.value;
   const edit = open && editOf(open.collection, open.row);
-  if (open && edit && !put(withCell(edit, open.input, cell), stepOf(open))) draft.value = { ...open, cell, isTouched: true };
+  if (open && edit && !put(withCell(edit, open.input, cell), stepOf(open)))
+    draft.value = { ...open, cell, isTouched: true };
 }
 
 /** Closes the cell, and keeps what was typed. */

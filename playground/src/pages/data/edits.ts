@@ -44,7 +44,9 @@ export type Edit = Of &
 /** One page of records. More belong into an import or a bulk mutation. */
 export const EDITS_MAX = 1_000;
 /** The root fields that the server takes in one mutation. */
-const ROOT_FIELDS_MAX = { admin: 20, others: 20 };
+const ROOT_FIELDS_MAX = { admin: 1_000, others: 20 };
+/** Set once a server has refused the admin's: an operator can lower it. */
+let isLimitLowered = false;
 /** The server takes a body of 1 MiB. */
 const MUTATION_BYTES_MAX = 900_000;
 
@@ -189,7 +191,9 @@ const sizes = new WeakMap<Edit, number>();
 
 /** What an edit adds to a request, about. */
 function bytesOf(edit: Edit): number {
-  const bytes = sizes.get(edit) ?? 350 + (edit.kind === 'delete' ? 0 : new TextEncoder().encode(JSON.stringify(edit.data, null, 4)).length);
+  const bytes =
+    sizes.get(edit) ??
+    350 + (edit.kind === 'delete' ? 0 : new TextEncoder().encode(JSON.stringify(edit.data, null, 4)).length);
   sizes.set(edit, bytes);
   return bytes;
 }
@@ -198,7 +202,7 @@ function bytesOf(edit: Edit): number {
 export function transactionsOf(list: readonly Edit[]): (readonly Edit[])[] {
   const known = parts.get(list);
   if (known) return known;
-  const fieldsMax = ROOT_FIELDS_MAX[isUnrestricted.value ? 'admin' : 'others'];
+  const fieldsMax = ROOT_FIELDS_MAX[isUnrestricted.value && !isLimitLowered ? 'admin' : 'others'];
   const found: Edit[][] = [];
   let bytes = 0;
   for (const edit of list) {
@@ -335,6 +339,11 @@ export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
         versions.push(answer.version);
         written(edits.value.filter(edit => !list.includes(edit)));
         continue;
+      }
+      if (refusals[0]?.code === 'QUERY_TOO_COMPLEX' && list.length > ROOT_FIELDS_MAX.others) {
+        // The list then says how many transactions it takes, and the user decides again.
+        isLimitLowered = true;
+        edits.value = [...edits.value];
       }
       const isStale = refusals.some(one => one.code === 'PRECONDITION_FAILED' || one.code === 'NOT_FOUND');
       merges += 1;

@@ -51,7 +51,10 @@ export function followRows(): () => void {
     if (!source || source.moment || asOf.value || isPaused.value || !isVisible.value) return;
     const [start, end] = [from.value, to.value, outgrown.value, returned.value];
     const controller = new AbortController();
-    const timer = setTimeout(() => void follow(source, rangeOf(found.value, start, end), controller.signal), SUBSCRIBE_AFTER_MS);
+    const timer = setTimeout(
+      () => void follow(source, rangeOf(found.value, start, end), controller.signal),
+      SUBSCRIBE_AFTER_MS,
+    );
     return () => {
       clearTimeout(timer);
       controller.abort();
@@ -59,7 +62,8 @@ export function followRows(): () => void {
   });
   return () => {
     stop();
-    document.removeEventListener('visibilitychange', onVisibility);
+ liveness.value = { state: 'connecting' };
+ document.removeEventListener('visibilitychange', onVisibility);
   };
 }
 
@@ -114,10 +118,10 @@ async function follow(read: Source, range: Range, signal: AbortSignal): Promise<
 /** Shows the newest result, a few times a second at most. While a cell is open, no row comes, goes or moves. */
 function drawer(range: Range, signal: AbortSignal): (page: Page, version?: string) => void {
   let newest: { page: Page; version?: string } | undefined;
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  let drawnAt = Number.NEGATIVE_INFINITY;
+  let isDue = false;
+ let drawnAt = Number.NEGATIVE_INFINITY;
   const draw = () => {
-    timer = undefined;
+    isDue = false;
     if (signal.aborted || !newest) return;
     drawnAt = performance.now();
     const { page, version } = newest;
@@ -131,7 +135,8 @@ function drawer(range: Range, signal: AbortSignal): (page: Page, version?: strin
     if (isShort && !isEditing.value) outgrown.value += 1;
   };
   const soon = () => {
-    timer ??= setTimeout(draw, Math.max(0, drawnAt + DRAW_EVERY_MS - performance.now()));
+    if (!isDue) setTimeout(draw, Math.max(0, drawnAt + DRAW_EVERY_MS - performance.now()));
+ isDue = true;
   };
   signal.addEventListener(
     'abort',
@@ -150,7 +155,8 @@ function markFresh(before: readonly Row[], { edges }: Page): void {
   const marks = new Map<string, true | ReadonlySet<string>>();
   for (const { node } of edges) {
     const row = old.get(node.id);
-    const differs = (name: string) => row?.[name] !== node[name] && JSON.stringify(row?.[name]) !== JSON.stringify(node[name]);
+    const differs = (name: string) =>
+      row?.[name] !== node[name] && JSON.stringify(row?.[name]) !== JSON.stringify(node[name]);
     const names = row && Object.keys(node).filter(differs);
     if (!names || names.length > 0) marks.set(node.id, names ? new Set(names) : true);
   }

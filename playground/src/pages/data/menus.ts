@@ -36,13 +36,18 @@ export function columnMenu({ collection, fields }: Sheet, { at, width, sort, fil
   const isSortable = collection.orders.includes(name);
   const sorter = (descending: boolean) => () => show(collection, { sort: { field: name, descending } });
   const mover = (side: string, onto?: Field) =>
-    at > 0 && onto && onto.name !== 'id' && { name: `Move ${side}`, act: () => moveColumn(collection, name, onto.name) };
+    at > 0 &&
+    onto &&
+    onto.name !== 'id' && { name: `Move ${side}`, act: () => moveColumn(collection, name, onto.name) };
   return [
     [
       isSortable && { name: 'Sort ascending', act: sorter(false) },
       isSortable && { name: 'Sort descending', act: sorter(true) },
       sort?.field === name && { name: 'Stop sorting', act: () => show(collection, { sort: undefined }) },
-      subjectsOf(collection).some(({ path }) => path.split('.')[0] === name) && { name: `Filter by ${name}…`, act: filter },
+      subjectsOf(collection).some(({ path }) => path.split('.')[0] === name) && {
+        name: `Filter by ${name}…`,
+        act: filter,
+      },
     ],
     [
       mover('left', fields[at - 1]),
@@ -78,7 +83,8 @@ function filtersOf(collection: Collection, field: Field, value: unknown): MenuIt
   if (value === undefined) return [];
   if (value === null) return [...item(name, 'is null'), ...item(name, 'is not null')];
   const record = value as Row;
-  if (kind === 'reference') return ['is', 'is not'].flatMap(label => item(`${name}.id`, label, record.id, summary(record)));
+  if (kind === 'reference')
+    return ['is', 'is not'].flatMap(label => item(`${name}.id`, label, record.id, summary(record)));
   if (kind === 'many') return ['is', '>'].flatMap(label => item(`${name}.count`, label, record.totalCount));
   if (kind === 'value')
     return Object.entries(record)
@@ -86,7 +92,9 @@ function filtersOf(collection: Collection, field: Field, value: unknown): MenuIt
       .flatMap(([member, one]) => item(`${name}.${member}`, 'is', one))
       .slice(0, ELEMENTS_MAX);
   if (list && Array.isArray(value))
-    return value.length === 0 ? item(name, 'is empty') : [...new Set(value)].slice(0, ELEMENTS_MAX).flatMap(one => item(name, 'has', one));
+    return value.length === 0
+      ? item(name, 'is empty')
+      : [...new Set(value)].slice(0, ELEMENTS_MAX).flatMap(one => item(name, 'has', one));
   const isOrdered = /^(Int|BigInt|Float|Decimal|Date|DateTime|Duration)$/.test(field.type);
   return ['is', 'is not', ...(isOrdered ? ['≥', '≤'] : [])].flatMap(label => item(name, label, value));
 }
@@ -105,7 +113,8 @@ export function cellMenu(sheet: Sheet, place: Place, area: Area, { open, remove 
     filtersOf(collection, field, row[field.name]),
     [
       isWritable && { name: 'Edit', detail: 'F2', act: () => edit(collection, field.name, row) },
-      isWritable && isNullable(collection, field.name) && { name: 'Set to null', detail: 'Delete', act: () => clear(sheet, area) },
+      isWritable &&
+        isNullable(collection, field.name) && { name: 'Set to null', detail: 'Delete', act: () => clear(sheet, area) },
       { name: 'Copy', detail: shown(SHORTCUTS.copy.key), act: () => void copy(cellsText(sheet, area), 'the cells') },
     ],
     [

@@ -50,7 +50,8 @@ interface Lines {
 /** A first line that names fields says where the cells go, and `id` which records they change. */
 async function byHeader(collection: Collection, [header = [], ...rest]: Table): Promise<Lines | undefined> {
   const named = (text: string | null) =>
-    fieldNamed(collection, text ?? '') ?? collection.fields.find(one => one.name.toLowerCase() === text?.trim().toLowerCase());
+    fieldNamed(collection, text ?? '') ??
+    collection.fields.find(one => one.name.toLowerCase() === text?.trim().toLowerCase());
   const fields = header.flatMap(text => named(text) ?? []);
   if (rest.length === 0 || fields.length < 2 || 2 * fields.length <= header.length) return undefined;
   const unknown = header.find(text => !named(text));
@@ -89,22 +90,19 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
   for (const { row, cells } of lines) {
     if (!row && cells.every(text => text === null)) continue;
     if (!row && !collection.writes.create) throw new Error(`The API does not allow creating ${recordsOf(collection)}.`);
-    let edit: Typed | undefined = row ? editOf(collection, row) : { kind: 'create', collection, id: `new-${newId()}`, data: {} };
-    if (!edit) throw new Error(TO_BE_DELETED);
+    const begun: Typed | undefined = row ? editOf(collection, row) : { kind: 'create', collection, id: `new-${newId()}`, data: {} };
+    if (!begun) throw new Error(TO_BE_DELETED);
+    let edit = begun;
     for (const [at, text] of cells.entries()) {
       const field = fields[at] as Field;
-      const input = inputOf(edit, field.name);
-      const isSame = edit.kind === 'update' && (textOfCell(field, edit.before[field.name]) ?? '') === (text ?? '');
+      const input = inputOf(begun, field.name);
+      // A spreadsheet does not tell null from an empty string, so an empty cell leaves either as it is.
+      const isSame = begun.kind === 'update' && (textOfCell(field, begun.before[field.name]) ?? '') === (text ?? '');
       if (typeof input === 'string' || input.many) {
         if (!isSame && text !== null) skipped.add(field.name);
-      } else if (input.kind === 'relation') edit = isSame ? withCell(edit, input, EMPTY) : await link(edit, input, text);
-      // A spreadsheet does not tell null from an empty string, so an empty cell leaves either as it is.
-      else if (isSame && text === null) edit = withCell(edit, input, cellIn({ ...edit, typed: {}, data: {} }, input));
-      else if (text !== null) edit = withCell(edit, input, { text, empty: false });
-      else {
-        const isBlank = edit.kind === 'update' && input.type === 'String' && !input.list && !isNullable(collection, field.name);
-        edit = withCell(edit, input, { text: '', empty: !isBlank });
-      }
+      } else if (isSame && text !== '') edit = withCell(edit, input, cellIn({ ...begun, typed: {}, data: {} }, input));
+      else if (input.kind === 'relation') edit = await link(edit, input, text);
+      else edit = withCell(edit, input, { text: text ?? '', empty: text === null && !staysText(begun, input) });
     }
     if (edit.kind === 'create')
       for (const input of collection.create)
@@ -114,6 +112,10 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
   return { edits, skipped: [...skipped] };
 }
 
+/** A string that cannot be null is emptied by an empty cell. */
+const staysText = ({ kind, collection }: Typed, { name, type, list }: Input): boolean =>
+  kind === 'update' && type === 'String' && !list && !isNullable(collection, name);
+
 /** Links the one record that has a text as its name or key. */
 function linker(collection: Collection) {
   const known = new Map<string, Promise<unknown>>();
@@ -121,7 +123,8 @@ function linker(collection: Collection) {
     const target = collections.value.find(one => one.name === fieldNamed(collection, input.name)?.type) as Collection;
     const key = `${input.name} ${text}`;
     if (text && !known.has(key)) {
-      if (known.size >= NAMES_MAX) throw new Error(`A paste links at most ${NAMES_MAX} different records. Use Import for more.`);
+      if (known.size >= NAMES_MAX)
+        throw new Error(`A paste links at most ${NAMES_MAX} different records. Use Import for more.`);
       known.set(key, resolve(target, input, text.trim()));
     }
     try {
@@ -142,7 +145,10 @@ export function tellPasted({ edits, skipped }: Pasted): string {
   const created = edits.filter(edit => edit.kind === 'create').length;
   const changed = edits.filter(edit => edit.kind === 'update' && !isNothing(edit)).length;
   const invalid = edits.reduce((sum, edit) => sum + Object.keys(edit.faults ?? {}).length, 0);
-  const parts = [changed > 0 && counted(changed, 'changed record'), created > 0 && counted(created, 'new record')].filter(Boolean);
+  const parts = [
+    changed > 0 && counted(changed, 'changed record'),
+    created > 0 && counted(created, 'new record'),
+  ].filter(Boolean);
   return [
     parts.length > 0 ? `Pending: ${parts.join(' and ')}.` : 'Nothing changed.',
     invalid > 0 && `Correct ${counted(invalid, 'invalid value')} before you commit.`,

@@ -35,7 +35,12 @@ export const rangeAfter = (rows: readonly Row[], first: number): Range => ({ hea
 export function rangeOf({ rows, more }: Listed, from: number, to: number): Range {
   const end = Math.max(0, Math.min(to, more ? rows.length - 1 : rows.length));
   const start = Math.max(0, Math.min(from, end));
-  return { head: rows.slice(0, start), tail: rows.slice(end), first: Math.min(PAGE_MAX, end - start + GROWTH_MAX), more };
+  return {
+    head: rows.slice(0, start),
+    tail: rows.slice(end),
+    first: Math.min(PAGE_MAX, end - start + GROWTH_MAX),
+    more,
+  };
 }
 
 export function variablesOf({ head, tail, first }: Range) {

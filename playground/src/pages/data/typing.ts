@@ -100,9 +100,8 @@ export function withCell(edit: Typed, input: Input, cell: Cell): Typed {
       const value = cell.empty ? null : read(input, cell.text);
       const isPatch = !cell.empty && !was.empty && isPartly(edit.collection, input);
       if (!cell.empty && !isPatch) requireMembers(input, value);
-      // Another spelling of the same value changes nothing.
-      if (was.empty || cell.empty || write(input, value) !== was.text) data[name] = value;
-      if (isPatch && name in data) merge[name] = patchOf(original, value);
+      data[name] = value;
+      if (isPatch) merge[name] = patchOf(original, value);
     }
   } catch (error) {
     faults[name] = messageOf(error);

@@ -37,7 +37,8 @@ const placeOf = (cell: Element): Place => ({
 });
 const cellAround = (target: EventTarget | null) =>
   (target as Element).closest('.cell') ? null : (target as Element).closest<HTMLElement>('[aria-colindex]');
-const plainCell = (target: EventTarget | null) => ((target as Element).closest('a, button, label') ? null : cellAround(target));
+const plainCell = (target: EventTarget | null) =>
+  (target as Element).closest('a, button, label') ? null : cellAround(target);
 const isSame = (one: Place, other: Place) => one.row === other.row && one.column === other.column;
 const clamp = (value: number, min: number, max: number) => Math.max(min, Math.min(max, value));
 
@@ -69,8 +70,14 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
   const find = ({ row, column, id, name }: Held): Place => {
     const at = (found: number, otherwise: number) => (found < 0 ? otherwise : found);
     return within({
-      row: at(rows.findIndex(one => one.id === id), row),
-      column: at(columns.findIndex(one => one.name === name), column),
+      row: at(
+        rows.findIndex(one => one.id === id),
+        row,
+      ),
+      column: at(
+        columns.findIndex(one => one.name === name),
+        column,
+      ),
     });
   };
   const cursor = find(held.cursor);
@@ -88,11 +95,14 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
   // Known while the page is still as it was: an element that moves or goes loses the focus.
   const hadFocus = table.current?.contains(document.activeElement);
   useLayoutEffect(() => {
-    if (isMoved.current || (hadFocus && document.activeElement === document.body)) elementAt(cursor)?.focus({ preventScroll: true });
+    const cell = elementAt(cursor);
+    if (isMoved.current) cell?.focus({ preventScroll: true });
+    else if (hadFocus && document.activeElement === document.body) (cell?.querySelector<HTMLElement>('.cell') ?? cell)?.focus({ preventScroll: true });
     if (isMoved.current) elementAt(corner)?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     isMoved.current = false;
   });
-  const extendTo = (place: Place) => setHeld({ cursor: hold(cursor), corner: hold({ ...place, row: Math.max(0, place.row) }) });
+  const extendTo = (place: Place) =>
+    setHeld({ cursor: hold(cursor), corner: hold({ ...place, row: Math.max(0, place.row) }) });
   useClipboard(table, {
     copy: () => actions.copy(area),
     paste: text => actions.paste(area, text),
@@ -140,16 +150,18 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
   const isInArea = ({ row, column }: Place) =>
     row >= area.top && row < area.bottom && column >= area.left && column < area.right;
   const onMouseDown = (event: TargetedMouseEvent<HTMLElement>) => {
-    const cell = plainCell(event.target);
-    if (!cell) return;
-    const place = placeOf(cell);
-    // The range stays for its menu, and grows with Shift.
+    if ((event.target as Element).closest('.opens-menu')) event.preventDefault();
+ const cell = plainCell(event.target);
+ if (!cell) return;
+ const place = placeOf(cell);
+ // The range stays for its menu, and grows with Shift.
     if (hadFocusNow() && (event.button === 0 ? event.shiftKey : isInArea(place))) {
       event.preventDefault();
       if (event.button === 0) extendTo(place);
     } else setHeld({ cursor: hold(place) });
   };
-  const hadFocusNow = () => table.current?.contains(document.activeElement) && !document.activeElement?.closest('.cell');
+  const hadFocusNow = () =>
+    table.current?.contains(document.activeElement) && !document.activeElement?.closest('.cell');
   const onPointerOver = ({ target, buttons }: TargetedPointerEvent<HTMLElement>) => {
     const cell = pressed.current.isDragging && buttons === 1 && cellAround(target);
     if (cell) extendTo(placeOf(cell));
@@ -161,7 +173,8 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
     event.preventDefault();
     const place = placeOf(cell);
     const own = { top: place.row, bottom: place.row + 1, left: place.column, right: place.column + 1 };
-    if (!isInArea(place) || !hadFocusNow() || cell.contains(document.activeElement)) cell.focus({ preventScroll: true });
+    if (!isInArea(place) || !hadFocusNow())
+      cell.focus({ preventScroll: true });
     actions.menu(place, isInArea(place) ? area : own, at);
   };
   const onClick = (event: TargetedMouseEvent<HTMLElement>) => {
@@ -187,7 +200,8 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
       onClick,
       onFocusIn,
       onDblClick: ({ target }: MouseEvent) => openAt(plainCell(target)),
-      onContextMenu: (event: MouseEvent) => openMenu(event, { left: event.clientX, top: event.clientY, bottom: event.clientY }),
+      onContextMenu: (event: MouseEvent) =>
+        openMenu(event, { left: event.clientX, top: event.clientY, bottom: event.clientY }),
     },
     cell: place => ({
       'aria-colindex': place.column + 1,

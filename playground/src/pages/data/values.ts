@@ -134,7 +134,8 @@ function readScalar({ name, type, kind, values }: Input, text: string): unknown 
   if (number) {
     if (!number.form.test(trimmed) || !Number.isFinite(Number(trimmed))) refuse(number.wanted);
     const bits = BITS[type];
-    if (bits && BigInt.asIntN(bits, BigInt(trimmed)) !== BigInt(trimmed)) refuse(`a number that fits into ${bits} bits`);
+    if (bits && BigInt.asIntN(bits, BigInt(trimmed)) !== BigInt(trimmed))
+      refuse(`a number that fits into ${bits} bits`);
     return type === 'BigInt' || type === 'Decimal' ? trimmed : Number(trimmed);
   }
   const among = (choices: string[]) =>

@@ -45,6 +45,8 @@ export function show(collection: Collection, changes: Partial<Query>): void {
 /** Adds a condition, or puts it in place of the one with this index. */
 export function addFilter(collection: Collection, filter: string, at?: number): void {
   const old = clausesOf(currentQuery().where) ?? [];
-  const added = (clausesOf(filter) ?? []).filter(one => !old.some((other, place) => place !== at && other.text === one.text));
+  const added = (clausesOf(filter) ?? []).filter(
+    one => !old.some((other, place) => place !== at && other.text === one.text),
+  );
   show(collection, { where: whereOf(at === undefined ? [...old, ...added] : old.toSpliced(at, 1, ...added)) });
 }

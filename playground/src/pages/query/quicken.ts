@@ -8,10 +8,10 @@ import { followProgress, tellProgress } from '../../progress';
 import { look } from '../../state/server';
 import { activeTab } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
-import { duration } from '../../words';
+import { count } from '../../words';
 import { type MissingIndex, missingIndex, withDirective } from '../data/suggest-index';
 import { operationAt } from './operation';
-import { explain, outcomes, run } from './run';
+import { explain, outcomes } from './run';
 
 /** What is being built, and how far it is. */
 export const building = signal('');
@@ -20,10 +20,10 @@ export const building = signal('');
 export const namesIndex = (warning: string): boolean => warning.includes('@index(fields:');
 
 const outcomeOf = () => outcomes.value.get(activeTab()?.id ?? '');
-const millisOf = () => {
-  const reply = outcomeOf()?.reply;
-  return reply?.timing?.total ?? reply?.millis;
-};
+const READS = ['Scan', 'IndexRange', 'Links', 'Get'];
+/** The records and index entries that the measured plan has read. The time of a single run is noise. */
+const rowsRead = (): number =>
+  rowsOf(outcomeOf()?.plan?.nodes).reduce((sum, { node }) => sum + (READS.includes(node.op) ? (node.actualRows ?? 0) : 0), 0);
 
 /** Builds what the operation under the cursor misses. */
 export async function addIndexes(cursor: number): Promise<void> {
@@ -34,19 +34,21 @@ export async function addIndexes(cursor: number): Promise<void> {
     if (progress) building.value = `Adding index. ${tellProgress(progress)}`;
   });
   try {
-    const before = millisOf();
-    await explain(cursor, false);
+    // Measuring runs the operation, which only a query may do unasked.
+ const isQuery = operationAt(tab.query, cursor).kind === 'query';
+ await explain(cursor, isQuery);
+ const before = rowsRead();
     const missing = rowsOf(outcomeOf()?.plan?.nodes).flatMap(
       ({ node }) => missingIndex(node.warning ?? '', node.detail) ?? [],
     );
     await apply(missing);
-    if (operationAt(tab.query, cursor).kind !== 'query' || activeTab()?.id !== tab.id) {
+    if (!isQuery || activeTab()?.id !== tab.id) {
       toast('Index added.');
       return;
     }
-    await run(cursor);
-    const after = millisOf();
-    toast(before && after ? `Index added: ${duration(before)} → ${duration(after)}` : 'Index added.');
+    await explain(cursor, true);
+ const isMeasured = outcomeOf()?.plan?.nodes !== undefined;
+ toast(isMeasured ? `Index added. Records read: ${count(before)} → ${count(rowsRead())}` : 'Index added.');
   } catch (error) {
     toast(messageOf(error));
   } finally {
