@@ -182,8 +182,8 @@ describe('access', () => {
     const retitle = async (from, to) => {
       await cell(page, from).press('F2');
       await page.getByLabel(/^title of/).fill(to);
- await page.keyboard.press('Enter');
- await page.getByRole('button', { name: /^Commit/ }).click();
+      await page.keyboard.press('Enter');
+      await page.getByRole('button', { name: /^Commit/ }).click();
     };
     await signIn();
     assert.equal(await cell(page, 'Draft by bob').count(), 0);
@@ -195,8 +195,8 @@ describe('access', () => {
     );
     await retitle('News by bob', 'Not mine');
     await page.locator('.pending').getByRole('alert').waitFor();
- await shot(page, 'access-user');
- await button(page, 'Discard all').click();
+    await shot(page, 'access-user');
+    await button(page, 'Discard all').click();
 
     await server.admin('mutation { signOutUser(user: "ada@example.com") }');
     await go(page, '#/data/Post?orderBy=title');

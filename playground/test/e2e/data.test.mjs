@@ -49,9 +49,9 @@ describe('data', () => {
     }
     assert.ok((await rows(page).count()) < 80, 'only rows in sight are drawn');
     await filter(page, '{ loyaltyPoints: { gte: 10 } }');
- await page.getByText('First 50').waitFor();
- await page.getByRole('button', { name: 'Count all' }).click();
- await page.getByText('120 in total').waitFor();
+    await page.getByText('First 50').waitFor();
+    await page.getByRole('button', { name: 'Count all' }).click();
+    await page.getByText('120 in total').waitFor();
     await watched.clean();
     await watched.context.close();
   });
@@ -181,7 +181,7 @@ describe('data', () => {
     );
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText('Nothing was saved. Choose between your changes and theirs').waitFor();
- await page.locator('.conflict').getByText('name Customer 002 → Theirs').waitFor();
+    await page.locator('.conflict').getByText('name Customer 002 → Theirs').waitFor();
     assert.equal((await server.data('{ customer(by: { email: "c2@example.com" }) { name } }')).customer.name, 'Theirs');
     await page.getByRole('button', { name: 'Keep theirs' }).click();
     await rows(page).first().getByText('Theirs').waitFor();

@@ -236,7 +236,7 @@ describe('files', () => {
     const { page } = watched;
     await page.getByRole('gridcell').first().getByRole('button').click();
     await page.getByLabel('place.city', { exact: true }).fill('York');
- await page.getByLabel('Set zip to null').click();
+    await page.getByLabel('Set zip to null').click();
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByText(/^Committed 1 change/).waitFor();
     const exported = await (await fetch(`${server.url}/admin/export?collection=Person`)).text();
@@ -258,7 +258,7 @@ describe('files', () => {
     await shot(page, 'data-cell-lines-dark');
     await page.keyboard.press('Enter');
     await page.getByRole('button', { name: /^Commit/ }).click();
- await page.locator('.pending').waitFor({ state: 'detached' });
+    await page.locator('.pending').waitFor({ state: 'detached' });
     assert.deepEqual(await texts(), ['one\ntwo!\nthree']);
 
     await page.getByRole('gridcell').first().getByRole('button').click();
@@ -269,7 +269,7 @@ describe('files', () => {
     await watched.accessible('a text of several lines');
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.locator('.pending').waitFor({ state: 'detached' });
- assert.deepEqual(await texts(), ['one\ntwo!\nthree?']);
+    assert.deepEqual(await texts(), ['one\ntwo!\nthree?']);
     await watched.clean();
     await watched.context.close();
   });

@@ -30,8 +30,15 @@ describe('grid', () => {
   let page;
   before(async () => {
     server = await new Server(SCHEMA).start();
-    const data = Array.from({ length: 120 }, (_, at) => ({ name: nameAt(at), stock: at, light: at % 2 ? 'SUN' : 'SHADE' }));
-    await server.data('mutation ($data: [PlantCreate!]!) { createPlants(data: $data) { affectedCount } createBed(data: { name: "North" }) { __typename } }', { data });
+    const data = Array.from({ length: 120 }, (_, at) => ({
+      name: nameAt(at),
+      stock: at,
+      light: at % 2 ? 'SUN' : 'SHADE',
+    }));
+    await server.data(
+      'mutation ($data: [PlantCreate!]!) { createPlants(data: $data) { affectedCount } createBed(data: { name: "North" }) { __typename } }',
+      { data },
+    );
     watched = await open(await browser(), server, { hash: '#/data/Plant?orderBy=name', scheme: 'light' });
     page = watched.page;
   });
@@ -51,7 +58,8 @@ describe('grid', () => {
   };
   const write = fields => server.data(`mutation { ${fields} { __typename } }`);
   const update = (at, data) => write(`updatePlant(by: { name: "${nameAt(at)}" }, data: ${data})`);
-  const stored = async (at, fields) => (await server.data(`{ plant(by: { name: "${nameAt(at)}" }) { ${fields} } }`)).plant;
+  const stored = async (at, fields) =>
+    (await server.data(`{ plant(by: { name: "${nameAt(at)}" }) { ${fields} } }`)).plant;
   const countOf = async where => (await server.data(`{ plants(where: ${where}) { totalCount } }`)).plants.totalCount;
   const commit = async () => {
     await press('Control+Shift+s');
@@ -160,7 +168,12 @@ describe('grid', () => {
       light: null,
       stock: 2,
     });
-    assert.equal(await cell(2, 'tags').locator('bdi').evaluate(text => getComputedStyle(text).direction), 'rtl');
+    assert.equal(
+      await cell(2, 'tags')
+        .locator('bdi')
+        .evaluate(text => getComputedStyle(text).direction),
+      'rtl',
+    );
   });
 
   test('cells are copied, and pasted cells are checked before any is written', async () => {
@@ -193,7 +206,10 @@ describe('grid', () => {
     await paste(`${copied}North\n\t${nameAt(120)}\t\t1\n`);
     await page.getByText('Pending: 1 changed record and 1 new record.').waitFor();
     await commit();
-    assert.deepEqual([await stored(0, 'bed { name }'), await stored(120, 'stock')], [{ bed: { name: 'North' } }, { stock: 1 }]);
+    assert.deepEqual(
+      [await stored(0, 'bed { name }'), await stored(120, 'stock')],
+      [{ bed: { name: 'North' } }, { stock: 1 }],
+    );
   });
 
   test('chips and the search make the where, and all that it finds is changed and deleted together', async () => {

@@ -20,9 +20,15 @@ describe('a large grid', () => {
   before(async () => {
     server = await new Server(SCHEMA).start();
     chrome = await browser();
-    await create('Wide', Array.from({ length: 100 }, (_, row) => Object.fromEntries(FIELDS.map((name, at) => [name, row * 1_000 + at]))));
+    await create(
+      'Wide',
+      Array.from({ length: 100 }, (_, row) => Object.fromEntries(FIELDS.map((name, at) => [name, row * 1_000 + at]))),
+    );
     for (let from = 0; from < ROWS; from += 1_000)
-      await create('Tick', Array.from({ length: 1_000 }, (_, at) => ({ number: from + at, count: 0 })));
+      await create(
+        'Tick',
+        Array.from({ length: 1_000 }, (_, at) => ({ number: from + at, count: 0 })),
+      );
   });
   afterEach(closePages);
   after(() => server?.remove());
@@ -49,7 +55,10 @@ describe('a large grid', () => {
       await page.keyboard.type('12345');
       await page.keyboard.press('Enter');
     });
-    await page.locator('.pending').getByText(/f498 \d+498 → 12345/).waitFor();
+    await page
+      .locator('.pending')
+      .getByText(/f498 \d+498 → 12345/)
+      .waitFor();
     assert.ok((await page.getByRole('columnheader').count()) < 40, 'only columns in sight are drawn');
     await shot(page, 'grid-wide');
     await watched.accessible('500 fields');
@@ -105,7 +114,9 @@ describe('a large grid', () => {
     });
     await page.keyboard.press('Control+Shift+s');
     await page.getByText('Committed 1,000 changes.').waitFor();
-    const { ticks } = await server.data('{ ticks(first: 1000, where: { count: { eq: -7 } }) { nodes { _meta { version } } } }');
+    const { ticks } = await server.data(
+      '{ ticks(first: 1000, where: { count: { eq: -7 } }) { nodes { _meta { version } } } }',
+    );
     assert.equal(ticks.nodes.length, 1_000);
     assert.equal(new Set(ticks.nodes.map(node => node._meta.version)).size, 1);
     const number = await page.locator('tr:has(td:focus) > [aria-colindex="2"]').textContent();

@@ -102,7 +102,7 @@ describe('a newcomer', () => {
     await page.keyboard.type('My song');
     await page.keyboard.press('Enter');
     await page.getByRole('button', { name: /^Commit/ }).click();
- await page.getByText('Committed 1 change.').waitFor();
+    await page.getByText('Committed 1 change.').waitFor();
     const { track } = await server.data('{ track(by: { trackId: 7 }) { name album { albumId } } }');
     assert.deepEqual(track, { name: 'My song', album: { albumId: 1 } });
     await watched.clean();

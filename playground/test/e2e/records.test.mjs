@@ -70,7 +70,7 @@ describe('records', () => {
     await price.pressSequentially('19,99');
     await stock.fill('1.000');
     await button(page, 'Edit tags as JSON').click();
- await tags.fill('a, b');
+    await tags.fill('a, b');
     await body.fill('A paragraph.');
     await commit(page);
     await page.getByText('Nothing was saved. Correct price, stock, tags first.').waitFor();
@@ -224,7 +224,9 @@ describe('records', () => {
     const asJson = list => list.map(one => JSON.stringify(one));
     await status(page, '6 records');
     assert.deepEqual(await column(page, 6), asJson(values));
-    const elements = await page.locator('.grid tbody td:nth-child(7)').evaluateAll(cells => cells.map(cell => [...cell.querySelectorAll('.pill')].map(pill => pill.textContent)));
+    const elements = await page
+      .locator('.grid tbody td:nth-child(7)')
+      .evaluateAll(cells => cells.map(cell => [...cell.querySelectorAll('.pill')].map(pill => pill.textContent)));
     assert.deepEqual(elements, lists.with(3, ['""']));
     assert.equal((await column(page, 7))[2], '[]');
     assert.equal((await column(page, 3))[0], '""');

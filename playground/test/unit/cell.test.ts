@@ -139,7 +139,11 @@ test('more changes than a mutation takes are several transactions, and a refusal
   expect(transactionsOf(edits.value).map(list => list.length)).toEqual([20, 20, 5]);
   answer(SAVED, { errors: [{ message: 'taken', path: ['e3'] }] });
   expect(await commit()).toBe(false);
-  expect(edits.value.map(edit => edit.id)).toEqual(creates(45).slice(20).map(edit => edit.id));
+  expect(edits.value.map(edit => edit.id)).toEqual(
+    creates(45)
+      .slice(20)
+      .map(edit => edit.id),
+  );
 });
 
 test('values are checked by their types, also within lists and embedded values', () => {
@@ -153,7 +157,8 @@ test('values are checked by their types, also within lists and embedded values',
     tags: ['"a"', 'is a list'],
     address: ['{"country":"Germany"}', 'address.country must be'],
   };
-  for (const [name, [text = '', message]] of Object.entries(refusals)) expect(() => read(input(name), text)).toThrow(message);
+  for (const [name, [text = '', message]] of Object.entries(refusals))
+    expect(() => read(input(name), text)).toThrow(message);
   expect(read(input('status'), 'blocked')).toBe('BLOCKED');
   expect(read(input('createdAt'), '2026-01-31 09:00')).toBe(new Date(2026, 0, 31, 9).toISOString());
   expect(read(input('createdAt'), '2026-01-31T09:00:00.000001+01:00')).toBe('2026-01-31T09:00:00.000001+01:00');

@@ -23,10 +23,17 @@ server.schema.value = schema;
 server.collections.value = collections;
 declared.value = shop;
 
-const faultsOf = (collection: Collection, filter: string) => validate(schema, parse(pageQuery(collection, 'id', filter, undefined)));
+const faultsOf = (collection: Collection, filter: string) =>
+  validate(schema, parse(pageQuery(collection, 'id', filter, undefined)));
 
 test('every condition that is offered is a filter that the schema takes, and is read back from it', () => {
-  const texts: Record<string, string> = { Boolean: 'true', Date: '2026-01-31', DateTime: '2026-01-31T09:00:00Z', JSON: '"a"', String: 'a"\\ }' };
+  const texts: Record<string, string> = {
+    Boolean: 'true',
+    Date: '2026-01-31',
+    DateTime: '2026-01-31T09:00:00Z',
+    JSON: '"a"',
+    String: 'a"\\ }',
+  };
   for (const collection of collections) {
     const subjects = subjectsOf(collection);
     const conditions = subjects.flatMap(subject =>
@@ -76,30 +83,77 @@ test('cells come back from the clipboard as they were', () => {
   for (const one of cells) {
     expect(readTable(writeTable([[one]]))).toEqual([[one]]);
     for (const other of cells) {
-      const table = [[one, other], [other, one]];
+      const table = [
+        [one, other],
+        [other, one],
+      ];
       expect(readTable(writeTable(table))).toEqual(table);
     }
   }
   expect(writeTable([['=1+1', '-5', '@a']])).toBe("'=1+1\t-5\t'@a");
-  expect(readTable('"123"\t5" pot\r\n"a\nb"\t\r\n')).toEqual([['"123"', '5" pot'], ['a\nb', null]]);
+  expect(readTable('"123"\t5" pot\r\n"a\nb"\t\r\n')).toEqual([
+    ['"123"', '5" pot'],
+    ['a\nb', null],
+  ]);
 });
 
-const rows = ['a', 'b'].map(id => ({ id, title: id, description: '', price: '1.00', stock: 1, _meta: { version: '1' } }));
+const rows = ['a', 'b'].map(id => ({
+  id,
+  title: id,
+  description: '',
+  price: '1.00',
+  stock: 1,
+  _meta: { version: '1' },
+}));
 const paste = (names: string[], table: Table, height = 1) =>
-  pasted({ collection: product, rows, fields: names.flatMap(name => product.fields.find(one => one.name === name) ?? []), height, width: 1, more: false }, table);
+  pasted(
+    {
+      collection: product,
+      rows,
+      fields: names.flatMap(name => product.fields.find(one => one.name === name) ?? []),
+      height,
+      width: 1,
+      more: false,
+    },
+    table,
+  );
 
 test('a paste checks every cell, keeps the text of a wrong one, and says what it left out', async () => {
-  const result = await paste(['id', 'description', 'price', 'stock'], [['a', null, '2.50', '1'], ['x', 'new', '1.00', '1,200']]);
+  const result = await paste(
+    ['id', 'description', 'price', 'stock'],
+    [
+      ['a', null, '2.50', '1'],
+      ['x', 'new', '1.00', '1,200'],
+    ],
+  );
   expect(result.edits.map(edit => edit.data)).toEqual([{ price: '2.50' }, { description: 'new' }]);
   expect(result.edits[1]?.typed?.stock?.text).toBe('1,200');
-  expect(tellPasted(result)).toBe('Pending: 2 changed records. Correct 1 invalid value before you commit. Skipped id, which cannot be written here.');
+  expect(tellPasted(result)).toBe(
+    'Pending: 2 changed records. Correct 1 invalid value before you commit. Skipped id, which cannot be written here.',
+  );
   expect((await paste(['stock'], [['7']], 2)).edits.map(edit => edit.data)).toEqual([{ stock: 7 }, { stock: 7 }]);
   await expect(paste(['stock'], [['1', '2']])).rejects.toThrow('has 2 columns');
   await expect(paste(['stock'], Array(1_002).fill(['1']))).rejects.toThrow('at most 1,000');
 });
 
 test('lines under a header are new records, in which what is required must be given', async () => {
-  const { edits } = await paste(['stock'], [['Title', 'sku'], ['Fern', 'F-1']]);
-  expect(edits).toMatchObject([{ kind: 'create', data: { title: 'Fern', sku: 'F-1' }, faults: { price: 'price is required.' } }]);
-  await expect(paste(['stock'], [['title', 'sku', 'colour'], ['a', 'b', 'c']])).rejects.toThrow('no field "colour"');
+  const { edits } = await paste(
+    ['stock'],
+    [
+      ['Title', 'sku'],
+      ['Fern', 'F-1'],
+    ],
+  );
+  expect(edits).toMatchObject([
+    { kind: 'create', data: { title: 'Fern', sku: 'F-1' }, faults: { price: 'price is required.' } },
+  ]);
+  await expect(
+    paste(
+      ['stock'],
+      [
+        ['title', 'sku', 'colour'],
+        ['a', 'b', 'c'],
+      ],
+    ),
+  ).rejects.toThrow('no field "colour"');
 });

@@ -115,7 +115,7 @@ function Browser({ collection }: { collection: Collection }) {
     ...(record ? [{ name: 'Record', width: 360, content: record }] : []),
   ];
   const afterImport = () => {
-    void refreshCounts();
+    refreshCounts();
     return again();
   };
   return (

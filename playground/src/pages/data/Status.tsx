@@ -23,7 +23,13 @@ export function Status({ collection }: { collection: Collection }) {
   return (
     <div class="status records-status">
       <span role="status">
-        {!isRead ? (reading.value ? 'Reading' : 'Not read') : more ? `First ${count(rows.length)}` : counted(rows.length, 'record')}
+        {!isRead
+          ? reading.value
+            ? 'Reading'
+            : 'Not read'
+          : more
+            ? `First ${count(rows.length)}`
+            : counted(rows.length, 'record')}
       </span>
       {isRead && more && total !== undefined && <span>{count(total)} in total</span>}
       {isRead && more && total === undefined && (

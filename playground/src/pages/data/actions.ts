@@ -100,8 +100,8 @@ export function clear(sheet: Sheet, area: Area): void {
   const list: Typed[] = [];
   for (const row of rows) {
     const begun = editOf(collection, row);
- if (!begun) return toast(TO_BE_DELETED);
- let next = begun;
+    if (!begun) return toast(TO_BE_DELETED);
+    let next = begun;
     for (const { name } of fields) {
       const input = inputOf(next, name);
       if (typeof input === 'string') return toast(input);

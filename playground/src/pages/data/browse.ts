@@ -182,8 +182,9 @@ async function read(source: Source, range: Range, signal: AbortSignal): Promise<
 /** Reads another range of the view that is shown. If that fails, its rows stay. */
 async function extend(range: Range, source = current): Promise<void> {
   if (!source) return;
- const counts = source.counts || found.value.total !== undefined;
- await alone(signal => read({ ...source, counts }, range, signal),
+  const counts = source.counts || found.value.total !== undefined;
+  await alone(
+    signal => read({ ...source, counts }, range, signal),
     reason => {
       trouble.value = reason;
     },

@@ -30,17 +30,17 @@ export async function commitAndTell(): Promise<void> {
   if (document.activeElement?.closest('.cell')) focusRecords();
   close();
   const wasInList = document.activeElement?.closest('.pending');
-  let versions: (string | undefined)[] = [];
-  const reread = (written: typeof versions) => {
-    versions = written;
-    void refreshCounts();
+  let isWritten = false;
+  const reread = () => {
+    isWritten = true;
+    refreshCounts();
     return again();
   };
   if (await commit({ merge, reread })) {
     forgetReread();
     if (wasInList && document.activeElement === document.body) focusRecords();
-    toast(`Committed ${counted(list.length, 'change')}.`, undoOf(list, versions));
-  } else if (versions.length > 0) {
+    toast(`Committed ${counted(list.length, 'change')}.`, undoOf(list));
+  } else if (isWritten) {
     const done = list.length - edits.value.length;
     toast(`Committed ${count(done)} of ${counted(list.length, 'change')}. The others are still pending.`);
   } else if (conflicts.value.size > 0) {
@@ -54,7 +54,7 @@ type Update = Edit & { kind: 'update' };
 const isReversible = (edit: Edit): edit is Update =>
   edit.kind === 'update' && !edit.collection.update.some(({ name, kind }) => kind === 'relation' && name in edit.data);
 
-function undoOf(list: readonly Edit[], _versions: readonly (string | undefined)[]) {
+function undoOf(list: readonly Edit[]) {
   return list.every(isReversible) ? { name: 'Undo', act: () => void reverse(list) } : undefined;
 }
 

@@ -283,11 +283,11 @@ function refusalOf({ message, path, extensions }: GraphQLFault): Refusal {
   };
 }
 
-/** Sends edits as one transaction. Answers its version, or why the server refused it: then nothing was written. */
-async function send(list: readonly Edit[]): Promise<{ version?: string; refusals: Refusal[] }> {
+/** Sends edits as one transaction. Answers why the server refused it: then nothing was written. */
+async function send(list: readonly Edit[]): Promise<Refusal[]> {
   const { query, variables } = mutationOf(list);
   const { body } = await execute({ query, operationName: 'Edit', variables: textOf(variables) });
-  return { version: body.data?.e0?.commit?.version, refusals: (body.errors ?? []).map(refusalOf) };
+  return (body.errors ?? []).map(refusalOf);
 }
 
 /** Pending changes as a text that another page can take up, with the key that the server may know them by. */
@@ -316,8 +316,8 @@ export function unpack(text: string, collections: readonly Collection[]): number
 interface Hooks {
   /** Moves the edits onto newer versions of their records. Answers whether all could follow, so that a retry may pass. */
   merge?(): Promise<boolean>;
-  /** Called if anything was written, with a version for each transaction. No edit is taken until it has ended. */
-  reread?(versions: (string | undefined)[]): Promise<void>;
+  /** Called if anything was written. No edit is taken until it has ended. */
+  reread?(): Promise<void>;
 }
 
 /** A record that is written all the time may be newer at every attempt. */
@@ -327,16 +327,15 @@ const MERGES_MAX = 5;
 export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
   if (isCommitting.value || !checkEdits()) return false;
   isCommitting.value = true;
-  const versions: (string | undefined)[] = [];
+  let isWritten = false;
   let refusals: Refusal[] = [];
   try {
     for (let merges = 0; edits.value.length > 0; ) {
       const list = nextTransaction();
-      const answer = await send(list);
-      refusals = answer.refusals;
+      refusals = await send(list);
       isUnknown.value = refusals.some(one => one.code === 'UNAVAILABLE');
       if (refusals.length === 0) {
-        versions.push(answer.version);
+        isWritten = true;
         written(edits.value.filter(edit => !list.includes(edit)));
         continue;
       }
@@ -356,7 +355,7 @@ export async function commit({ merge, reread }: Hooks = {}): Promise<boolean> {
   }
   refused.value = refusals;
   try {
-    if (versions.length > 0) await reread?.(versions);
+    if (isWritten) await reread?.();
   } finally {
     isCommitting.value = false;
   }

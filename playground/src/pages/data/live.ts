@@ -62,8 +62,8 @@ export function followRows(): () => void {
   });
   return () => {
     stop();
- liveness.value = { state: 'connecting' };
- document.removeEventListener('visibilitychange', onVisibility);
+    liveness.value = { state: 'connecting' };
+    document.removeEventListener('visibilitychange', onVisibility);
   };
 }
 
@@ -119,7 +119,7 @@ async function follow(read: Source, range: Range, signal: AbortSignal): Promise<
 function drawer(range: Range, signal: AbortSignal): (page: Page, version?: string) => void {
   let newest: { page: Page; version?: string } | undefined;
   let isDue = false;
- let drawnAt = Number.NEGATIVE_INFINITY;
+  let drawnAt = Number.NEGATIVE_INFINITY;
   const draw = () => {
     isDue = false;
     if (signal.aborted || !newest) return;
@@ -136,7 +136,7 @@ function drawer(range: Range, signal: AbortSignal): (page: Page, version?: strin
   };
   const soon = () => {
     if (!isDue) setTimeout(draw, Math.max(0, drawnAt + DRAW_EVERY_MS - performance.now()));
- isDue = true;
+    isDue = true;
   };
   signal.addEventListener(
     'abort',

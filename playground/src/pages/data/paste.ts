@@ -90,7 +90,9 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
   for (const { row, cells } of lines) {
     if (!row && cells.every(text => text === null)) continue;
     if (!row && !collection.writes.create) throw new Error(`The API does not allow creating ${recordsOf(collection)}.`);
-    const begun: Typed | undefined = row ? editOf(collection, row) : { kind: 'create', collection, id: `new-${newId()}`, data: {} };
+    const begun: Typed | undefined = row
+      ? editOf(collection, row)
+      : { kind: 'create', collection, id: `new-${newId()}`, data: {} };
     if (!begun) throw new Error(TO_BE_DELETED);
     let edit = begun;
     for (const [at, text] of cells.entries()) {

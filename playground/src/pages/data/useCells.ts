@@ -97,7 +97,8 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
   useLayoutEffect(() => {
     const cell = elementAt(cursor);
     if (isMoved.current) cell?.focus({ preventScroll: true });
-    else if (hadFocus && document.activeElement === document.body) (cell?.querySelector<HTMLElement>('.cell') ?? cell)?.focus({ preventScroll: true });
+    else if (hadFocus && document.activeElement === document.body)
+      (cell?.querySelector<HTMLElement>('.cell') ?? cell)?.focus({ preventScroll: true });
     if (isMoved.current) elementAt(corner)?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     isMoved.current = false;
   });
@@ -151,10 +152,10 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
     row >= area.top && row < area.bottom && column >= area.left && column < area.right;
   const onMouseDown = (event: TargetedMouseEvent<HTMLElement>) => {
     if ((event.target as Element).closest('.opens-menu')) event.preventDefault();
- const cell = plainCell(event.target);
- if (!cell) return;
- const place = placeOf(cell);
- // The range stays for its menu, and grows with Shift.
+    const cell = plainCell(event.target);
+    if (!cell) return;
+    const place = placeOf(cell);
+    // The range stays for its menu, and grows with Shift.
     if (hadFocusNow() && (event.button === 0 ? event.shiftKey : isInArea(place))) {
       event.preventDefault();
       if (event.button === 0) extendTo(place);
@@ -173,8 +174,7 @@ export function useCells(rows: readonly Row[], columns: readonly Column[], actio
     event.preventDefault();
     const place = placeOf(cell);
     const own = { top: place.row, bottom: place.row + 1, left: place.column, right: place.column + 1 };
-    if (!isInArea(place) || !hadFocusNow())
-      cell.focus({ preventScroll: true });
+    if (!isInArea(place) || !hadFocusNow()) cell.focus({ preventScroll: true });
     actions.menu(place, isInArea(place) ? area : own, at);
   };
   const onClick = (event: TargetedMouseEvent<HTMLElement>) => {

@@ -10,6 +10,7 @@ import { count } from '../../words';
 import { found } from '../data/browse';
 import { overlay } from '../data/overlay';
 import { PAGE } from '../data/read';
+import { queryOf, viewOf } from '../data/view';
 import { type Commit, effectOf } from './commits';
 import { type Baseline, compareRow, DELETED_BY_COMMIT, type RowComparison, withDeleted } from './row-marks';
 import { loadRows } from './rows';
@@ -102,7 +103,7 @@ function useCompared({ collection, moment, commit, newest }: Props, baseline: Ba
       for (const row of fresh) compared.set(row.id, compareRow(collection, baseline, row, others.get(row.id)));
       if (known || !earlier || !commit) return { key, rows: compared, deleted: known?.deleted ?? [] };
       const ids = commit.changes.filter(one => effectOf(one) === 'deleted').map(one => one.id);
-      const where = address.get('where') ?? undefined;
+      const where = viewOf(collection, queryOf(address)).filter || undefined;
       const deleted = await loadRows(collection, ids.slice(0, PAGE), { moment: earlier, where, signal });
       for (const id of deleted.keys()) compared.set(id, DELETED_BY_COMMIT);
       return { key, rows: compared, deleted: [...deleted.values()] };

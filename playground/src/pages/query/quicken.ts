@@ -23,7 +23,10 @@ const outcomeOf = () => outcomes.value.get(activeTab()?.id ?? '');
 const READS = ['Scan', 'IndexRange', 'Links', 'Get'];
 /** The records and index entries that the measured plan has read. The time of a single run is noise. */
 const rowsRead = (): number =>
-  rowsOf(outcomeOf()?.plan?.nodes).reduce((sum, { node }) => sum + (READS.includes(node.op) ? (node.actualRows ?? 0) : 0), 0);
+  rowsOf(outcomeOf()?.plan?.nodes).reduce(
+    (sum, { node }) => sum + (READS.includes(node.op) ? (node.actualRows ?? 0) : 0),
+    0,
+  );
 
 /** Builds what the operation under the cursor misses. */
 export async function addIndexes(cursor: number): Promise<void> {
@@ -35,9 +38,9 @@ export async function addIndexes(cursor: number): Promise<void> {
   });
   try {
     // Measuring runs the operation, which only a query may do unasked.
- const isQuery = operationAt(tab.query, cursor).kind === 'query';
- await explain(cursor, isQuery);
- const before = rowsRead();
+    const isQuery = operationAt(tab.query, cursor).kind === 'query';
+    await explain(cursor, isQuery);
+    const before = rowsRead();
     const missing = rowsOf(outcomeOf()?.plan?.nodes).flatMap(
       ({ node }) => missingIndex(node.warning ?? '', node.detail) ?? [],
     );
@@ -47,8 +50,8 @@ export async function addIndexes(cursor: number): Promise<void> {
       return;
     }
     await explain(cursor, true);
- const isMeasured = outcomeOf()?.plan?.nodes !== undefined;
- toast(isMeasured ? `Index added. Records read: ${count(before)} → ${count(rowsRead())}` : 'Index added.');
+    const isMeasured = outcomeOf()?.plan?.nodes !== undefined;
+    toast(isMeasured ? `Index added. Records read: ${count(before)} → ${count(rowsRead())}` : 'Index added.');
   } catch (error) {
     toast(messageOf(error));
   } finally {
