@@ -80,7 +80,13 @@ export function App() {
           <span class="roomy">Vivarium</span>
         </b>
         <DatabaseButton />
-        <button type="button" class="palette-open" onClick={() => setOver('palette')}>
+        <button
+          type="button"
+          class="palette-open"
+          aria-label="Search or run a command"
+          aria-keyshortcuts="Control+K Meta+K"
+          onClick={() => setOver('palette')}
+        >
           <Icon path={SEARCH} size={15} />
           <span class="ellipsis grow">Search or run a command</span> <kbd>{shown(SHORTCUTS.palette.key)}</kbd>
         </button>

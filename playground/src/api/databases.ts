@@ -41,11 +41,12 @@ export const setQuotas = (name: string, quotas: Partial<Quotas>) =>
     quotas,
   });
 
-/** The names of a database's collections. */
-export const loadCollectionNames = async (name: string) =>
-  (
-    await admin<{ collections: { name: string }[] }>('{ collections { name } }', undefined, undefined, name)
-  ).collections.map(collection => collection.name);
+/** A database's collections. The server scans for their sizes. */
+export async function loadCollections(name: string, { withSizes }: { withSizes: boolean }) {
+  type Found = { collections: { name: string; size?: Pick<Size, 'rows' | 'whole'> }[] };
+  const query = `{ collections { name ${withSizes ? 'size { rows whole }' : ''} } }`;
+  return (await admin<Found>(query, undefined, undefined, name)).collections;
+}
 
 export interface Contents {
   collections: { size: Pick<Size, 'rows' | 'whole'> }[];

@@ -10,7 +10,8 @@ let before: Element | null = null;
 
 function giveFocusBack(): void {
   if (document.querySelector('dialog[open]')) return;
-  if (before instanceof HTMLElement) before.focus();
+  const target = before === document.body ? document.querySelector('main') : before;
+  if (target instanceof HTMLElement) target.focus();
   before = null;
 }
 

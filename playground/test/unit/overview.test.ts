@@ -84,8 +84,8 @@ describe('the timeline', () => {
   ];
 
   test('tells each change once', () => {
-    expect(eventsOf(readings).map(({ time, text }) => `${time / 1_000} ${text}`)).toEqual([
-      '0 Node 1 leads in term 1.',
+    expect(eventsOf(readings).map(({ time, text }) => (time ? `${time / 1_000} ${text}` : text))).toEqual([
+      'Node 1 leads in term 1.',
       '2 Node 1 does not answer.',
       '3 There is no leader.',
       '5 Node 3 is elected in term 2.',

@@ -63,14 +63,9 @@ export default function Cluster() {
           <div class="cards">
             <Nodes topology={topology} onChange={isAdmin && !isAlone ? setChange : undefined} isStale={!!error} />
             <ShardMap topology={topology} />
-            {isAlone ? (
-              <Alone hasAddress={topology.nodes[0]?.address !== null} />
-            ) : (
-              <>
-                {!error && <Moves topology={topology} samples={samples} />}
-                <Pulse />
-              </>
-            )}
+            {!isAlone && !error && <Moves topology={topology} samples={samples} />}
+            <Pulse />
+            {isAlone && <Alone hasAddress={topology.nodes[0]?.address !== null} />}
           </div>
         </>
       )}

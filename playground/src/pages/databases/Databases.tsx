@@ -3,8 +3,9 @@
 import type { ComponentType } from 'preact';
 import { useState } from 'preact/hooks';
 import { homeOf, MAIN, database as selected, urlOf } from '../../api/connection';
-import { type Database, isActive, loadCollectionNames, loadDatabases } from '../../api/databases';
+import { type Database, isActive, loadCollections, loadDatabases } from '../../api/databases';
 import { href, replace, route } from '../../router';
+import { Amounts } from '../../ui/Amounts';
 import { Card } from '../../ui/Card';
 import { Time } from '../../ui/Time';
 import { useLoaded } from '../../ui/useLoaded';
@@ -14,8 +15,10 @@ import { QUOTAS, quotaText } from './quotas';
 import './databases.css';
 
 /** Each card asks its database for its collections. */
-const CARDS_MAX = 24;
-const NAMES_MAX = 8;
+const CARDS_MAX = 20;
+/** Records are counted only while so few databases are shown. */
+const COUNTED_MAX = 4;
+const ADDRESSES = { GraphQL: '/graphql', REST: '/rest', OpenAPI: '/openapi.json' };
 
 type Ask = (Dialog: ComponentType<Props>, database: Database) => void;
 
@@ -37,7 +40,7 @@ export default function Databases() {
       <div class="page-head">
         <h1>Databases</h1>
         <p>Each has its own schema, records, keys and users. They share the cluster's log and disk.</p>
-        {(filter || (all && all.length > 6)) && (
+        {(filter || (all && all.length > COUNTED_MAX)) && (
           <input
             type="search"
             aria-label="Find a database"
@@ -57,15 +60,20 @@ export default function Databases() {
       )}
       {!all && !error && <p class="muted">Loading</p>}
       {all && (
-        <div class="cards">
+        <div class="cards databases">
           {active.slice(0, CARDS_MAX).map(one => (
-            <Active key={`${one.name} ${one.createdMicros}`} database={one} ask={ask} />
+            <Active
+              key={`${one.name} ${one.createdMicros}`}
+              database={one}
+              withSizes={active.length <= COUNTED_MAX}
+              ask={ask}
+            />
           ))}
           {active.length > CARDS_MAX && (
             <p class="whole muted">Find the other {counted(active.length - CARDS_MAX, 'database')} by name.</p>
           )}
           {filter && active.length === 0 && <p class="whole muted">No active database has this in its name.</p>}
-          {all.filter(isActive).length === 1 && !filter && <Second />}
+          {all.filter(isActive).length <= 2 && !filter && <Another />}
           <Dropped databases={dropped} taken={all.filter(isActive).map(one => one.name)} ask={ask} />
         </div>
       )}
@@ -75,69 +83,77 @@ export default function Databases() {
   );
 }
 
-function Active({ database, ask }: { database: Database; ask: Ask }) {
+function Active({ database, withSizes, ask }: { database: Database; withSizes: boolean; ask: Ask }) {
   const { name, createdMicros, quotas } = database;
-  const { value: collections, error } = useLoaded(() => loadCollectionNames(name));
-  const state = name === selected && (
-    <span class="badge" data-tone="selected">
-      selected
-    </span>
+  const { value: collections, error } = useLoaded(() => loadCollections(name, { withSizes }), [withSizes]);
+  const aside = (
+    <>
+      {name === selected && (
+        <span class="badge" data-tone="selected">
+          selected
+        </span>
+      )}
+      <span class="grow" />
+      {name !== MAIN && (
+        <button type="button" class="ghost" aria-label={`Drop ${name}`} onClick={() => ask(DropDialog, database)}>
+          Drop
+        </button>
+      )}
+      <button type="button" class="ghost" aria-label={`Quotas of ${name}`} onClick={() => ask(QuotasDialog, database)}>
+        Quotas
+      </button>
+      <a class="plain" href={homeOf(name) + href('overview')} aria-label={`Open ${name}`}>
+        Open
+      </a>
+    </>
   );
   return (
-    <Card title={name} aside={state}>
-      <p class="database-collections">
-        {collections?.slice(0, NAMES_MAX).map(one => (
-          <a key={one} class="badge" href={homeOf(name) + href('data', one)}>
-            {one}
-          </a>
-        ))}
-        <span class="muted">
-          {error ?? (collections?.length === 0 && 'No collections yet')}
-          {collections && collections.length > NAMES_MAX && `and ${collections.length - NAMES_MAX} more`}
-        </span>
-      </p>
-      <dl class="facts">
-        <dt>Endpoint</dt>
-        <dd class="mono">{urlOf('/graphql', name)}</dd>
-        <dt>Created</dt>
-        <dd>{createdMicros ? <Time of={Number(createdMicros) / 1_000} /> : 'with the cluster'}</dd>
-        {QUOTAS.map(quota => [
-          <dt key={quota.label}>{quota.label}</dt>,
-          <dd key={quota.name} class={quotas[quota.name] === null ? 'muted' : undefined}>
-            {quotaText(quota.name, quotas[quota.name])}
-          </dd>,
-        ])}
-      </dl>
-      <div class="bar foot database-actions">
-        <a class="plain" href={homeOf(name) + href('overview')} aria-label={`Open ${name}`}>
-          Open
-        </a>
-        <button
-          type="button"
-          class="ghost"
-          aria-label={`Quotas of ${name}`}
-          onClick={() => ask(QuotasDialog, database)}
-        >
-          Quotas
-        </button>
-        <span class="grow" />
-        {name !== MAIN && (
-          <button type="button" class="ghost" aria-label={`Drop ${name}`} onClick={() => ask(DropDialog, database)}>
-            Drop
-          </button>
-        )}
+    <Card title={name} aside={aside}>
+      <div class="database-parts">
+        <div>
+          <h3>Collections</h3>
+          {collections ? (
+            <Amounts amounts={collections.map(one => ({ ...one, href: homeOf(name) + href('data', one.name) }))} />
+          ) : (
+            <p class={error ? 'pad bad' : 'pad muted'}>{error ?? 'Loading'}</p>
+          )}
+        </div>
+        <div>
+          <h3>Addresses</h3>
+          <dl class="facts">
+            {Object.entries(ADDRESSES).map(([kind, route]) => [
+              <dt key={kind}>{kind}</dt>,
+              <dd key={route} class="mono">
+                {urlOf(route, name)}
+              </dd>,
+            ])}
+            <dt>Created</dt>
+            <dd>{createdMicros ? <Time of={createdMicros} /> : 'with the cluster'}</dd>
+          </dl>
+        </div>
+        <div>
+          <h3>Quotas</h3>
+          <dl class="facts">
+            {QUOTAS.map(quota => [
+              <dt key={quota.label}>{quota.label}</dt>,
+              <dd key={quota.name} class={quotas[quota.name] === null ? 'muted' : undefined}>
+                {quotaText(quota.name, quotas[quota.name])}
+              </dd>,
+            ])}
+          </dl>
+        </div>
       </div>
     </Card>
   );
 }
 
-function Second() {
+function Another() {
   return (
     <div class="card column database-hint">
       <div class="empty">
         <h2>One for each app or customer</h2>
         <p>An operation never spans two databases, and the key of one opens no other.</p>
-        <a href={href('databases', 'new')}>Create a second database</a>
+        <a href={href('databases', 'new')}>Create another database</a>
       </div>
     </div>
   );
@@ -158,9 +174,8 @@ function Dropped({ databases, taken, ask }: { databases: Database[]; taken: stri
           <li key={`${one.name} ${one.droppedMicros}`}>
             <b>{one.name}</b>
             <span class="muted">
-              dropped <Time of={Number(one.droppedMicros) / 1_000} />,{' '}
-              {one.purgeMicros ? 'kept until ' : 'being deleted'}
-              {one.purgeMicros && <Time of={Number(one.purgeMicros) / 1_000} />}
+              dropped <Time of={one.droppedMicros ?? ''} />, {one.purgeMicros ? 'kept until ' : 'being deleted'}
+              {one.purgeMicros && <Time of={one.purgeMicros} />}
               {one.purgeMicros && !isNewest(one) && '; undrop or purge the later one of this name first'}
               {isNewest(one) && taken.includes(one.name) && '; it cannot come back while its name is taken'}
             </span>

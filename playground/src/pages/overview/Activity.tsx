@@ -123,7 +123,7 @@ function Slow({ costs }: { costs: OperationCost[] }) {
     [costs],
   );
   if (slowest.length === 0)
-    return <p class="empty">This database has had no operation on this node since it started.</p>;
+    return <p class="empty">This node has run no GraphQL operation in this database since it started.</p>;
   return (
     <table class="grid slowest" aria-label="Slow operations">
       <thead>

@@ -48,7 +48,10 @@ export function Chart({ label, times, period, lines, format }: Props) {
       made.destroy();
     };
   }, [theme.value]);
-  useLayoutEffect(() => plot.current?.setData([times, ...lines.map(line => line.values)]), [times, theme.value]);
+  useLayoutEffect(
+    () => plot.current?.setData([times, ...lines.map(line => line.values).reverse()]),
+    [times, theme.value],
+  );
   const at = pointed ?? times.length - 1;
   const time = pointed === null ? undefined : times[pointed];
   return (
@@ -91,7 +94,8 @@ function appearance(element: HTMLElement, lines: Line[], format: Props['format']
     ],
     series: [
       {},
-      ...lines.map(({ colour, isDashed }) => ({
+      // The first line is drawn last, over the others.
+      ...lines.toReversed().map(({ colour, isDashed }) => ({
         stroke: token(colour),
         fill: isDashed ? undefined : `${token(colour)}1c`,
         dash: isDashed ? [4, 3] : undefined,

@@ -51,6 +51,7 @@ export default function Overview() {
 
 function Node() {
   const { readings, metrics, error } = useRecording();
+  const isCluster = readings.some(({ cluster }) => cluster && cluster.members.length > 1);
   return (
     <>
       {error && (
@@ -59,7 +60,7 @@ function Node() {
         </p>
       )}
       <Figures readings={readings} metrics={metrics} />
-      <Pulse />
+      {isCluster && <Pulse />}
       <Charts readings={readings} />
     </>
   );

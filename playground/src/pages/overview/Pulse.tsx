@@ -23,7 +23,8 @@ export function Pulse() {
   const last = readings.findLast(reading => reading.cluster);
   if (!last?.cluster) return null;
   const recent = growthWithin(readings, RATE_MS);
-  const toggle = isAdmin.value && (
+  const hasPeers = last.cluster.members.length > 1;
+  const toggle = (isRunning || (isAdmin.value && hasPeers)) && (
     <button type="button" class="plain" onClick={() => (isRunning ? setRunning(false) : setAsking(true))}>
       {isRunning ? 'Stop test writes' : 'Start test writes'}
     </button>
@@ -44,12 +45,12 @@ export function Pulse() {
             .reverse()
             .map(({ time, tone, text }) => (
               <p key={`${time} ${text}`} data-tone={tone}>
-                <Time short of={time} /> <span>{text}</span>
+                {time ? <Time short of={time} /> : <span>earlier</span>} <span>{text}</span>
               </p>
             ))}
         </div>
       </div>
-      {last.cluster.leader === last.cluster.node && (
+      {hasPeers && last.cluster.leader === last.cluster.node && (
         <p class="muted">
           The leader serves this page. To watch an election after it fails, open the page of another node first.
         </p>

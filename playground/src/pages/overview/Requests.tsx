@@ -80,10 +80,10 @@ export function Charts({ readings }: { readings: readonly Reading[] }) {
           label="Requests a second over the last minutes"
           format={rateText}
           lines={[
+            { name: 'reads', colour: 'selected', values: rates('queries') },
+            { name: 'writes', colour: 'changed', values: rates('mutations') },
             { name: 'SQL', colour: 'past', values: rates('statements') },
             { name: 'errors', colour: 'bad', isDashed: true, values: rates('errors') },
-            { name: 'writes', colour: 'changed', values: rates('mutations') },
-            { name: 'reads', colour: 'selected', values: rates('queries') },
           ]}
         />
       </Card>

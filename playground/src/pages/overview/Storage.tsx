@@ -5,44 +5,26 @@ import { database, MAIN } from '../../api/connection';
 import { type Metrics, total } from '../../api/metrics';
 import { timeText } from '../../moment';
 import { href } from '../../router';
-import { countText, useCounts } from '../../state/counts';
-import { collections } from '../../state/server';
+import { useCounts } from '../../state/counts';
+import { collections, schema } from '../../state/server';
 import { isAdmin, privileges } from '../../state/session';
+import { Amounts } from '../../ui/Amounts';
 import { Card } from '../../ui/Card';
 import { saveRoute } from '../../ui/download';
 import { FormDialog } from '../../ui/FormDialog';
 import { Time } from '../../ui/Time';
-import { counted, duration, size } from '../../words';
+import { duration, size } from '../../words';
 
-const COLLECTIONS_MAX = 8;
 /** The limits of the alerts that come with Vivarium. */
 const BACKUP_AGE_MS_MAX = 26 * 3_600_000;
 const FOLLOW_LAG_SECONDS_MAX = 300;
 
 export function Collections() {
   const counts = useCounts();
-  const rowsOf = (name: string) => counts.get(name)?.rows ?? 0;
-  const names = collections.value.map(one => one.name).sort((a, b) => rowsOf(b) - rowsOf(a));
-  const most = Math.max(1, ...names.map(rowsOf));
+  const amounts = collections.value.map(({ name }) => ({ name, href: href('data', name), size: counts.get(name) }));
   return (
-    <Card
-      title="Collections"
-      aside={
-        <a href={href('schema')}>{names.length > 0 ? `Map of ${counted(names.length, 'collection')}` : 'Schema'}</a>
-      }
-    >
-      {names.length === 0 && <p class="empty">No collections yet.</p>}
-      <ul class="amounts">
-        {names.slice(0, COLLECTIONS_MAX).map(name => (
-          <li key={name}>
-            <a class="ellipsis" href={href('data', name)}>
-              {name}
-            </a>
-            <span>{rowsOf(name) > 0 && <i style={{ width: `${(100 * rowsOf(name)) / most}%` }} />}</span>
-            <span class="number">{countText(counts.get(name))}</span>
-          </li>
-        ))}
-      </ul>
+    <Card title="Collections" aside={<a href={href('schema')}>Map of the schema</a>}>
+      {schema.value ? <Amounts amounts={amounts} /> : <p class="empty">Not known now.</p>}
     </Card>
   );
 }

@@ -5,7 +5,7 @@ import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { type Leadership, loadLeadership } from '../../api/cluster';
 import { hasCode, isRefusal, messageOf, NoAnswer } from '../../api/errors';
-import { loadMetrics, type Metrics, total } from '../../api/metrics';
+import { loadMetrics, type Metrics } from '../../api/metrics';
 import { type Counted, countersOf } from './traffic';
 
 const INTERVAL_MS = 1_000;
@@ -13,11 +13,11 @@ const INTERVAL_MS = 1_000;
 const CLUSTER_INTERVAL_MS = 500;
 const UNSEEN_INTERVAL_MS = 3_000;
 const TIMEOUT_MS = 5_000;
-const SPAN_MS_MIN = 60_000;
+const SPAN_MS_MIN = 30_000;
 const SPAN_MS_MAX = 300_000;
 
 export interface Reading extends Counted {
-  /** Absent on a single node, and if the node did not answer. */
+  /** Absent if the node did not answer. */
   cluster?: Leadership;
 }
 
@@ -67,8 +67,8 @@ async function record(): Promise<void> {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     const metrics = await loadMetrics(signal);
     const time = Date.now();
-    const cluster = total(metrics, 'raft_peers') > 0 ? await loadLeadership(signal) : undefined;
-    if (cluster) interval = CLUSTER_INTERVAL_MS;
+    const cluster = await loadLeadership(signal);
+    if (cluster.members.length > 1) interval = CLUSTER_INTERVAL_MS;
     append({ time, counters: countersOf(metrics), cluster }, { metrics });
   } catch (failure) {
     const error = failure instanceof NoAnswer ? 'The node that serves this page does not answer.' : messageOf(failure);

@@ -39,9 +39,9 @@ export function lanesOf(readings: readonly Reading[]): [node: string, segments: 
     .sort((a, b) => Number(a) - Number(b))
     .map(node => {
       const segments: Segment[] = [];
-      readings.forEach(({ time, cluster, counters }, at) => {
+      readings.forEach(({ time, cluster }, at) => {
         const silent = node === self ? 'down' : 'unknown';
-        const state = cluster ? stateOf(cluster, node) : counters ? undefined : silent;
+        const state = cluster ? stateOf(cluster, node) : silent;
         if (!state) return;
         const term = state === 'leader' ? cluster?.term : undefined;
         const from = readings[at - 1]?.time ?? time;
@@ -54,7 +54,8 @@ export function lanesOf(readings: readonly Reading[]): [node: string, segments: 
 }
 
 export interface ClusterEvent {
-  time: number;
+  /** Absent for what held already at the first reading. */
+  time?: number;
   tone: 'ok' | 'warn' | 'bad';
   text: string;
 }
@@ -64,11 +65,11 @@ export function eventsOf(readings: readonly Reading[]): ClusterEvent[] {
   const events: ClusterEvent[] = [];
   let before: Leadership | undefined;
   let isSilent = false;
-  for (const { time, cluster, counters } of readings) {
-    const tell = (tone: ClusterEvent['tone'], text: string) => events.push({ time, tone, text });
-    if (before && !counters && !isSilent) tell('bad', `Node ${before.node}, which serves this page, does not answer.`);
+  for (const { time, cluster } of readings) {
+    const tell = (tone: ClusterEvent['tone'], text: string) => events.push({ time: before && time, tone, text });
+    if (before && !cluster && !isSilent) tell('bad', `Node ${before.node}, which serves this page, does not answer.`);
     if (cluster && before && isSilent) tell('ok', `Node ${cluster.node} answers again.`);
-    isSilent = !counters;
+    isSilent = !cluster;
     if (!cluster) continue;
     for (const { node, reachable } of before ? cluster.members : []) {
       const old = before?.members.find(one => one.node === node);
