@@ -84,14 +84,14 @@ export interface Leadership {
   node: string;
   leader: string | null;
   term: string;
-  members: (Pick<Member, 'node' | 'role'> & { reachable: boolean | null })[];
+  members: (Pick<Member, 'node' | 'address' | 'role'> & { reachable: boolean | null })[];
 }
 
 /** Who leads, as the serving node sees it. Needs no leader, and waits for no other node. */
 export const loadLeadership = async (signal: AbortSignal) =>
   (
     await admin<{ cluster: Leadership }>(
-      '{ cluster { node leader term members { node role reachable } } }',
+      '{ cluster { node leader term members { node address role reachable } } }',
       undefined,
       signal,
     )

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { browser, closePages } from './browser.mjs';
@@ -30,6 +29,7 @@ describe('overview, databases and palette', () => {
   let page;
   let dialog;
   const outside = [];
+  const files = [];
   const names = async () =>
     (await server.admin('{ databases { name droppedMicros } }')).databases
       .filter(one => !one.droppedMicros)
@@ -55,6 +55,7 @@ describe('overview, databases and palette', () => {
       if (protocol === 'http:' && (!pathname.startsWith(`${PREFIX}/`) || pathname.startsWith(PREFIX + PREFIX)))
         outside.push(pathname);
     });
+    context.on('response', response => /\.(js|css)$/.test(response.url()) && files.push(response));
     watched = await open(await browser(), server, { prefix: PREFIX, hash: `#key=${server.key}`, context });
     page = watched.page;
     dialog = page.getByRole('dialog');
@@ -66,16 +67,8 @@ describe('overview, databases and palette', () => {
 
   test('the first load is within its budget', async () => {
     await shows(page, 'Operation', 'nodes');
-    const loaded = await page.evaluate(() => performance.getEntriesByType('resource').map(entry => entry.name));
-    let bytes = 0;
-    for (const url of new Set(loaded.filter(name => /\.(js|css)$/.test(name)))) {
-      const file = url.split('/playground/')[1];
-      const { PLAYGROUND_DIST: dist } = process.env;
-      if (!file.startsWith('assets/')) continue;
-      bytes += gzipSync(dist ? readFileSync(`${dist}/${file}`) : await (await fetch(url)).arrayBuffer(), {
-        level: 9,
-      }).length;
-    }
+    const bodies = await Promise.all(files.map(response => response.body()));
+    const bytes = bodies.reduce((sum, body) => sum + gzipSync(body, { level: 9 }).length, 0);
     assert.ok(bytes > 100_000 && bytes <= 350_000, `${bytes} bytes`);
   });
 
@@ -193,7 +186,7 @@ describe('overview, databases and palette', () => {
   test('no request and no link leaves the path prefix', async () => {
     await button(page, 'Keys and about').click();
     const links = await page
-      .locator('a[href], link[href]')
+      .locator('[href]:not([href^="data:"])')
       .evaluateAll(all => all.map(one => new URL(one.href).pathname));
     assert.ok(links.includes(`${PREFIX}/playground/LICENSES.md`));
     assert.deepEqual([...outside, ...links.filter(path => !path.startsWith(`${PREFIX}/`))], []);
@@ -202,6 +195,7 @@ describe('overview, databases and palette', () => {
     await watched.clean('status of 404');
   });
 
+  if (IS_LONG) {
   test("a database's admin and a monitor see what their keys open", async () => {
     const signIn = async (roles, cluster) => {
       const made = `createKey(name: "${roles}-key", roles: ["${roles}"], cluster: ${cluster}) { token }`;
@@ -220,7 +214,6 @@ describe('overview, databases and palette', () => {
     await watched.clean('status of 404');
   });
 
-  if (IS_LONG) {
     test('the pages fit every width in both themes', async () => {
       await page.goto(`${server.url}${PREFIX}/#key=${server.key}`);
       await button(page, 'Signed in as root').waitFor();

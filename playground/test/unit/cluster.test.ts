@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Member, ShardNode, Shards } from '../../src/api/cluster';
 import { type Consequence, ofPause, ofRemoval, ofReplicas } from '../../src/pages/cluster/consequences';
 import { findingsOf } from '../../src/pages/cluster/findings';
+import { pageOn } from '../../src/pages/cluster/node-page';
 import { describeRow, describeShard, nameShards, ranges } from '../../src/pages/cluster/phrases';
 import { copyRate, movesOf } from '../../src/pages/cluster/progress';
 import { cellOf, type Node, SHARDS, type Topology, topologyOf } from '../../src/pages/cluster/topology';
@@ -174,4 +175,13 @@ describe('consequences', () => {
     expect(removal(four({}, { part: 'LEARNER' }), 2)).toContain('A learner takes its vote');
     expect(removal(four({}), 1)).toMatch(/It leads now.*! It serves this page/s);
   });
+});
+
+test("another node's page is linked only where its address follows from this one's", () => {
+  expect(pageOn('127.0.0.1:4102', '127.0.0.1:4100', 'http://localhost:4000/#/cluster')).toBe('http://localhost:4002/#/cluster');
+  expect(pageOn('db2:7000', 'db1:7000', 'https://db1/apis/?db=a')).toBe('https://db2/apis/?db=a');
+  expect(pageOn('db2:7000', 'db1:7000', 'https://balancer/')).toBeUndefined();
+  expect(pageOn('db2:7001', 'db1:7000', 'http://db1:4000/')).toBeUndefined();
+  expect(pageOn('127.0.0.1:7001', '127.0.0.1:7000', 'http://127.0.0.1:4000/')).toBeUndefined();
+  expect(pageOn(null, 'db1:7000', 'http://db1:4000/')).toBeUndefined();
 });

@@ -68,7 +68,7 @@ describe('the timeline', () => {
       node: '2',
       leader,
       term: String(term),
-      members: ['1', '2', '3'].map(node => ({ node, role: null, reachable: node !== down })),
+      members: ['1', '2', '3'].map(node => ({ node, address: null, role: null, reachable: node !== down })),
     },
   });
   const readings = [

@@ -4,6 +4,7 @@ import { Time } from '../../ui/Time';
 import { count, size } from '../../words';
 import type { Change } from './ChangeDialog';
 import { obstaclesToRemoval } from './consequences';
+import { pageOn } from './node-page';
 import type { Node, Topology } from './topology';
 
 /** Nodes report at slightly different moments, so a smaller lag means nothing under load. */
@@ -46,7 +47,7 @@ export function Nodes({ topology, onChange, isStale }: Props) {
               <tr key={node.node}>
                 <th scope="row">
                   <span class="narrow">node </span>
-                  {node.node} {node.node === topology.self && <span class="muted">(this one)</span>}
+                  {node.node} <Place node={node} topology={topology} />
                 </th>
                 <td>{node.role === 'leader' ? <b>leader</b> : node.role}</td>
                 <td class="state">{isStale ? <span class="muted">unknown</span> : <State node={node} />}</td>
@@ -73,6 +74,17 @@ export function Nodes({ topology, onChange, isStale }: Props) {
         </table>
       </div>
     </section>
+  );
+}
+
+function Place({ node, topology: { nodes, self } }: { node: Node; topology: Topology }) {
+  if (node.node === self) return <span class="muted">(this one)</span>;
+  const url = pageOn(node.address, nodes.find(one => one.node === self)?.address, location.href);
+  if (!url) return null;
+  return (
+    <a href={url} target="_blank" rel="noreferrer">
+      open its page
+    </a>
   );
 }
 

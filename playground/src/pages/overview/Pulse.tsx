@@ -1,6 +1,7 @@
 //! The pulse of a cluster: a counter of writes, and a timeline of who led and who was down.
 
 import { useState } from 'preact/hooks';
+import type { Leadership } from '../../api/cluster';
 import { database } from '../../api/connection';
 import { clockText } from '../../moment';
 import { isAdmin } from '../../state/session';
@@ -8,6 +9,7 @@ import { Card } from '../../ui/Card';
 import { FormDialog } from '../../ui/FormDialog';
 import { Time } from '../../ui/Time';
 import { count, duration } from '../../words';
+import { pageOn } from '../cluster/node-page';
 import { periodOf, type Reading, useRecording } from './recorder';
 import { eventsOf, lanesOf, STATES } from './timeline';
 import { growth, growthWithin, rateText } from './traffic';
@@ -50,11 +52,7 @@ export function Pulse() {
             ))}
         </div>
       </div>
-      {hasPeers && last.cluster.leader === last.cluster.node && (
-        <p class="muted">
-          The leader serves this page. To watch an election after it fails, open the page of another node first.
-        </p>
-      )}
+      {hasPeers && last.cluster.leader === last.cluster.node && <OnLeader {...last.cluster} />}
       {isAsking && (
         <FormDialog
           title="Start test writes?"
@@ -70,6 +68,18 @@ export function Pulse() {
         </FormDialog>
       )}
     </Card>
+  );
+}
+
+function OnLeader({ node, members }: Leadership) {
+  const own = members.find(one => one.node === node);
+  const other = members.find(one => one !== own && one.reachable);
+  const url = other && pageOn(other.address, own?.address, location.href);
+  return (
+    <p class="muted">
+      The leader serves this page. To watch the election after it fails, first open{' '}
+      {url ? <a href={url}>this page on node {other.node}</a> : 'this page on another node'}.
+    </p>
   );
 }
 
