@@ -83,7 +83,7 @@ export function App() {
         <button
           type="button"
           class="palette-open"
-                    aria-keyshortcuts="Control+K Meta+K"
+          aria-keyshortcuts="Control+K Meta+K"
           onClick={() => setOver('palette')}
         >
           <Icon path={SEARCH} size={15} />

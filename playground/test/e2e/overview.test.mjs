@@ -72,24 +72,10 @@ describe('overview, databases and palette', () => {
     assert.ok(bytes > 100_000 && bytes <= 350_000, `${bytes} bytes`);
   });
 
-  test('the palette finds things by other words than their names', async () => {
-    for (const [text, name] of [
-      ['bucket', /^Buckets/],
-      ['sql', /^SQL/],
-      ['swagger', /OpenAPI/],
-      ['rest', /OpenAPI|my app/],
-      ['Row', /^Row records/],
-    ]) {
-      await find(text, name);
-      await page.keyboard.press('Escape');
-      await dialog.waitFor({ state: 'detached' });
-    }
+  test('a backup is downloaded, and the overview then names its time', async () => {
     await find('backup', /^Backups/);
     await page.keyboard.press('Enter');
     await page.locator('#overview-backups:focus').waitFor();
-  });
-
-  test('a backup is downloaded, and the overview then names its time', async () => {
     await card(page, 'Backups').getByText('none since it started').waitFor();
     await button(page, 'Download a backup').click();
     const [download] = await Promise.all([page.waitForEvent('download'), button(dialog, 'Download').click()]);
@@ -195,24 +181,38 @@ describe('overview, databases and palette', () => {
     await watched.clean('status of 404');
   });
 
-  if (IS_LONG) {
-  test("a database's admin and a monitor see what their keys open", async () => {
-    const signIn = async (roles, cluster) => {
-      const made = `createKey(name: "${roles}-key", roles: ["${roles}"], cluster: ${cluster}) { token }`;
-      await page.goto(`${server.url}${PREFIX}/#key=${(await server.admin(`mutation { ${made} }`)).createKey.token}`);
-      await button(page, `Signed in as ${roles}-key`).waitFor();
-      await page.getByRole('link', { name: 'Overview' }).click();
-    };
-    await signIn('admin', false);
-    await card(page, 'Slow operations').getByRole('cell', { name: 'Report' }).waitFor();
-    assert.equal(await card(page, 'Requests').count(), 0);
-    await page.getByRole('link', { name: 'Databases', exact: true }).click();
-    await page.getByRole('heading', { name: 'The Databases page needs a cluster admin key' }).waitFor();
-    await signIn('monitor', true);
-    await card(page, 'Disk').getByText('Free', { exact: true }).waitFor();
-    assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
-    await watched.clean('status of 404');
+  test('the palette finds things by other words than their names', async () => {
+    for (const [text, name] of [
+      ['bucket', /^Buckets/],
+      ['sql', /^SQL/],
+      ['swagger', /OpenAPI/],
+      ['rest', /OpenAPI|my app/],
+      ['Row', /^Row records/],
+    ]) {
+      await find(text, name);
+      await page.keyboard.press('Escape');
+      await dialog.waitFor({ state: 'detached' });
+    }
   });
+
+  if (IS_LONG) {
+    test("a database's admin and a monitor see what their keys open", async () => {
+      const signIn = async (roles, cluster) => {
+        const made = `createKey(name: "${roles}-key", roles: ["${roles}"], cluster: ${cluster}) { token }`;
+        await page.goto(`${server.url}${PREFIX}/#key=${(await server.admin(`mutation { ${made} }`)).createKey.token}`);
+        await button(page, `Signed in as ${roles}-key`).waitFor();
+        await page.getByRole('link', { name: 'Overview' }).click();
+      };
+      await signIn('admin', false);
+      await card(page, 'Slow operations').getByRole('cell', { name: 'Report' }).waitFor();
+      assert.equal(await card(page, 'Requests').count(), 0);
+      await page.getByRole('link', { name: 'Databases', exact: true }).click();
+      await page.getByRole('heading', { name: 'The Databases page needs a cluster admin key' }).waitFor();
+      await signIn('monitor', true);
+      await card(page, 'Disk').getByText('Free', { exact: true }).waitFor();
+      assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
+      await watched.clean('status of 404');
+    });
 
     test('the pages fit every width in both themes', async () => {
       await page.goto(`${server.url}${PREFIX}/#key=${server.key}`);

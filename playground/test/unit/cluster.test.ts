@@ -178,7 +178,9 @@ describe('consequences', () => {
 });
 
 test("another node's page is linked only where its address follows from this one's", () => {
-  expect(pageOn('127.0.0.1:4102', '127.0.0.1:4100', 'http://localhost:4000/#/cluster')).toBe('http://localhost:4002/#/cluster');
+  expect(pageOn('127.0.0.1:4102', '127.0.0.1:4100', 'http://localhost:4000/#/cluster')).toBe(
+    'http://localhost:4002/#/cluster',
+  );
   expect(pageOn('db2:7000', 'db1:7000', 'https://db1/apis/?db=a')).toBe('https://db2/apis/?db=a');
   expect(pageOn('db2:7000', 'db1:7000', 'https://balancer/')).toBeUndefined();
   expect(pageOn('db2:7001', 'db1:7000', 'http://db1:4000/')).toBeUndefined();
