@@ -7,6 +7,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
 export const BINARY = process.env.VIVARIUM_BINARY ?? '../target/debug/vivarium';
@@ -109,6 +110,17 @@ export class Server {
     await this.stop();
     rmSync(this.folder, { recursive: true, force: true });
   }
+}
+
+/** `vivarium demo` with its SQL port, once both of its databases are set up. */
+export async function startDemo() {
+  const server = new Server(undefined, 'demo');
+  server.options = ['--sql-listen', '127.0.0.1:0'];
+  await server.start();
+  const isSetUp = async () => (await fetch(`${server.url}/db/todos/rest/todos`)).ok;
+  for (const deadline = Date.now() + 60_000; !(await isSetUp()); await setTimeout(50))
+    assert.ok(Date.now() < deadline, 'the demo was not set up');
+  return server;
 }
 
 /**

@@ -1,0 +1,44 @@
+//! Opens "Use this in my app" for the records that a collection shows.
+
+import { useState } from 'preact/hooks';
+import { type Collection, plainFieldsOf } from '../../collection';
+import { onDemand } from '../../ui/onDemand';
+
+export const UseInApp = onDemand(() => import('./UseInApp'));
+
+interface Props {
+  collection: Collection;
+  /** A `where`, as GraphQL writes it. */
+  filter?: string;
+  sort?: { field: string; descending: boolean };
+  class?: string;
+}
+
+/** A snippet is a start: more fields would hide what it does. */
+const FIELDS_MAX = 12;
+
+function listQuery({ collection, filter, sort }: Props): string {
+  const { plural } = collection;
+  const args = [
+    ...(filter?.trim() ? [`where: ${filter.trim()}`] : []),
+    ...(sort ? [`orderBy: [{ ${sort.field}: ${sort.descending ? 'DESC' : 'ASC'} }]`] : []),
+    'first: 20',
+  ];
+  const list = args.length === 1 ? args[0] : `\n    ${args.join('\n    ')}\n  `;
+  const fields = plainFieldsOf(collection).slice(0, FIELDS_MAX).join('\n      ');
+  const name = plural.replace(/^./, char => char.toUpperCase());
+  return `query ${name} {\n  ${plural}(${list}) {\n    nodes {\n      ${fields}\n    }\n  }\n}`;
+}
+
+export function UseInAppButton(props: Props) {
+  const [operation, setOperation] = useState<{ query: string }>();
+  const open = () => setOperation({ query: listQuery(props) });
+  return (
+    <>
+      <button type="button" class={props.class ?? 'ghost'} aria-haspopup="dialog" onClick={open}>
+        Use in my app
+      </button>
+      {operation && <UseInApp operation={operation} onClose={() => setOperation(undefined)} />}
+    </>
+  );
+}
