@@ -1,7 +1,7 @@
 //! Makes editors. An editor owns its document: nothing writes a change back into it; only a command replaces it.
 
 import { autocompletion, closeBrackets, closeBracketsKeymap, completionKeymap } from '@codemirror/autocomplete';
-import { defaultKeymap, history, historyKeymap, indentWithTab } from '@codemirror/commands';
+import { defaultKeymap, history, historyKeymap, indentWithTab, isolateHistory } from '@codemirror/commands';
 import {
   bracketMatching,
   foldGutter,
@@ -144,6 +144,22 @@ export function createEditor(parent: HTMLElement, options: EditorOptions): Edito
 export function replaceDocument(view: EditorView, doc: string): void {
   if (view.state.doc.toString() === doc) return;
   view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: doc } });
+}
+
+/** Replaces only the part of the text that differs, as a step of undo of its own, and puts the cursor there. */
+export function amendDocument(view: EditorView, doc: string): void {
+  const old = view.state.doc.toString();
+  if (old === doc) return;
+  const shared = Math.min(old.length, doc.length);
+  let [from, tail] = [0, 0];
+  while (from < shared && old[from] === doc[from]) from += 1;
+  while (from + tail < shared && old.at(-1 - tail) === doc.at(-1 - tail)) tail += 1;
+  view.dispatch({
+    changes: { from, to: old.length - tail, insert: doc.slice(from, doc.length - tail) },
+    selection: { anchor: from },
+    annotations: isolateHistory.of('full'),
+    scrollIntoView: true,
+  });
 }
 
 /** Underlines what the server found wrong, where it found it. */

@@ -14,27 +14,28 @@ export interface Saved {
 export const saved = signal<Saved[]>([]);
 
 export async function loadSaved(): Promise<void> {
-  await read();
+  await readSaved();
   onChange(name => {
-    if (name === 'saved') void read();
+    if (name === 'saved') void readSaved();
   });
 }
 
-async function read() {
+export async function readSaved(): Promise<Saved[]> {
   saved.value = (await all<Saved>('saved')).toSorted((a, b) => a.name.localeCompare(b.name));
+  return saved.value;
 }
 
 /** Keeps an operation, under the id that it has or a new one. */
 export async function save(operation: Omit<Saved, 'id' | 'at'>, id = newId()): Promise<Saved> {
   const entry: Saved = { ...operation, id, at: Date.now() };
   await put('saved', entry);
-  await read();
+  await readSaved();
   announce('saved');
   return entry;
 }
 
 export async function forget(id: string): Promise<void> {
   await remove('saved', id);
-  await read();
+  await readSaved();
   announce('saved');
 }

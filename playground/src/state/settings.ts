@@ -50,3 +50,5 @@ export function measure(name: string, preset: number): number {
 }
 
 export const keepMeasure = (name: string, pixels: number) => write(`measure.${name}`, String(Math.round(pixels)));
+
+export { read as setting, write as keepSetting };

@@ -104,6 +104,13 @@ export async function openTab(content: Content): Promise<Tab> {
   return tab;
 }
 
+/** Opens an operation, or selects the tab that has it already. */
+export function showTab({ query, variables, saved }: Content): void {
+  const shown = tabs.value.find(tab => tab.query === query && tab.variables === variables);
+  if (shown) selectTab(shown.id);
+  else void openTab({ query, variables, saved });
+}
+
 export async function closeTab(id: string): Promise<Tab | undefined> {
   await flush();
   const at = tabs.value.findIndex(tab => tab.id === id);

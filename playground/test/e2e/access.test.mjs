@@ -141,9 +141,11 @@ describe('access', () => {
     const { page } = watched;
     await page.keyboard.press('Control+Enter');
     await shows(page, 'Result', 'Draft by bob');
+    await button(page, 'Use in my app').click();
     await tab(page, 'curl');
-    const command = await page.getByLabel('The request for a shell').innerText();
+    const command = await page.getByRole('dialog').innerText();
     assert.match(command, /Bearer \$VIVARIUM_KEY/);
+    await button(page, 'Close').click();
     await button(page, 'Share').click();
     await page.getByText('Link copied').waitFor();
     const addresses = await page.evaluate(async () => [
@@ -215,7 +217,7 @@ describe('access', () => {
     const { page } = watched;
     await button(page, 'View as').click();
     await confirm(page, 'public');
-    await page.getByLabel('Documentation').getByText('invoices ⊘ hidden').waitFor();
+    await page.getByLabel('Documentation').getByText('Invoice ⊘ hidden').waitFor();
     await write(page, 'Operation', '{ posts { nodes { ');
     await page.keyboard.press('Control+Space');
     await page.getByRole('option', { name: /^title/ }).waitFor();

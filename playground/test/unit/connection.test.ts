@@ -1,7 +1,6 @@
 //! Where the credential is kept, and which requests carry it.
 
 import { beforeEach, expect, test, vi } from 'vitest';
-import { curl } from '../../src/pages/query/snippet';
 import { Shelf } from './shelf';
 
 let sent: { path: string; headers: Record<string, string> }[];
@@ -85,10 +84,4 @@ test('an overloaded server does not end the session, and a 401 does', async () =
   status = 401;
   await page.refreshSession();
   expect(page.refusal.value?.status).toBe(401);
-});
-
-test('a curl command takes the credential from the shell', () => {
-  const text = curl('http://localhost/graphql', '{ a }', '', { authorization: 'Bearer vivk_secret' });
-  expect(text).toContain('-H "authorization: Bearer $VIVARIUM_KEY"');
-  expect(text).not.toContain('secret');
 });

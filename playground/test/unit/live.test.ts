@@ -3,7 +3,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Feed, LOG_ENTRIES_MAX } from '../../src/pages/live/feed';
 import { rootFieldOf } from '../../src/pages/query/operation';
-import { curl } from '../../src/pages/query/snippet';
 
 const STREAM = 'subscription { list: noteChanges { id } }';
 const COMPLETE = 'event: complete\ndata:\n\n';
@@ -102,8 +101,4 @@ test('an empty connection has no rows', async () => {
 test('the root field is found through fragments', () => {
   expect(rootFieldOf('subscription { ...A } fragment A on Subscription { ... { a: b } }')).toBe('b');
   expect(rootFieldOf('subscription { ...A } fragment A on Subscription { ...A }')).toBeUndefined();
-});
-
-test('the curl command of a subscription streams', () => {
-  expect(curl('http://h/graphql', STREAM, '', {})).toMatch(/^curl -sN .*application\/x-ndjson/s);
 });

@@ -1,11 +1,10 @@
-//! What is sent, and what is shown of it: operations, headers, snippets, lists, plans, links, names.
+//! What is sent, and what is shown of it: operations, headers, lists, plans, links, names.
 
 import { expect, test } from 'vitest';
 import { timingOf } from '../../src/api/http';
 import { parseHeaders } from '../../src/pages/query/headers';
 import { listsOf } from '../../src/pages/query/lists';
 import { operationAt } from '../../src/pages/query/operation';
-import { curl } from '../../src/pages/query/snippet';
 import { rowsOf } from '../../src/plan';
 import { href, parse } from '../../src/router';
 import { isKey, SHORTCUTS } from '../../src/shortcuts';
@@ -34,12 +33,6 @@ test('what the server took is read from its header', () => {
   for (const other of [null, '', 'cache;desc="hit"', 'total;dur=1', 'total;dur=x']) {
     expect(timingOf(other)).toBeUndefined();
   }
-});
-
-test('a snippet survives a shell', () => {
-  const text = curl('http://h/graphql', '{ a(b: "it\'s") }', '{\n  "n": 1\n}', { 'x-a': "b'c" });
-  expect(text).toContain(`'\\''`);
-  expect(text).toContain('"variables":{ "n": 1 }');
 });
 
 test('lists of an answer are found, connections as their nodes', () => {

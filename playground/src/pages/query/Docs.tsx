@@ -1,4 +1,4 @@
-//! The schema's documentation: every type, and a search over types and fields.
+//! The schema's documentation: the collections first, then every type, and a search over types and fields.
 
 import type {
   GraphQLArgument,
@@ -10,8 +10,12 @@ import type {
 } from 'graphql';
 import { getNamedType, isEnumType, isInputObjectType, isInterfaceType, isObjectType, isUnionType } from 'graphql';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { schema as schemaSignal, schemaTrouble } from '../../state/server';
+import { isEmpty, schema as schemaSignal, schemaTrouble } from '../../state/server';
+import type { EditorRef } from '../../ui/Editor';
+import { onDemand } from '../../ui/onDemand';
 import { HiddenFields } from '../Hidden';
+
+const Builder = onDemand(() => import('./Builder'));
 
 export interface DocsPlace {
   type: string;
@@ -48,16 +52,23 @@ export function find(schema: GraphQLSchema, text: string): DocsPlace[] {
     .map(one => one.place);
 }
 
-export function Docs({ at, go }: { at: DocsPlace; go(place: DocsPlace): void }) {
+interface Props {
+  /** Without a place, the collections are shown. */
+  at?: DocsPlace;
+  go(place?: DocsPlace): void;
+  editor: EditorRef;
+}
+
+export function Docs({ at, go, editor }: Props) {
   const schema = schemaSignal.value;
   const [text, setText] = useState('');
   const found = useMemo(() => (schema && text.trim() ? find(schema, text.trim()) : undefined), [schema, text]);
-  const type = schema?.getType(at.type) ?? schema?.getQueryType();
+  const type = at && schema?.getType(at.type);
   const list = useRef<HTMLDivElement>(null);
   useEffect(() => {
     list.current?.querySelector('.hit')?.scrollIntoView({ block: 'center' });
   }, [at, type]);
-  const show = (place: DocsPlace) => {
+  const show = (place?: DocsPlace) => {
     setText('');
     go(place);
   };
@@ -89,7 +100,16 @@ export function Docs({ at, go }: { at: DocsPlace; go(place: DocsPlace): void }) 
             {found.length === 0 && <li class="muted">No matches</li>}
           </ul>
         )}
-        {!found && schema && type && <TypeDocs schema={schema} type={type} field={at.field} go={show} />}
+        {!found && schema && (
+          <>
+            <Roots schema={schema} type={type ?? undefined} go={show} />
+            {type ? (
+              <TypeDocs schema={schema} type={type} field={at?.field} go={show} />
+            ) : (
+              <Builder schema={schema} editor={editor} onDocs={name => show({ type: name })} />
+            )}
+          </>
+        )}
       </div>
     </>
   );
@@ -102,25 +122,40 @@ interface TypeProps {
   go(place: DocsPlace): void;
 }
 
-function TypeDocs({ schema, type, field, go }: TypeProps) {
-  const roots = [schema.getQueryType(), schema.getMutationType(), schema.getSubscriptionType()].filter(
-    one => one !== null && one !== undefined,
+function Roots({ schema, type, go }: { schema: GraphQLSchema; type?: GraphQLNamedType; go: Props['go'] }) {
+  const roots = [schema.getQueryType(), schema.getMutationType(), schema.getSubscriptionType()];
+  return (
+    <p class="docs-roots">
+      {[undefined, ...roots.flatMap(root => root?.name ?? [])].map(name => (
+        <button
+          key={name ?? ''}
+          type="button"
+          class="link"
+          aria-current={name === type?.name ? 'true' : undefined}
+          onClick={() => go(name ? { type: name } : undefined)}
+        >
+          {name ?? 'Collections'}
+        </button>
+      ))}
+    </p>
   );
+}
+
+/** Descriptions are Markdown, of which they use only code in backticks. */
+function Description({ text }: { text: string | null | undefined }) {
+  if (!text) return null;
+  return (
+    <p class="muted">{text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</p>
+  );
+}
+
+function TypeDocs({ schema, type, field, go }: TypeProps) {
+  // Without collections, the server describes Query by how to use the command line.
+  const isUndescribed = isEmpty.value && type === schema.getQueryType();
   return (
     <>
-      <p class="crumb">
-        {roots.map((root, index) => (
-          <span key={root.name}>
-            {index > 0 && ' · '}
-            <button type="button" class="link" onClick={() => go({ type: root.name })}>
-              {root.name}
-            </button>
-          </span>
-        ))}
-        {!roots.includes(type as (typeof roots)[number]) && <> › {type.name}</>}
-      </p>
       <h2>{type.name}</h2>
-      {type.description && <p class="muted">{type.description}</p>}
+      {!isUndescribed && <Description text={type.description} />}
       <ul class="fields">
         <Fields key={type.name} type={type} hit={field} go={go} />
         <HiddenFields type={type.name} />
@@ -128,7 +163,7 @@ function TypeDocs({ schema, type, field, go }: TypeProps) {
           type.getValues().map(value => (
             <li key={value.name}>
               <code class="type">{value.name}</code>
-              {value.description && <p>{value.description}</p>}
+              <Description text={value.description} />
             </li>
           ))}
         {isUnionType(type) &&
@@ -196,10 +231,10 @@ function FieldDocs({ field, hit, go }: { field: AnyField; hit: boolean; go: Type
         )}
         : <TypeLink type={field.type} go={go} />
       </code>
-      {field.description && <p>{field.description}</p>}
+      <Description text={field.description} />
       {isOpen &&
         args.map(arg => (
-          <code key={arg.name} class="argument" title={arg.description ?? undefined}>
+          <code key={arg.name} class="argument" title={arg.description?.replaceAll('`', '')}>
             {arg.name}: <TypeLink type={arg.type} go={go} />
           </code>
         ))}

@@ -1,14 +1,12 @@
-//! The pane that operations are written in: tabs, the editor, variables, headers, a snippet.
+//! The pane that operations are written in: tabs, the editor, variables, headers.
 
 import type { EditorState } from '@codemirror/state';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { headersFor, pathOf, viewAs } from '../../api/connection';
 import type { GraphQLFault } from '../../api/errors';
 import type { Fault } from '../../editor/create';
 import { operationLanguage, useSchema } from '../../editor/graphql';
 import { useVariables, variablesLanguage, variablesOf } from '../../editor/variables';
 import { SHORTCUTS, shown } from '../../shortcuts';
-import { asOf } from '../../state/past';
 import { schema } from '../../state/server';
 import { keepMeasure, measure } from '../../state/settings';
 import {
@@ -27,17 +25,15 @@ import { Editor, type EditorRef, useEditor } from '../../ui/Editor';
 import { Splitter } from '../../ui/Split';
 import { Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
-import { withAsOf } from '../past/as-of';
 import { headersOf, keepHeaders, parseHeaders } from './headers';
 import { cancel, forget, running } from './run';
-import { curl } from './snippet';
 
 /** The states of editors of tabs that are not shown: cursor and scroll outlive a look at another tab. */
 const states = new Map<string, EditorState>();
 
 const LOW_PIXELS = 168;
 const LOW_PIXELS_MIN = 31;
-const OPTIONS = ['Variables', 'Headers', 'curl'];
+const OPTIONS = ['Variables', 'Headers'];
 
 export interface Actions {
   run(): void;
@@ -45,6 +41,7 @@ export interface Actions {
   fill(): void;
   save(): void;
   share(): void;
+  showSnippets(): void;
 }
 
 interface Props {
@@ -73,7 +70,7 @@ export function Operation(props: Props) {
       </div>
       <Splitter row label="Between operation and variables" value={low} onMove={resize} />
       <div class="low" style={{ height: `min(${low}px, 70%)` }}>
-        <Options key={`${tab.id} ${replaced.value}`} tab={tab} run={props.actions.run} />
+        <Options key={`${tab.id} ${replaced.value}`} tab={tab} actions={props.actions} />
       </div>
     </>
   );
@@ -183,7 +180,7 @@ function OperationEditor({ tab, actions, faults, onCursor, view, onDocs }: Props
   );
 }
 
-function Options({ tab, run }: { tab: Tab; run(): void }) {
+function Options({ tab, actions }: { tab: Tab; actions: Actions }) {
   const [option, setOption] = useState('Variables');
   const wanted = useMemo(() => variablesOf(schema.value, tab.query), [schema.value, tab.query]);
   const missing = option === 'Variables' || !wanted || wanted.size === 0 || tab.variables.trim() !== '' ? '' : ' •';
@@ -198,22 +195,16 @@ function Options({ tab, run }: { tab: Tab; run(): void }) {
           onChange={setOption}
         />
         {wanted && wanted.size > 0 && (
-          <span class="muted mono optional">{[...wanted.keys()].map(name => `$${name}`).join(' ')}</span>
+          <span class="muted mono optional ellipsis">{[...wanted.keys()].map(name => `$${name}`).join(' ')}</span>
         )}
+        <span class="grow" />
+        <button type="button" class="plain query-use" aria-haspopup="dialog" onClick={actions.showSnippets}>
+          Use in my app
+        </button>
       </div>
       <div class="grow scroll">
-        {option === 'Variables' && <VariablesEditor tab={tab} wanted={wanted} run={run} />}
+        {option === 'Variables' && <VariablesEditor tab={tab} wanted={wanted} run={actions.run} />}
         {option === 'Headers' && <HeadersEditor tab={tab} />}
-        {option === 'curl' && (
-          <pre class="pad" tabIndex={0} aria-label="The request for a shell">
-            {curl(
-              new URL(pathOf('/graphql'), location.href).href,
-              withAsOf(tab, asOf.value).query,
-              tab.variables,
-              headersFor(parseHeaders(headersOf(tab.id)).headers, viewAs),
-            )}
-          </pre>
-        )}
       </div>
     </>
   );

@@ -3,6 +3,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { database, homeOf } from '../../api/connection';
 import { messageOf } from '../../api/errors';
+import type { Operation as Request } from '../../api/http';
 import { sampleOf } from '../../collection';
 import { offsetOf, replaceDocument, reveal } from '../../editor/create';
 import { fill, format } from '../../editor/graphql';
@@ -10,27 +11,48 @@ import { replace, route } from '../../router';
 import { isKey, isWriting, SHORTCUTS } from '../../shortcuts';
 import { loadHistory } from '../../state/history';
 import { asOf } from '../../state/past';
-import { loadSaved, save, saved } from '../../state/saved';
+import { loadSaved, readSaved, save, saved } from '../../state/saved';
 import { collections, isEmpty, schema } from '../../state/server';
 import { contentOf, fragmentOf, LINK_CHARACTERS_MAX } from '../../state/share';
 import { keepsNothing } from '../../state/store';
-import { activeId, activeTab, edit, loadTabs, openTab, replaced, selectTab, tabs, titleOf } from '../../state/tabs';
+import {
+  activeId,
+  activeTab,
+  type Content,
+  edit,
+  loadTabs,
+  openTab,
+  replaced,
+  selectTab,
+  showTab,
+  tabs,
+  titleOf,
+} from '../../state/tabs';
 import { useCommands } from '../../ui/commands';
+import { copyText } from '../../ui/copy';
 import { Dialog } from '../../ui/Dialog';
 import { useEditor } from '../../ui/Editor';
+import { onDemand } from '../../ui/onDemand';
 import { Split } from '../../ui/Split';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
+import { UseInApp } from '../app/UseInAppButton';
 import { FirstSteps } from '../FirstSteps';
 import { FeedView } from '../live/FeedView';
 import { TimeTravelBar } from '../past/TimeTravel';
 import { Docs, type DocsPlace } from './Docs';
+import { headersOf, parseHeaders } from './headers';
 import { type Actions, Operation } from './Operation';
 import { operationAt } from './operation';
 import { addIndexes } from './quicken';
 import { Result } from './Result';
 import { cancel, explain, followMoment, outcomes, run, running } from './run';
-import { History, open, SavedOperations } from './Shelf';
+import { tourOf, wantedStep } from './tours';
+import './query.css';
+
+const History = onDemand(() => import('./History'));
+const SavedOperations = onDemand(() => import('./SavedOperations'));
+const Tour = onDemand(() => import('./Tour'));
 
 const SIDES = named('Docs', 'History', 'Saved');
 const NO_FAULTS: never[] = [];
@@ -44,9 +66,9 @@ export default function Query() {
   const [view, setView] = useState('Result');
   const [side, setSide] = useState('Docs');
   const [pane, setPane] = useState('Operation');
-  const [docs, setDocs] = useState<DocsPlace>({ type: 'Query' });
+  const [docs, setDocs] = useState<DocsPlace>();
   const [naming, setNaming] = useState<string>();
-  useKept();
+  const [snippets, setSnippets] = useState<Request>();
 
   const tab = activeTab();
   const outcome = tab && outcomes.value.get(tab.id);
@@ -77,7 +99,14 @@ export default function Query() {
     },
     save: () => tab && setNaming(saved.value.find(one => one.id === tab.saved)?.name ?? titleOf(tab.query)),
     share: () => void share(),
+    showSnippets: () => {
+      if (!tab) return;
+      const { headers } = parseHeaders(headersOf(tab.id));
+      const { query, variables } = tab;
+      setSnippets({ query, variables, operationName: operationAt(query, cursor.current).name, headers });
+    },
   };
+  useKept(actions);
   const showPlan = (measured: boolean) => void explain(cursor.current, measured);
   const onView = (next: string) => {
     setView(next);
@@ -86,6 +115,10 @@ export default function Query() {
   const showPlace = (line: number, column: number) => {
     setPane('Operation');
     setTimeout(() => editor.current && reveal(editor.current, offsetOf(editor.current, line, column)));
+  };
+  const openHere = (content: Content) => {
+    showTab(content);
+    setPane('Operation');
   };
   useKeys(actions, () => setSide('Docs'));
   useQueryCommands(actions);
@@ -140,9 +173,9 @@ export default function Query() {
           <div class="bar">
             <Tabs label="Beside the result" tabs={SIDES} value={side} onChange={setSide} />
           </div>
-          {side === 'Docs' && <Docs at={docs} go={setDocs} />}
-          {side === 'History' && <History />}
-          {side === 'Saved' && <SavedOperations />}
+          {side === 'Docs' && <Docs at={docs} go={setDocs} editor={editor} />}
+          {side === 'History' && <History language="graphql" onOpen={openHere} />}
+          {side === 'Saved' && <SavedOperations onOpen={openHere} />}
         </>
       ),
     },
@@ -151,16 +184,18 @@ export default function Query() {
     <div class="page">
       <h1 class="unseen">Query</h1>
       {asOf.value && <TimeTravelBar moment={asOf.value} />}
+      {tourOf(collections.value) && <Tour run={actions.run} showSnippets={actions.showSnippets} />}
       <Split id="query" panes={panes} shown={pane} onShow={setPane} />
       {naming !== undefined && <SaveDialog name={naming} onClose={() => setNaming(undefined)} />}
+      {snippets && <UseInApp operation={snippets} onClose={() => setSnippets(undefined)} />}
     </div>
   );
 }
 
 /** Reads what the browser keeps, and opens what a link carries: always in a tab of its own. */
-function useKept() {
+function useKept(actions: Actions) {
   const at = route.value;
-  const link = at.page === 'query' ? at.parameters.get('share') : null;
+  const link = at.page === 'query' ? at.parameters.toString() : '';
   useEffect(() => {
     if (loaded) return;
     loaded = true;
@@ -174,7 +209,7 @@ function useKept() {
   const ready = tabs.value.length > 0;
   useEffect(() => {
     if (!ready || !link) return;
-    contentOf(link).then(open, error => toast(messageOf(error)));
+    follow(at.parameters, actions).catch(error => toast(messageOf(error)));
     replace('query');
   }, [ready, link]);
   useEffect(() => {
@@ -198,6 +233,18 @@ function useKept() {
   }, [first, ready]);
 }
 
+/** Does what the parameters of an address ask for. */
+async function follow(parameters: URLSearchParams, actions: Actions): Promise<void> {
+  const [shared, id, step] = ['share', 'saved', 'tour'].map(name => parameters.get(name));
+  if (shared) showTab(await contentOf(shared));
+  if (id) {
+    const entry = (await readSaved()).find(one => one.id === id);
+    if (entry) showTab({ query: entry.query, variables: entry.variables, saved: id });
+  }
+  if (typeof step === 'string') wantedStep.value = step;
+  if (parameters.has('use')) actions.showSnippets();
+}
+
 async function share() {
   const tab = activeTab();
   if (!tab) return;
@@ -205,13 +252,9 @@ async function share() {
   if (fragment.length > LINK_CHARACTERS_MAX)
     return toast('This operation is too long for a link. Send its text instead.');
   const link = `${location.origin}${homeOf(database)}${fragment}`;
-  try {
-    await navigator.clipboard.writeText(link);
-    toast('Link copied. It contains the operation and its variables, but no headers.');
-  } catch {
-    history.replaceState(null, '', fragment);
-    toast('Could not copy. The link is in the address bar.');
-  }
+  if (await copyText(link)) return toast('Link copied. It contains the operation and its variables, but no headers.');
+  history.replaceState(null, '', fragment);
+  toast('Could not copy. The link is in the address bar.');
 }
 
 function useKeys(actions: Actions, showDocs: () => void) {
@@ -249,9 +292,8 @@ function useQueryCommands(actions: Actions) {
       { name: 'Copy a link to the operation', detail: 'command', act: () => latest.current.share() },
       { name: 'New tab', detail: 'command', act: () => void openTab({ query: '', variables: '' }) },
       ...tabs.value.map(tab => ({ name: titleOf(tab.query), detail: 'open tab', act: () => selectTab(tab.id) })),
-      ...saved.value.map(one => ({ name: one.name, detail: 'saved', act: () => open({ ...one, saved: one.id }) })),
     ],
-    [tabs.value, saved.value],
+    [tabs.value],
   );
 }
 

@@ -7,10 +7,12 @@ import { resultLanguage } from '../../editor/result';
 import { indent, placeOf, type Room } from '../../json';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { schema } from '../../state/server';
+import { copyText } from '../../ui/copy';
 import { saveFile } from '../../ui/download';
 import { Editor, useEditor } from '../../ui/Editor';
 import { columnsOf, Grid } from '../../ui/Grid';
 import { named, Tabs } from '../../ui/Tabs';
+import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
 import { count, duration, size } from '../../words';
 import { TimeTravelButton } from '../past/TimeTravel';
@@ -94,14 +96,7 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
 }
 
 function Takeaway({ reply, text }: { reply: Reply; text: string }) {
-  const copy = async () => {
-    try {
-      await navigator.clipboard.writeText(text);
-      toast('Result copied.');
-    } catch {
-      toast('Could not copy. Download it instead.');
-    }
-  };
+  const copy = async () => toast((await copyText(text)) ? 'Result copied.' : 'Could not copy. Download it instead.');
   return (
     <>
       <button type="button" class="ghost" onClick={() => void copy()}>
@@ -182,7 +177,11 @@ function Status({ outcome }: { outcome?: Outcome }) {
           )}
           <span>{size(reply.bytes)}</span>
           <span class="grow" />
-          {reply.version && <span title={timeOf(reply.version)}>version {reply.version}</span>}
+          {reply.version && (
+            <span>
+              as of <Time short of={reply.version} />
+            </span>
+          )}
         </>
       )}
     </div>
@@ -196,6 +195,3 @@ const partsOf = ({ known, prepare, snapshot, execute }: Timing) =>
     `${duration(snapshot)} to get a snapshot`,
     `${duration(execute)} to execute`,
   ].join('\n');
-
-/** A version is the time of its commit, in microseconds. */
-const timeOf = (version: string) => `Committed ${new Date(Number(version) / 1000).toLocaleString()}`;
