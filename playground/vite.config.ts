@@ -27,7 +27,8 @@ export default defineConfig({
         codeSplitting: {
           groups: [
             { name: 'graphql', test: /node_modules\/graphql\//, priority: 2 },
-            { name: 'codemirror', test: EDITOR, priority: 1 },
+            // The grammar of SQL comes with its page.
+            { name: 'codemirror', test: id => EDITOR.test(id) && !id.includes('lang-sql'), priority: 1 },
           ],
         },
       },

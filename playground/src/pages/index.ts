@@ -38,7 +38,13 @@ export const PAGES: Page[] = [
     load: () => import('./databases/Databases'),
     commands: () => import('./databases/database-commands').then(module => module.commands()),
   },
-  { id: 'query', name: 'Query', icon: 'M5 5l5 5-5 5M11 15h5', load: () => import('./query/Query') },
+  {
+    id: 'query',
+    name: 'Query',
+    icon: 'M5 5l5 5-5 5M11 15h5',
+    load: () => import('./query/Query'),
+    commands: () => import('./query/query-commands').then(module => module.commands()),
+  },
   {
     id: 'schema',
     name: 'Schema',
@@ -76,5 +82,21 @@ export const PAGES: Page[] = [
     icon: 'M6 9a2.2 2.2 0 100-4.4A2.2 2.2 0 006 9zM14 9a2.2 2.2 0 100-4.4A2.2 2.2 0 0014 9zM2.5 15.5a3.5 4 0 017 0M10.5 15.5a3.5 4 0 017 0',
     keywords: 'two users roles side by side view as rules access',
     load: () => import('./compare/Compare'),
+  },
+  {
+    id: 'sql',
+    name: 'SQL',
+    needs: 'admin',
+    icon: 'M3 4h14v12H3zM6 8l2.5 2L6 12M10.5 12H14',
+    keywords: 'console postgres postgresql psql select tables',
+    load: () => import('./sql/Sql'),
+  },
+  {
+    id: 'buckets',
+    name: 'Buckets',
+    icon: 'M4 5.5c0-2 12-2 12 0s-12 2-12 0zM4 5.5L5.5 15c.3 2 8.7 2 9 0L16 5.5',
+    keywords: 'key-value kv cache counter',
+    load: () => import('./buckets/Buckets'),
+    commands: () => import('./buckets/bucket-commands').then(module => module.commands()),
   },
 ];

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import './access.test.mjs';
+import './app.test.mjs';
 import './cluster.test.mjs';
 import './data.test.mjs';
 import './files.test.mjs';
@@ -17,6 +18,7 @@ import './query.test.mjs';
 import './records.test.mjs';
 import './schema.test.mjs';
 import './shell.test.mjs';
+import './snippets.test.mjs';
 import { IS_LONG } from './stage.mjs';
 
 if (IS_LONG) {

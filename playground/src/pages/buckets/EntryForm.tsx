@@ -1,0 +1,273 @@
+//! One entry of a bucket, to read, change or delete. It is written only over the version at which editing began, and
+//! what was typed stays until it is saved or discarded.
+
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { scoped } from '../../api/connection';
+import { messageOf } from '../../api/errors';
+import { resultLanguage } from '../../editor/result';
+import { indent } from '../../json';
+import { millisOf, timeText } from '../../moment';
+import { Editor, useEditor } from '../../ui/Editor';
+import { FormDialog } from '../../ui/FormDialog';
+import { Time } from '../../ui/Time';
+import { toast } from '../../ui/Toast';
+import { serverNow } from '../past/as-of';
+import { Conflict, deleteEntry, type Entry, loadEntry, putEntry } from './kv';
+
+interface Props {
+  bucket: string;
+  /** Absent for a new one. */
+  entry?: Entry;
+  mayPut: boolean;
+  mayDelete: boolean;
+  onDone(isWritten: boolean): void;
+}
+
+interface Draft {
+  key: string;
+  text: string;
+  expiry: 'never' | 'keep' | keyof typeof UNITS;
+  amount: string;
+  /** Of the entry when editing began. */
+  version?: string;
+  expiresAt?: string | null;
+}
+
+/** In seconds. */
+const UNITS = { seconds: 1, minutes: 60, hours: 3_600, days: 86_400 };
+const KEY_BYTES_MAX = 1_024;
+
+const textOf = (entry: Entry) => indent(JSON.stringify(entry.value));
+
+const draftOf = (entry?: Entry): Draft => ({
+  key: entry?.key ?? '',
+  text: entry ? textOf(entry) : '',
+  expiry: entry?.expiresAt ? 'keep' : 'never',
+  amount: '30',
+  version: entry?.version,
+  expiresAt: entry?.expiresAt,
+});
+
+function faultsOf({ key, text, expiry, amount }: Draft): Partial<Record<'key' | 'text' | 'amount', string>> {
+  const faults: ReturnType<typeof faultsOf> = {};
+  if (key === '' || new Blob([key]).size > KEY_BYTES_MAX) faults.key = 'A key has 1 to 1,024 bytes.';
+  if (expiry in UNITS && !/^[1-9]\d{0,9}$/.test(amount)) faults.amount = 'Write a whole number above 0.';
+  try {
+    if (JSON.parse(text) === null) faults.text = 'The value null cannot be stored here. Delete the entry instead.';
+  } catch (error) {
+    faults.text = `This is not JSON; a text needs double quotes. ${messageOf(error)}`;
+  }
+  return faults;
+}
+
+/** A put replaces the expiry, so keeping it means sending the time that is left. */
+async function ttlOf({ expiry, amount, expiresAt }: Draft): Promise<string | undefined> {
+  if (expiry === 'never') return undefined;
+  if (expiry !== 'keep') return `PT${Number(amount) * UNITS[expiry]}S`;
+  const seconds = Math.floor((Date.parse(expiresAt ?? '') - millisOf(await serverNow())) / 1_000);
+  if (!(seconds > 0)) throw new Error('That time has passed. Choose another expiry.');
+  return `PT${seconds}S`;
+}
+
+export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
+  const slot = scoped(`bucket-draft/${bucket}/${entry?.key ?? ''}`);
+  const [draft, setDraft] = useState<Draft>(() => JSON.parse(sessionStorage.getItem(slot) ?? 'null') ?? draftOf(entry));
+  const [isChecked, setChecked] = useState(false);
+  const [error, setError] = useState('');
+  /** What another client has stored in the meantime; null if it deleted the entry. */
+  const [theirs, setTheirs] = useState<Entry | null>();
+  const [isDeleting, setDeleting] = useState(false);
+  const isSaving = useRef(false);
+  const editor = useEditor();
+  const keyInput = useRef<HTMLInputElement>(null);
+  useEffect(() => {
+    const opener = document.activeElement;
+    (entry ? editor.current : keyInput.current)?.focus();
+    return () => opener instanceof HTMLElement && opener.focus();
+  }, []);
+
+  const faults = isChecked ? faultsOf(draft) : {};
+  const isChanged = JSON.stringify(draft) !== JSON.stringify(draftOf(entry));
+  const change = (part: Partial<Draft>) => {
+    const next = { ...draft, ...part };
+    setDraft(next);
+    setTheirs(undefined);
+    try {
+      sessionStorage.setItem(slot, JSON.stringify(next));
+    } catch {
+      setError('This browser has no room to keep the text over a reload.');
+    }
+  };
+  const finish = (message?: string) => {
+    sessionStorage.removeItem(slot);
+    if (message) toast(message);
+    onDone(message !== undefined);
+  };
+  const save = async (version: string | undefined) => {
+    setChecked(true);
+    if (isSaving.current || Object.keys(faultsOf(draft)).length > 0) return;
+    isSaving.current = true;
+    setError('');
+    try {
+      await putEntry({ bucket, key: draft.key, text: draft.text, ttl: await ttlOf(draft), version });
+      finish(`Saved ${draft.key}.`);
+    } catch (failure) {
+      if (failure instanceof Conflict)
+        await loadEntry(bucket, draft.key).then(setTheirs, other => setError(messageOf(other)));
+      else setError(messageOf(failure));
+    }
+    isSaving.current = false;
+  };
+  const remove = async (old: Entry) => {
+    await deleteEntry(bucket, old).catch(failure => {
+      throw failure instanceof Conflict
+        ? new Error('It has changed since you opened it. Open it again first.')
+        : failure;
+    });
+    finish(`Deleted ${old.key}.`);
+  };
+
+  return (
+    <>
+      <div class="bar">
+        <h2 class="title grow ellipsis buckets-title">{entry?.key ?? 'New entry'}</h2>
+        {entry && (
+          <span class="muted">
+            <Time short of={entry.version} />
+          </span>
+        )}
+        <button type="button" class="ghost icon" aria-label="Close the entry" onClick={() => onDone(false)}>
+          ×
+        </button>
+      </div>
+      <div class="grow scroll form pad">
+        {!entry && (
+          <label class="column">
+            Key
+            <input
+              ref={keyInput}
+              class="mono"
+              dir="auto"
+              spellcheck={false}
+              aria-invalid={faults.key !== undefined}
+              value={draft.key}
+              onInput={event => change({ key: event.currentTarget.value })}
+            />
+          </label>
+        )}
+        <Fault text={faults.key} />
+        <span>Value, as JSON</span>
+        <div class={faults.text ? 'buckets-editor invalid' : 'buckets-editor'}>
+          <Editor
+            label="Value"
+            doc={draft.text}
+            language={resultLanguage()}
+            hint='{ "items": [7] }'
+            readOnly={!mayPut}
+            onChange={text => change({ text })}
+            view={editor}
+          />
+        </div>
+        <Fault text={faults.text} />
+        {mayPut && <Expiry draft={draft} isInvalid={faults.amount !== undefined} change={change} />}
+        <Fault text={faults.amount} />
+        <Fault text={error} />
+        {theirs !== undefined && (
+          <div class="buckets-conflict" role="alert">
+            <p>
+              <b class="warn">Not saved.</b>{' '}
+              {!theirs
+                ? 'The entry is gone now.'
+                : entry
+                  ? 'It was changed in the meantime, to:'
+                  : 'This key exists, with:'}
+            </p>
+            {theirs && <pre>{indent(JSON.stringify(theirs.value), [], { charsMax: 600, stringCharsMax: 200 })}</pre>}
+            <button type="button" class="plain" onClick={() => void save(theirs?.version)}>
+              {theirs ? 'Overwrite it' : 'Create it again'}
+            </button>
+          </div>
+        )}
+      </div>
+      <div class="bar foot">
+        {entry && mayDelete && (
+          <button type="button" class="ghost" onClick={() => setDeleting(true)}>
+            Delete
+          </button>
+        )}
+        <span class="grow" />
+        {isChanged && (
+          <button type="button" class="ghost" onClick={() => finish()}>
+            Discard
+          </button>
+        )}
+        {mayPut && (
+          <button type="button" class="run" disabled={entry && !isChanged} onClick={() => void save(draft.version)}>
+            Save
+          </button>
+        )}
+      </div>
+      {isDeleting && entry && (
+        <FormDialog
+          title="Delete the entry"
+          action="Delete"
+          destructive
+          onSubmit={() => remove(entry)}
+          onClose={() => setDeleting(false)}
+        >
+          <p>
+            <code>{entry.key}</code> is deleted from <code>{bucket}</code>. Buckets keep no history, so this cannot be
+            undone.
+          </p>
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+function Fault({ text }: { text?: string }) {
+  return text ? (
+    <p class="bad" role="alert">
+      {text}
+    </p>
+  ) : null;
+}
+
+function Expiry({
+  draft,
+  isInvalid,
+  change,
+}: {
+  draft: Draft;
+  isInvalid: boolean;
+  change(part: Partial<Draft>): void;
+}) {
+  return (
+    <div class="buckets-expiry">
+      <label>
+        Expires{' '}
+        <select
+          value={draft.expiry}
+          onChange={event => change({ expiry: event.currentTarget.value as Draft['expiry'] })}
+        >
+          <option value="never">never</option>
+          {draft.expiresAt && <option value="keep">at {timeText(draft.expiresAt)}</option>}
+          {Object.keys(UNITS).map(unit => (
+            <option key={unit} value={unit}>
+              in a number of {unit}
+            </option>
+          ))}
+        </select>
+      </label>
+      {draft.expiry in UNITS && (
+        <input
+          inputMode="numeric"
+          aria-label={`Number of ${draft.expiry}`}
+          aria-invalid={isInvalid}
+          value={draft.amount}
+          onInput={event => change({ amount: event.currentTarget.value })}
+        />
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,99 @@
+//! Buckets and their entries, through GraphQL: unlike a URL it can name every key, and its lists are live.
+
+import { loadGrants } from '../../api/access';
+import { admin } from '../../api/admin';
+import { scoped } from '../../api/connection';
+import { ask, execute, type Operation } from '../../api/http';
+import { isAdmin } from '../../state/session';
+import { keepSetting, setting } from '../../state/settings';
+import { newId } from '../../state/store';
+
+export interface Entry {
+  key: string;
+  value: unknown;
+  version: string;
+  expiresAt: string | null;
+}
+
+export interface Page {
+  entries: Entry[];
+  hasMore: boolean;
+}
+
+export const PAGE_SIZE = 100;
+export const BUCKET_NAME = /^[\w.-]{1,64}$/;
+const FIELDS = '{ key value version expiresAt }';
+
+const OPENED = scoped('buckets.opened');
+const OPENED_MAX = 20;
+const opened = (): string[] => (setting(OPENED) ?? '').split(' ').filter(name => BUCKET_NAME.test(name));
+
+/** Only admins can list buckets; other callers get the names that they have opened before. */
+export async function loadBuckets(): Promise<string[]> {
+  if (!isAdmin.value) return opened().sort();
+  const [{ buckets }, grants] = await Promise.all([admin<{ buckets: string[] }>('{ buckets }'), loadGrants()]);
+  const ruled = grants.flatMap(grant => /^bucket (.+)/.exec(grant.collection)?.[1] ?? []);
+  return [...new Set([...buckets, ...ruled])].sort();
+}
+
+export const rememberBucket = (name: string): void =>
+  keepSetting(OPENED, [...new Set([name, ...opened()])].slice(0, OPENED_MAX).join(' '));
+
+export const pageOperation = (
+  kind: 'query' | 'subscription',
+  bucket: string,
+  prefix: string,
+  after?: string,
+): Operation => ({
+  query: `${kind} Entries($bucket: String!, $prefix: String, $after: String) {
+  kvs(bucket: $bucket, prefix: $prefix, after: $after, first: ${PAGE_SIZE}) {
+    entries ${FIELDS}
+    hasMore
+  }
+}`,
+  variables: JSON.stringify({ bucket, prefix: prefix || undefined, after }),
+});
+
+/** The entry was written, created or deleted since it was read. */
+export class Conflict extends Error {}
+
+/** A write that got no answer. Sent again as it is, it has the same key, and happens once. */
+let unanswered: { variables: string; key: string } | undefined;
+
+async function send(query: string, variables: string) {
+  if (unanswered?.variables !== variables) unanswered = { variables, key: newId() };
+  const { body } = await execute({ query, variables, headers: { 'idempotency-key': unanswered.key } });
+  const fault = body.errors?.[0];
+  if (fault?.extensions?.code !== 'UNAVAILABLE') unanswered = undefined;
+  if (fault) throw fault.extensions?.code === 'PRECONDITION_FAILED' ? new Conflict() : new Error(fault.message);
+  return body.data;
+}
+
+export async function loadEntry(bucket: string, key: string): Promise<Entry | null> {
+  return (
+    await ask(`query ($bucket: String!, $key: String!) { kv(bucket: $bucket, key: $key) ${FIELDS} }`, { bucket, key })
+  ).kv;
+}
+
+export interface Put {
+  bucket: string;
+  key: string;
+  /** JSON, so that numbers keep their digits. */
+  text: string;
+  ttl?: string;
+  /** The version that it replaces; absent for a new key. */
+  version?: string;
+}
+
+export async function putEntry({ text, version, ...others }: Put): Promise<Entry> {
+  const query = `mutation ($bucket: String!, $key: String!, $value: JSON!, $ttl: Duration, $ifAbsent: Boolean, $ifVersion: CommitVersion) {
+    putKv(bucket: $bucket, key: $key, value: $value, ttl: $ttl, ifAbsent: $ifAbsent, ifVersion: $ifVersion) { entry ${FIELDS} } }`;
+  const variables = JSON.stringify({ ...others, ...(version ? { ifVersion: version } : { ifAbsent: true }) });
+  return (await send(query, `{"value":${text},${variables.slice(1)}`)).putKv.entry;
+}
+
+export async function deleteEntry(bucket: string, { key, version }: Pick<Entry, 'key' | 'version'>): Promise<void> {
+  const query = `mutation ($bucket: String!, $key: String!, $version: CommitVersion!) {
+    deleteKv(bucket: $bucket, key: $key, ifVersion: $version) { existed } }`;
+  await send(query, JSON.stringify({ bucket, key, version }));
+}

@@ -1,0 +1,84 @@
+//! The state of the SQL console. A text runs read-only first; one that writes runs only after the user has agreed.
+
+import { signal } from '@preact/signals';
+import { admin } from '../../api/admin';
+import { scoped } from '../../api/connection';
+import { isCancelled, isRefusal, messageOf } from '../../api/errors';
+import { executeSql, type SqlReply } from '../../api/sql';
+import { record } from '../../state/history';
+import { asOf, READ_ONLY } from '../../state/past';
+import { look } from '../../state/server';
+import { keepSetting, setting } from '../../state/settings';
+import { newId } from '../../state/store';
+
+/** A part of the editor's text. */
+export interface Script {
+  sql: string;
+  /** Where it begins in the editor. */
+  offset: number;
+}
+
+export interface Outcome extends Script {
+  reply?: SqlReply;
+  /** Why there is no reply. */
+  problem?: string;
+}
+
+const DRAFT = scoped('sql.draft');
+const READ_ONLY_TRANSACTION = '25006';
+
+export const draft = signal(setting(DRAFT) ?? '');
+export const outcome = signal<Outcome | undefined>(undefined);
+/** The script that waits for a yes, because it writes. */
+export const asking = signal<Script | undefined>(undefined);
+export const running = signal<{ requestId: string; controller: AbortController; writes: boolean } | undefined>(
+  undefined,
+);
+
+export function keepDraft(text: string): void {
+  draft.value = text;
+  keepSetting(DRAFT, text);
+}
+
+export async function run(script: Script, mode: 'read' | 'write'): Promise<void> {
+  if (running.value) return;
+  const [requestId, controller, writes] = [newId(), new AbortController(), mode === 'write'];
+  running.value = { requestId, controller, writes };
+  try {
+    const reply = await executeSql({ sql: script.sql, readOnly: !writes, requestId, signal: controller.signal });
+    if (!writes && reply.error?.code === READ_ONLY_TRANSACTION) {
+      if (asOf.value) outcome.value = { ...script, problem: READ_ONLY };
+      else asking.value = script;
+      return;
+    }
+    outcome.value = { ...script, reply };
+    // A statement may have changed the schema.
+    if (writes) void look();
+    void record({
+      language: 'sql',
+      name: reply.results.at(-1)?.tag ?? 'SQL',
+      query: script.sql,
+      variables: '',
+      millis: reply.elapsedMicros / 1_000,
+      ok: !reply.error,
+      fault: reply.error?.code,
+    });
+  } catch (error) {
+    const doubt = writes && !isRefusal(error) ? ' The statements may have run: check before you run them again.' : '';
+    outcome.value = { ...script, problem: isCancelled(error) ? 'Cancelled.' : messageOf(error) + doubt };
+  } finally {
+    running.value = undefined;
+  }
+}
+
+/** A write is not abandoned: only its reply tells whether it was stopped before its commit. */
+export async function cancel(): Promise<void> {
+  const mine = running.value;
+  if (!mine) return;
+  const { runningOperations } = await admin<{ runningOperations: { id: string; requestId: string }[] }>(
+    '{ runningOperations { id requestId } }',
+  );
+  const found = runningOperations.find(one => one.requestId === mine.requestId);
+  if (found) await admin(`mutation { cancelOperation(id: ${JSON.stringify(found.id)}) }`);
+  else if (!mine.writes) mine.controller.abort();
+}
