@@ -64,13 +64,13 @@ async function data(chrome, server) {
 
 /** Commits of a working day in the shop. Returns the version that the picture shows. */
 async function writeCustomers(server) {
-  const listed = '{ customers(first: 20) { nodes { id orders { totalCount } } } }';
-  const { nodes } = (await server.data(listed)).customers;
-  const kept = nodes.filter(one => one.orders.totalCount > 0).map(one => `"${one.id}"`);
-  const idle = nodes.filter(one => one.orders.totalCount === 0).map(one => `"${one.id}"`);
-  const update = (at, change) => `updateCustomer(by: { id: ${kept[at]} }, ${change})`;
+  const { nodes } = (await server.data('{ customers { nodes { id } } }')).customers;
+  const ids = nodes.map(one => `"${one.id}"`);
+  const remove = at =>
+    `deleteOrders(where: { customer: { id: { eq: ${ids[at]} } } }) { affectedCount } deleteCustomer(by: { id: ${ids[at]} })`;
+  const update = (at, change) => `updateCustomer(by: { id: ${ids[at]} }, ${change})`;
   const reward = (...places) =>
-    `updateCustomers(where: { id: { in: [${places.map(at => kept[at])}] } }, increment: { loyaltyPoints: 25 })`;
+    `updateCustomers(where: { id: { in: [${places.map(at => ids[at])}] } }, increment: { loyaltyPoints: 25 })`;
   const create = (...names) =>
     `createCustomers(data: [${names.map(name => `{ name: "${name}", email: "${name.split(' ')[0].toLowerCase()}@example.com" }`)}])`;
   const shown = update(3, 'data: { status: BLOCKED }, increment: { loyaltyPoints: 40 }');
@@ -85,15 +85,15 @@ async function writeCustomers(server) {
     update(8, 'increment: { loyaltyPoints: 10 }'),
     shown,
     update(1, 'data: { email: "hello@example.net" }'),
-    `deleteCustomer(by: { id: ${idle[0]} })`,
+    remove(6),
     reward(0, 5, 10),
     update(7, 'data: { country: "AT" }, push: { tags: ["moved"] }'),
     create('Pavel Novak', 'Rosa Vidal'),
-    `deleteCustomer(by: { id: ${idle[1]} })`,
+    remove(13),
     update(11, 'data: { status: CLOSED }'),
   ]) {
-    const { done } = await server.data(`mutation { done: ${field} { commit { version } } }`);
-    versions.set(field, done.commit.version);
+    const data = await server.data(`mutation { ${field} { commit { version } } }`);
+    versions.set(field, Object.values(data).at(-1).commit.version);
     // So that the times under the slider differ.
     await setTimeout(500);
   }

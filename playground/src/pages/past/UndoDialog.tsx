@@ -76,7 +76,7 @@ export function UndoDialog({ version, onClose }: { version: number; onClose(): v
       if (obstacles.length > 0) return setPreview({ ...preview, obstacles });
       toast(`Undid the commit of ${clockText(String(version))}: ${counted(size, 'record')}.`);
       travelTo(undefined);
-      void refreshCounts();
+      refreshCounts();
     } catch (failure) {
       setError(messageOf(failure));
     } finally {
