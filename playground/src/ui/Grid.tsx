@@ -29,6 +29,8 @@ export interface Column {
 export interface Mark {
   kind: 'changed' | 'added' | 'deleted' | 'invalid';
   title: string;
+  /** A few characters that follow a cell's value. */
+  note?: string;
 }
 
 /** A cell by its indexes. The head is row -1. */
@@ -202,7 +204,8 @@ function useSight({ rows, question, cells, rowKey, onEnd }: Props) {
   return { box, seen, look };
 }
 
-const marked = (mark: Mark | undefined) => mark && { 'data-mark': mark.kind, title: mark.title };
+const marked = (mark: Mark | undefined) =>
+  mark && { 'data-mark': mark.kind, 'data-note': mark.note, title: mark.title };
 
 function Spacer({ rows, columns }: { rows: number; columns: number }) {
   return (

@@ -101,8 +101,8 @@ function Changes({ revision }: { revision: readonly unknown[] }) {
             <span class="muted">
               <Time short of={millisOfMicros(row.atMicros)} />
             </span>
-            <span class="muted ellipsis" title={row.detail}>
-              by {row.actor}
+            <span class="muted ellipsis" title={`${row.actor}: ${row.detail}`}>
+              {row.actor}: {row.detail}
             </span>
           </li>
         ))}

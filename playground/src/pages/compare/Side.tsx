@@ -54,6 +54,7 @@ export function Side({ view, other, whole, collection, grants }: Props) {
           {problem}
         </p>
       )}
+      {admitted.own && <Rules admissions={admitted.own} view={view} roles={seen.roles} />}
       {own && rows.length > 0 ? (
         <Grid
           label={`${collection.name} as ${view.name}`}
@@ -82,7 +83,6 @@ export function Side({ view, other, whole, collection, grants }: Props) {
           </p>
         </div>
       )}
-      {admitted.own && <Rules admissions={admitted.own} view={view} roles={seen.roles} />}
       <div class="status">
         {own && (
           <span role="status" aria-label={`Subscription of ${view.name}`}>

@@ -14,7 +14,6 @@ import { CommitLine } from './CommitLine';
 import { Comparison } from './Comparison';
 import { Slider, type Stop } from './Slider';
 import { UndoDialog } from './UndoDialog';
-import { undoCommit, undoing } from './undo-request';
 import { type Timeline, useTimeline } from './useTimeline';
 import './past.css';
 
@@ -31,10 +30,6 @@ const REST_MS = 60;
 
 /** What the slider runs over: a collection's name or a span. Query keeps the collection that Data showed last. */
 const scale = signal('');
-
-function closeUndo(): void {
-  undoing.value = undefined;
-}
 
 export function Scrubber({ moment }: { moment: string }) {
   const { page, rest } = route.value;
@@ -54,7 +49,7 @@ export function Scrubber({ moment }: { moment: string }) {
   const indexAt = (time: number) => Math.max(0, stops.filter(stop => stop.micros <= time).length - 1);
   const at = indexAt(dragged ?? micros);
   const commit = stops[at]?.commit;
-  useEffect(() => closeUndo, []);
+  const [undoing, setUndoing] = useState<number>();
   // Beyond the ends, the timeline lists other commits.
   const earlier = stops[at - 1]?.micros ?? (timeline?.hasEarlier ? timeline.after : undefined);
   const later = stops[at + 1]?.micros ?? (timeline?.hasLater ? timeline.through + 1 : undefined);
@@ -102,13 +97,13 @@ export function Scrubber({ moment }: { moment: string }) {
           )}
           {error && <span class="warn">⚠ Commits cannot be listed: {error}</span>}
           {commit && isUnrestricted.value && (
-            <button type="button" class="plain" onClick={() => undoCommit(String(commit.version))}>
+            <button type="button" class="plain" onClick={() => setUndoing(commit.version)}>
               Undo this commit…
             </button>
           )}
         </div>
       )}
-      {undoing.value && <UndoDialog key={undoing.value} version={undoing.value} onClose={closeUndo} />}
+      {undoing && <UndoDialog key={undoing} version={undoing} onClose={() => setUndoing(undefined)} />}
     </section>
   );
 }

@@ -13,6 +13,8 @@ export interface RowComparison {
 }
 
 const TITLE_CHARS_MAX = 200;
+/** A longer value would not fit beside the cell's own. */
+const NOTE_CHARS_MAX = 12;
 
 /** `other` is the record in the baseline, if it exists there. Undefined if they do not differ. */
 export function compareRow(
@@ -33,7 +35,8 @@ export function compareRow(
     if (difference.before === undefined || difference.after === undefined) continue;
     const text = difference.field?.kind === 'many' ? (difference.after as Row).totalCount : labelsOf(difference)[1];
     const title = `${isNow ? 'Now' : 'Before'}: ${String(text).slice(0, TITLE_CHARS_MAX)}`;
-    cells.set(difference.name, { kind: 'changed', title });
+    const note = String(text).length <= NOTE_CHARS_MAX ? `${isNow ? '→' : 'was'} ${text}` : undefined;
+    cells.set(difference.name, { kind: 'changed', title, note });
   }
   const title = isNow ? 'Changed since' : 'Changed by this commit';
   return cells.size > 0 ? { mark: { kind: 'changed', title }, cells } : undefined;
