@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { browser, closePages } from './browser.mjs';
@@ -43,10 +45,12 @@ describe('overview, databases and palette', () => {
 
   before(async () => {
     server = new Server(ROWS);
-    server.options = ['--path-prefix', PREFIX];
+    const config = join(server.folder, 'config.toml');
+    writeFileSync(config, '[limits]\naliases_max = 300\nroot_fields_max = 300\n');
+    server.options = ['--path-prefix', PREFIX, '--config', config];
     await server.start();
     await server.data('mutation ($data: [RowCreate!]!) { createRows(data: $data) { affectedCount } }', {
-      data: texts(40, 2_000),
+      data: texts(40, 500),
     });
     await server.createKey('root', 'admin');
     const context = await (await browser()).newContext({ colorScheme: 'dark', viewport: { width: 1440, height: 900 } });
