@@ -114,9 +114,31 @@ async function time(chrome, server) {
   await context.close();
 }
 
+/** The shop with a draft that has a change of each cost. */
+async function map(chrome, server) {
+  const { page, context } = await open(chrome, server, { ...SIZE, scheme: 'dark', hash: '#/schema?view=text' });
+  const { sdl } = (await server.admin('{ schema { sdl } }')).schema;
+  await write(
+    page,
+    'Schema',
+    sdl
+      .replace('  birthday: Date\n', '  birthday: Date\n  phone: String\n')
+      .replace('  text: String\n', '')
+      .replace('scale: 2)\n  placedAt', 'scale: 2) @index\n  placedAt'),
+  );
+  await page.getByRole('tab', { name: 'Map' }).click();
+  await page.getByRole('option', { name: /^Review.*breaking/ }).waitFor();
+  await page.getByRole('option', { name: /^Product, \d+ records/ }).click();
+  await page.getByRole('heading', { name: 'Product' }).waitFor();
+  await page.mouse.move(0, 0);
+  await page.screenshot({ path: `${FOLDER}playground-map.png` });
+  await context.close();
+}
+
 const server = await new Server(undefined, 'demo').start();
 const chrome = await launch();
 try {
+  await map(chrome, server);
   await plan(chrome, server);
   await data(chrome, server);
   await time(chrome, server);

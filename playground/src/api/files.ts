@@ -1,10 +1,12 @@
 //! Records of files and files of records. The server reads and writes them, as it does for the command line: here no letter
 //! and no digit is touched.
 
+import { parseJson } from '../json';
 import { received, requestOk } from './request';
 
 /** The server takes files up to this size; the command line takes any. */
 export const FILE_BYTES_MAX = 64 * 1024 * 1024;
+export const TOO_LARGE = 'The file is larger than 64 MB. The command "vivarium import" takes files of any size.';
 
 /** What a person says of a file, where it does not say it itself. */
 export interface ReadOptions {
@@ -17,6 +19,10 @@ export interface ReadOptions {
   /** Whether the ' before a formula is the mark of an export for spreadsheets. */
   spreadsheet?: boolean;
   skip?: number;
+  /** What separates the elements of a list within a cell. */
+  listSeparator?: string;
+  /** The member of a JSON object that holds the records. */
+  records?: string;
   null?: string[];
   /** `Title=field`, or `Title=` for a column that is left out. */
   columns?: string[];
@@ -83,7 +89,37 @@ async function send<T>(to: string, upload: Upload, more: Record<string, string>,
   const query = new URLSearchParams({ collection, file: name, options: JSON.stringify(options), ...more });
   const headers = { 'content-type': 'application/octet-stream' };
   const response = await requestOk(`${to}?${query}`, { method: 'POST', headers, body: file, signal });
-  return response.json();
+  return parseJson(await received(response.text())) as T;
+}
+
+/** The types that the server proposes for a file, or what it has to know first. */
+export interface Inferred {
+  sdl: string | null;
+  collection: string | null;
+  rows: number;
+  /** False if only the start of the file was read. */
+  complete: boolean;
+  question: Question | null;
+}
+
+/** The server reads no more of a file to infer its types. */
+const INFERRED_BYTES_MAX = 4 * 1024 * 1024;
+
+/** `collection` replaces the file's name as the source of the type's name. Writes nothing. */
+export async function inferSchema(file: File, options: ReadOptions, collection?: string): Promise<Inferred> {
+  const isPartial = file.size > INFERRED_BYTES_MAX && !/\.(gz|zst)$/i.test(file.name);
+  const query = new URLSearchParams({
+    file: file.name,
+    options: JSON.stringify(options),
+    ...(collection && { collection }),
+    ...(isPartial && { partial: 'true' }),
+  });
+  const response = await requestOk(`/admin/import/infer?${query}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/octet-stream' },
+    body: isPartial ? file.slice(0, INFERRED_BYTES_MAX) : file,
+  });
+  return received(response.json());
 }
 
 /** Titles of columns that are no field, as the server's messages name them. */

@@ -355,12 +355,13 @@ describe('access', () => {
     await server.admin('mutation { createDatabase(name: "music") { name } }');
     const watched = await asAdmin();
     const { page } = watched;
-    await go(page, '#/schema');
+    await go(page, '#/schema?view=text');
     await write(page, 'Schema', '# a draft for main');
     await button(page, /^Database: main/).click();
     await button(page, 'music').waitFor();
     await inspect(watched, 'databases');
     await confirm(page, 'music');
+    await page.getByRole('tab', { name: 'Text' }).click();
     await shows(page, 'Schema', 'type Artist');
     assert.doesNotMatch(await textOf(page, 'Schema'), /draft for main/);
 

@@ -11,6 +11,7 @@ import './files.test.mjs';
 import './grid.test.mjs';
 import './indexes.test.mjs';
 import './live.test.mjs';
+import './map.test.mjs';
 import './newcomer.test.mjs';
 import './overview.test.mjs';
 import './past.test.mjs';
@@ -24,6 +25,7 @@ import { IS_LONG } from './stage.mjs';
 if (IS_LONG) {
   await import('./large-answer.test.mjs');
   await import('./large-grid.test.mjs');
+  await import('./large-map.test.mjs');
   await import('./large-schema.test.mjs');
   await import('./layout.test.mjs');
 }

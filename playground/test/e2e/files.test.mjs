@@ -58,6 +58,8 @@ describe('files', () => {
   const choose = async (page, name, content) => {
     await page.locator('input[type=file]').setInputFiles({ name, mimeType: 'text/csv', buffer: Buffer.from(content) });
   };
+  const previewed = (page, name) =>
+    page.getByRole('region', { name: 'First rows' }).getByRole('cell', { name, exact: true }).first().waitFor();
   const submit = page => page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true }).click();
   const person = async (email, fields) =>
     (await server.data(`{ person(by: { email: "${email}" }) { ${fields} } }`)).person;
@@ -73,7 +75,7 @@ describe('files', () => {
     await watched.accessible('a question');
     await page.getByRole('button', { name: 'Use this encoding' }).click();
     await page.getByRole('button', { name: /^Day first/ }).click();
-    await page.getByText('"born":"2024-04-03"').waitFor();
+    await previewed(page, '2024-04-03');
     assert.equal(await page.getByLabel('Field for E-Mail').inputValue(), 'email');
     await page.getByText('Choose a field of Person for Remarks, or skip it.').waitFor();
     const button = page.getByRole('dialog').getByRole('button', { name: 'Import', exact: true });
@@ -99,14 +101,17 @@ describe('files', () => {
     await choose(page, 'people.csv', Buffer.from(lines.join('\n').replace('soon', '5/4/2024')));
     await page.getByRole('button', { name: /^Day first/ }).click();
     await page.getByLabel('Field for Remarks').selectOption('secret');
-    await page.getByText('"secret":"hi"').waitFor();
+    await previewed(page, 'hi');
+    await submit(page);
+    await page.getByText('1 new record · 1 rejected').waitFor();
+    assert.doesNotMatch(await page.getByRole('dialog').textContent(), /--on-conflict/);
     await page.getByLabel('If a record exists').selectOption('UPDATE');
     await submit(page);
-    await page.getByText('1 new record · 1 updated').waitFor();
+    await page.getByText('0 new records · 1 updated').waitFor();
 
     const digits = '"balance":12345678901234567.89,"steps":9007199254740993,"notes":{"n":12345678901234567890}';
     await choose(page, 'digits.jsonl', `{"email":"n@example.com","name":"N",${digits}}\n`);
-    await page.getByText('n@example.com').waitFor();
+    await previewed(page, '{"n":12345678901234567890}');
     await submit(page);
     await page.getByText('1 new record').waitFor();
     const found = await person('n@example.com', 'balance steps');
@@ -183,7 +188,7 @@ describe('files', () => {
       await server.data('mutation { deletePeople(where: { email: { isNull: false } }) { affectedCount } }');
       await page.getByRole('button', { name: 'Import', exact: true }).click();
       await choose(page, `Person.${format}`, text);
-      await page.getByRole('dialog').getByText('"active":null').waitFor();
+      await previewed(page, 'null');
       await submit(page);
       await page.getByText('2 new records').waitFor();
       await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();

@@ -127,14 +127,14 @@ describe('a schema of 500 collections', () => {
     const longestTask = await watchTasks(chrome);
     const watched = await open(chrome, server, { hash: '#/schema' });
     const { page } = watched;
-    await shows(page, 'Schema', 'Item000');
-    const list = page.getByRole('region', { name: 'Collections' });
-    await list.getByRole('button', { name: /^Item499/ }).waitFor();
-    await list.getByRole('button', { name: /^Item499/ }).click();
-    await shows(page, 'Schema', 'type Item499');
+    await page
+      .getByRole('list', { name: 'Collections' })
+      .getByRole('button', { name: /^Item499/ })
+      .click();
+    await page.getByRole('option', { name: /^Item499.*related to .*Item000/, selected: true }).waitFor();
     await shot(page, 'large-schema-dark');
-    await page.getByRole('tab', { name: 'Graph' }).click();
-    await page.getByRole('group', { name: 'Relations of Item499' }).getByText('Item000').waitFor();
+    await page.getByRole('tab', { name: 'Text' }).click();
+    await shows(page, 'Schema', 'type Item499');
 
     await page.keyboard.press('Control+k');
     await page.keyboard.type('Item321');

@@ -133,7 +133,8 @@ describe('layout', () => {
   });
 
   for (const [hash, ready] of [
-    ['#/schema', '.cm-content[aria-label="Schema"]'],
+    ['#/schema/Customer', '.map-card'],
+    ['#/schema?view=text', '.cm-content[aria-label="Schema"]'],
     ['#/data/Customer', 'table[aria-label="Customer"] td'],
     ['#/live', '.cm-content[aria-label="Subscription"]'],
     ['#/indexes', 'table[aria-label="Indexes"] td'],

@@ -54,6 +54,7 @@ describe('a newcomer', () => {
     await shows(page, 'Operation', 'nodes');
 
     await page.getByRole('link', { name: 'Schema' }).click();
+    await page.getByRole('tab', { name: 'Text' }).click();
     await shows(page, 'Schema', 'Customer');
     await page.locator('.cm-content[aria-label="Schema"]').click();
     await page.keyboard.press('Control+End');
@@ -115,10 +116,9 @@ describe('a newcomer', () => {
       const watched = await open(chrome, empty, { width: 1024, height: 720 });
       const { page } = watched;
       const button = name => page.getByRole('button', { name, exact: true });
-      await page.getByRole('link', { name: 'Create your first collection' }).click();
-      await shows(page, 'Schema', 'Artist');
+      await page.getByRole('link', { name: 'Start from the example' }).click();
       await page.getByRole('button', { name: /^Apply v1/ }).click();
-      await button('Add records').click();
+      await page.getByRole('link', { name: 'Add records' }).click();
       await button('Album').click();
       await button('Add a record').click();
       await page.getByLabel('title String!').fill('Baltimore');

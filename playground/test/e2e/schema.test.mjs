@@ -5,6 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { open, SCHEMES, Server, shot, shows, textOf, write } from './stage.mjs';
 
+const TEXT = '#/schema?view=text';
 const NOTE = 'type Note @collection {\n  id: ID!\n  text: String!\n}\n';
 
 describe('schema', () => {
@@ -22,16 +23,15 @@ describe('schema', () => {
   test('an empty database leads to a first collection, which can be queried without a reload', async () => {
     const watched = await open(chrome, server);
     const { page } = watched;
-    await page.getByRole('link', { name: 'Create your first collection' }).click();
-    await shows(page, 'Schema', 'Artist');
-    await page.getByText('Artist', { exact: true }).first().waitFor();
+    await page.getByRole('link', { name: 'Start from the example' }).click();
+    await page.getByRole('option', { name: 'Artist, history, new, change: safe, related to Album' }).waitFor();
     await page.getByRole('button', { name: 'Dry run' }).click();
     await page.getByText('This can be applied.').waitFor();
     await shot(page, 'schema-first-dark');
     await page.getByRole('button', { name: /Apply v1/ }).click();
     await page.getByText('Version 1 is live.').first().waitFor();
-    await page.getByRole('button', { name: 'Add records' }).click();
-    await page.getByRole('link', { name: 'Query' }).click();
+    await watched.accessible('next steps');
+    await page.getByRole('region', { name: 'Next steps' }).getByRole('link', { name: 'Run a query' }).click();
     await write(page, 'Operation', 'mutation { createArtist(data: { name: "Nina" }) { artist { nam');
     await page.keyboard.press('Control+Space');
     await page.locator('.cm-tooltip-autocomplete li', { hasText: 'nameString!' }).first().waitFor();
@@ -48,7 +48,7 @@ describe('schema', () => {
   });
 
   test('changes are marked by what they cost, errors stand in the text, and breaking ones need a word more', async () => {
-    const watched = await open(chrome, server, { hash: '#/schema' });
+    const watched = await open(chrome, server, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     const sdl = await textOf(page, 'Schema');
@@ -65,7 +65,7 @@ describe('schema', () => {
     await page.getByRole('tab', { name: 'Compare' }).click();
     await shows(page, 'Changes in the text', 'bpm');
     await shot(page, 'schema-compare-dark');
-    await page.getByRole('tab', { name: 'Schema', exact: true }).click();
+    await page.getByRole('tab', { name: 'Text' }).click();
     await page.getByRole('button', { name: /Apply v2/ }).click();
     await page.getByText('Version 2 is live.').first().waitFor();
 
@@ -86,7 +86,7 @@ describe('schema', () => {
   });
 
   test('what is written and not applied stays beside an index that is added, and comes back after it was discarded', async () => {
-    const watched = await open(chrome, server, { hash: '#/schema' });
+    const watched = await open(chrome, server, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     await write(page, 'Schema', `${await textOf(page, 'Schema')}\n${NOTE}`);
@@ -95,6 +95,8 @@ describe('schema', () => {
       location.hash = `#/data/Track?where=${filter}`;
     }, where);
     await page.getByRole('button', { name: 'Add index on milliseconds' }).click();
+    await page.getByRole('option', { name: /^Track.*change: in background/ }).waitFor();
+    await page.getByRole('tab', { name: 'Text' }).click();
     await shows(page, 'Schema', 'gte: 0 }) @index');
     const written = await textOf(page, 'Schema');
     assert.ok(written.includes('type Note'), written);
@@ -110,7 +112,7 @@ describe('schema', () => {
   });
 
   test('breaking changes are accepted one by one, and what has only another name keeps its data', async () => {
-    const watched = await open(chrome, server, { hash: '#/schema' });
+    const watched = await open(chrome, server, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     const sdl = await textOf(page, 'Schema');
@@ -143,7 +145,7 @@ describe('schema', () => {
   });
 
   test('two people who change the schema are told of each other', async () => {
-    const watched = await open(chrome, server, { hash: '#/schema' });
+    const watched = await open(chrome, server, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     const sdl = await textOf(page, 'Schema');
@@ -164,7 +166,7 @@ describe('schema', () => {
   });
 
   test('directives and types are completed', async () => {
-    const watched = await open(chrome, server, { hash: '#/schema' });
+    const watched = await open(chrome, server, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
     await write(page, 'Schema', 'type Note @coll');
@@ -182,7 +184,7 @@ describe('schema', () => {
 
   for (const scheme of SCHEMES) {
     test(`axe finds nothing, ${scheme}`, async () => {
-      const watched = await open(chrome, server, { hash: '#/schema', scheme });
+      const watched = await open(chrome, server, { hash: TEXT, scheme });
       const { page } = watched;
       await shows(page, 'Schema', 'Artist');
       await write(page, 'Schema', NOTE);
@@ -192,13 +194,10 @@ describe('schema', () => {
       await page.getByRole('tab', { name: 'Compare' }).click();
       await shows(page, 'Changes in the text', 'Note');
       await watched.accessible('compare');
-      await page.getByRole('tab', { name: 'Graph' }).click();
-      await page
-        .getByRole('button', { name: /^Album/ })
-        .first()
-        .click();
-      await shot(page, `schema-graph-${scheme}`);
-      await watched.accessible('graph');
+      await page.getByRole('tab', { name: 'Map' }).click();
+      await page.getByRole('option', { name: /^Album.*removed, change: breaking/ }).click();
+      await shot(page, `schema-removed-${scheme}`);
+      await watched.accessible('removed collections on the map');
       await page.getByRole('tab', { name: 'Versions' }).click();
       await watched.accessible('versions');
       await watched.clean();
@@ -212,7 +211,7 @@ describe('schema', () => {
     for (let part = 0; part < 10; part++) {
       await large.data(create, { data: Array.from({ length: 1000 }, (_, at) => ({ text: `note ${part} ${at}` })) });
     }
-    const watched = await open(chrome, large, { hash: '#/schema' });
+    const watched = await open(chrome, large, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Note');
     await write(page, 'Schema', NOTE.replace('text: String!', 'text: String! @index'));
@@ -228,10 +227,10 @@ describe('schema', () => {
   });
 
   test('at 390 pixels it is usable', async () => {
-    const watched = await open(chrome, server, { hash: '#/schema', width: 390, height: 844 });
+    const watched = await open(chrome, server, { hash: TEXT, width: 390, height: 844 });
     const { page } = watched;
     await shows(page, 'Schema', 'Artist');
-    await page.getByRole('tab', { name: 'Changes', exact: true }).first().click();
+    await page.getByRole('tab', { name: 'Design' }).click();
     await page.getByText('No changes.').waitFor();
     assert.ok((await page.evaluate(() => document.documentElement.scrollWidth)) <= 390);
     await shot(page, 'schema-narrow');

@@ -137,7 +137,7 @@ describe('shell', () => {
     await server.start();
     await page.locator('table[aria-label="Indexes"] td').first().waitFor();
     await page.getByRole('link', { name: 'Schema', exact: true }).click();
-    await shows(page, 'Schema', 'Customer');
+    await page.getByRole('option', { name: /^Customer/ }).waitFor();
     await page.getByRole('link', { name: 'Data', exact: true }).click();
     await page.getByRole('button', { name: 'Customer', exact: true }).click();
     await page.getByRole('gridcell', { name: 'Ada', exact: true }).waitFor();

@@ -33,6 +33,7 @@ test('what the server asks is shown without the advice for the command line', ()
   expect(plain('"3/4/2024" can be two dates: say --date-order dmy if the day comes first.')).toBe(
     '"3/4/2024" can be two dates.',
   );
+  expect(plain('Update it or skip the row (--on-conflict).')).toBe('Update it or skip the row.');
   expect(plain('"many" is not a whole number.')).toBe('"many" is not a whole number.');
   const encoding = {
     option: 'encoding',

@@ -3,7 +3,6 @@
 
 import { isInputObjectType } from 'graphql';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { declaredSchema } from '../../api/admin';
 import { isCancelled, messageOf } from '../../api/errors';
 import {
   FILE_BYTES_MAX,
@@ -14,19 +13,33 @@ import {
   previewFile,
   type Question,
   type ReadOptions,
+  TOO_LARGE,
 } from '../../api/files';
 import type { Collection } from '../../collection';
 import { schema } from '../../state/server';
 import { Dialog } from '../../ui/Dialog';
-import { saveFile } from '../../ui/download';
-import { count, counted, recordsOf } from '../../words';
-import { answered, choicesOf, likely, plain } from './question';
-import { rejectedObjects, rejectedRows, textOf } from './rejected';
-import { fieldsToFill } from './rules';
+import { FILE_ENDINGS, useFileDrop } from '../../ui/file-drop';
+import { counted, recordsOf, size } from '../../words';
+import { Ask } from './import/Ask';
+import { Columns } from './import/Columns';
+import { Outcome, saveRejected } from './import/Outcome';
+import { Rows } from './import/Rows';
+import { someOf } from './question';
+import './import/import.css';
 
-const ROWS_SHOWN = 5;
+const ROWS_SHOWN = 8;
 
-export function Import({ collection, onClose, onDone }: { collection: Collection; onClose(): void; onDone(): void }) {
+const LISTS: Question = { option: 'listSeparator', message: 'Some cells may be lists. Split them:', line: null };
+
+interface Props {
+  collection: Pick<Collection, 'name' | 'plural'>;
+  /** A file that was chosen before. If its import is confirmed, it starts unless the file leaves something open. */
+  given?: { file: File; options: ReadOptions; isConfirmed: boolean };
+  onClose(): void;
+  onDone(imported: Imported): void;
+}
+
+export function Import({ collection, given, onClose, onDone }: Props) {
   const [file, setFile] = useState<File>();
   const [options, setOptions] = useState<ReadOptions>({});
   const [preview, setPreview] = useState<Preview>();
@@ -54,25 +67,31 @@ export function Import({ collection, onClose, onDone }: { collection: Collection
     }
     if (controller.current === mine) setBusy('');
   };
-  const look = (chosen: File, given: ReadOptions) =>
+  const start = (chosen: File, read: ReadOptions) =>
+    work('Importing', async signal => {
+      const upload = { collection: collection.name, file: chosen, options: read, label };
+      const imported = await importFile(upload, onConflict, signal);
+      setDone(imported);
+      onDone(imported);
+    });
+  const look = (chosen: File, read: ReadOptions, { isConfirmed = false } = {}) =>
     work('Reading', async signal => {
-      const upload = { collection: collection.name, file: chosen, options: given };
-      const found = await previewFile(upload, ROWS_SHOWN, signal);
+      const found = await previewFile({ collection: collection.name, file: chosen, options: read }, ROWS_SHOWN, signal);
       setPreview(found.preview);
       setOptions(found.options);
       setUnknown(before => [...before, ...found.unknown]);
+      const isOpen = found.preview.question || found.unknown.length > 0 || found.preview.rows.some(row => row.reason);
+      if (isConfirmed && !isOpen) await start(chosen, found.options);
     });
   const choose = (chosen: File | undefined) => {
+    if (!chosen) return;
+    controller.current?.abort();
     setFile(undefined);
     setPreview(undefined);
     setUnknown([]);
     setLabel('');
     setDone(undefined);
-    if (!chosen) return;
-    if (chosen.size > FILE_BYTES_MAX) {
-      setFault('The file is larger than 64 MB. Use `vivarium import` for files of any size.');
-      return;
-    }
+    if (chosen.size > FILE_BYTES_MAX) return setFault(TOO_LARGE);
     setFile(chosen);
     void look(chosen, {});
   };
@@ -82,106 +101,126 @@ export function Import({ collection, onClose, onDone }: { collection: Collection
     setDone(undefined);
     if (file) void look(file, next);
   };
-  const start = () =>
-    work('Importing', async signal => {
-      if (!file) return;
-      setDone(await importFile({ collection: collection.name, file, options, label }, onConflict, signal));
-      onDone();
-    });
-  useEffect(() => () => controller.current?.abort(), []);
+  const isImporting = busy === 'Importing';
+  const isOverWindow = useFileDrop(([first]) => isImporting || choose(first), { inDialog: true });
+  useEffect(() => {
+    if (given) {
+      setFile(given.file);
+      void look(given.file, given.options, given);
+    }
+    return () => controller.current?.abort();
+  }, []);
 
   const question = done?.question ?? preview?.question;
   const isOver = done !== undefined && !done.question;
+  const names = (flag: string) => (done?.rejects ?? preview?.rows)?.some(row => row.reason?.includes(flag));
   return (
-    <Dialog label={`Import ${recordsOf(collection)}`} onClose={onClose}>
-      <div class="body" role="region" aria-label="Import" tabIndex={0}>
+    <Dialog label={`Import ${recordsOf(collection)}`} ignoresBackdrop={file !== undefined} onClose={onClose}>
+      <div class="body import" role="region" aria-label="Import" tabIndex={0}>
         <h2>Import {recordsOf(collection)}</h2>
-        <p>
-          <label>
-            CSV or JSON, also packed with gzip or zstd:{' '}
-            <input
-              type="file"
-              accept=".csv,.tsv,.json,.jsonl,.ndjson,.geojson,.gz,.zst"
-              onChange={event => choose(event.currentTarget.files?.[0])}
-            />
-          </label>
-        </p>
+        <label class="import-file" data-over={isOverWindow ? '' : undefined}>
+          <span class="plain">Choose {file ? 'another' : 'a'} file</span>
+          {file ? (
+            <span>
+              <b>{file.name}</b> <span class="muted">{size(file.size)}</span>
+            </span>
+          ) : (
+            <span class="muted">or drop it here: CSV or JSON, also compressed with gzip or zstd</span>
+          )}
+          <input
+            type="file"
+            accept={FILE_ENDINGS}
+            disabled={isImporting}
+            onChange={({ currentTarget }) => {
+              choose(currentTarget.files?.[0]);
+              // So that the same file can be chosen again after it was corrected.
+              currentTarget.value = '';
+            }}
+          />
+        </label>
         {fault && (
           <p class="bad" role="alert">
             {fault}
           </p>
         )}
         {question && <Ask key={question.message} question={question} say={say} />}
+        {!question && names('--list-separator') && <Ask question={LISTS} say={say} />}
+        {preview && !isOver && unknown.length > 0 && (
+          <p class="note warn-note" role="alert">
+            <span class="grow">
+              Choose a field of {collection.name} for <b>{someOf(unknown)}</b>, or skip{' '}
+              {unknown.length === 1 ? 'it' : 'them'}.
+            </span>
+            <button type="button" class="plain" onClick={() => setUnknown([])}>
+              Skip {counted(unknown.length, 'column')}
+            </button>
+          </p>
+        )}
         {preview && !isOver && (
-          <>
-            {unknown.length > 0 && (
-              <p class="note warn-note" role="alert">
-                <span class="grow">
-                  Choose a field of {collection.name} for <b>{someOf(unknown)}</b>, or skip{' '}
-                  {unknown.length === 1 ? 'it' : 'them'}.
-                </span>
-                <button type="button" class="plain" onClick={() => setUnknown([])}>
-                  Skip {counted(unknown.length, 'column')}
-                </button>
-              </p>
-            )}
+          <div class="import-tables">
             <Columns
               preview={preview}
               options={options}
               unknown={unknown}
-              collection={collection}
+              collection={collection.name}
               onField={(title, columns) => {
                 setUnknown(unknown.filter(one => one !== title));
                 say({ columns });
               }}
             />
             <Rows preview={preview} />
-            {preview.columns.length > 0 && (
-              <p>
-                <label>
-                  Empty cells:{' '}
-                  <select
-                    value={options.null?.includes('') ? 'null' : ''}
-                    onChange={event => say({ null: event.currentTarget.value ? [''] : undefined })}
-                    disabled={busy !== ''}
-                  >
-                    <option value="">Use the default of the field</option>
-                    <option value="null">Set to null</option>
-                  </select>
-                </label>
-              </p>
-            )}
-            {file && !hasKey(collection) && (
-              <p>
-                <label>
-                  Rows that were imported from {file.name} before:{' '}
-                  <select
-                    value={label && 'new'}
-                    onChange={event => setLabel(event.currentTarget.value && new Date().toISOString())}
-                    disabled={busy !== ''}
-                  >
-                    <option value="">Skip</option>
-                    <option value="new">Import again, as new records</option>
-                  </select>
-                </label>
-              </p>
-            )}
-            <label>
-              If a record exists with other values:{' '}
-              <select
-                value={onConflict}
-                onChange={event => setOnConflict(event.currentTarget.value as OnConflict)}
-                disabled={busy !== ''}
-              >
-                <option value="REFUSE">Reject the row</option>
-                <option value="IGNORE">Keep the record</option>
-                <option value="UPDATE">Update the record</option>
-              </select>
-            </label>
-          </>
+          </div>
         )}
         {done && file && preview && <Outcome done={done} save={() => saveRejected(file, preview, done, options)} />}
       </div>
+      {preview && (!isOver || names('--on-conflict')) && (
+        <div class="import-options">
+          <label>
+            If a record exists with other values
+            <select
+              value={onConflict}
+              onChange={event => {
+                setOnConflict(event.currentTarget.value as OnConflict);
+                setDone(undefined);
+              }}
+              disabled={busy !== ''}
+            >
+              <option value="REFUSE">Reject the row</option>
+              <option value="IGNORE">Keep the record</option>
+              <option value="UPDATE">Update the record</option>
+            </select>
+          </label>
+          {!isOver && preview.columns.length > 0 && (
+            <label>
+              Empty cells
+              <select
+                value={options.null?.includes('') ? 'null' : ''}
+                onChange={event => {
+                  const others = options.null?.filter(word => word !== '') ?? [];
+                  say({ null: event.currentTarget.value ? [...others, ''] : others });
+                }}
+                disabled={busy !== ''}
+              >
+                <option value="">Use the default of the field</option>
+                <option value="null">Set to null</option>
+              </select>
+            </label>
+          )}
+          {!isOver && file && !hasKey(collection.name) && (
+            <label>
+              Rows that were imported from {file.name} before
+              <select
+                value={label && 'new'}
+                onChange={event => setLabel(event.currentTarget.value && new Date().toISOString())}
+                disabled={busy !== ''}
+              >
+                <option value="">Skip</option>
+                <option value="new">Import again, as new records</option>
+              </select>
+            </label>
+          )}
+        </div>
+      )}
       <div class="buttons">
         {busy && (
           <span class="grow muted" role="status">
@@ -195,8 +234,8 @@ export function Import({ collection, onClose, onDone }: { collection: Collection
           <button
             type="button"
             class="run"
-            disabled={!preview || question !== null || unknown.length > 0 || busy !== ''}
-            onClick={() => void start()}
+            disabled={!preview || Boolean(question) || unknown.length > 0 || busy !== ''}
+            onClick={() => file && void start(file, options)}
           >
             Import
           </button>
@@ -207,217 +246,7 @@ export function Import({ collection, onClose, onDone }: { collection: Collection
 }
 
 /** Whether a row can name its record. Otherwise it is known by its file and what stands in it. */
-function hasKey({ name }: Collection): boolean {
-  const keys = schema.value?.getType(`${name}Key`);
+function hasKey(collection: string): boolean {
+  const keys = schema.value?.getType(`${collection}Key`);
   return isInputObjectType(keys) && Object.keys(keys.getFields()).some(key => key !== 'id');
-}
-
-/** What the file leaves open, with the answers that it can have. */
-function Ask({ question, say }: { question: Question; say(options: ReadOptions): void }) {
-  const [text, setText] = useState(() => likely(question));
-  const choices = choicesOf(question);
-  return (
-    <form
-      class="note warn-note"
-      aria-label="Question"
-      onSubmit={event => {
-        event.preventDefault();
-        say(answered(question, text));
-      }}
-    >
-      <span class="whole" role="alert">
-        {question.line !== null && <b>Line {count(question.line)}: </b>}
-        {plain(question.message)}
-      </span>
-      {choices.map(choice => (
-        <button key={choice.name} type="button" class="plain" onClick={() => say(choice.options)}>
-          {choice.name}
-        </button>
-      ))}
-      {question.option && question.option !== 'columns' && choices.length === 0 && (
-        <>
-          <input
-            aria-label={NAMES[question.option] ?? question.option}
-            value={text}
-            onInput={event => setText(event.currentTarget.value)}
-          />
-          <button type="submit" class="plain">
-            Use this {NAMES[question.option]?.toLowerCase() ?? 'answer'}
-          </button>
-        </>
-      )}
-    </form>
-  );
-}
-
-const NAMES: Partial<Record<keyof ReadOptions, string>> = {
-  encoding: 'Encoding',
-  timeZone: 'Time zone',
-  skip: 'Number of lines to skip',
-};
-
-interface ColumnsProps {
-  preview: Preview;
-  options: ReadOptions;
-  unknown: readonly string[];
-  collection: Collection;
-  /** A column has a field, or none. `columns` is the option that says so of all. */
-  onField(title: string, columns: string[]): void;
-}
-
-const NAMED_MAX = 4;
-
-/** Names in a sentence, as many as it bears. */
-const someOf = (names: readonly string[]): string =>
-  names.length > NAMED_MAX
-    ? `${names.slice(0, NAMED_MAX - 1).join(', ')} and ${names.length - NAMED_MAX + 1} more`
-    : names.join(', ');
-
-/** Columns with one title are told apart as `note#1` and `note#2`. */
-function numbered(columns: Preview['columns']): Preview['columns'] {
-  const nth = new Map<string, number>();
-  return columns.map(({ title, field }) => {
-    const isAlone = columns.filter(one => one.title === title).length === 1;
-    nth.set(title, (nth.get(title) ?? 0) + 1);
-    return { title: isAlone ? title : `${title}#${nth.get(title)}`, field };
-  });
-}
-
-/** No field is called so. */
-const UNKNOWN = '?';
-
-/** Which field each column goes into. Members of JSON objects are listed only where they are no field. */
-function Columns({ preview, options, unknown, collection, onField }: ColumnsProps) {
-  const [known, setKnown] = useState(() => collection.fields.map(field => field.name));
-  useEffect(() => {
-    // Without the declared schema only hidden fields are missing here.
-    declaredSchema().then(
-      ({ sdl }) => setKnown(fieldsToFill(sdl, collection.name)),
-      () => undefined,
-    );
-  }, []);
-  const said = options.columns ?? [];
-  const titleOf = (one: string) => one.slice(0, one.lastIndexOf('='));
-  const seen = numbered(preview.columns);
-  const titles = seen.map(column => column.title);
-  const columns = [
-    ...seen,
-    ...said
-      .filter(one => !titles.includes(titleOf(one)))
-      .map(one => ({ title: titleOf(one), field: one.slice(one.lastIndexOf('=') + 1) || null })),
-  ];
-  if (columns.length === 0) return null;
-  const fields = [...new Set([...known, ...columns.flatMap(one => one.field ?? [])])];
-  return (
-    <table class="grid">
-      <thead>
-        <tr>
-          <th scope="col">column</th>
-          <th scope="col">field</th>
-        </tr>
-      </thead>
-      <tbody>
-        {columns.map(({ title, field }) => (
-          <tr key={title}>
-            <td class="mono" title={title}>
-              {title}
-            </td>
-            <td>
-              <select
-                aria-label={`Field for ${title}`}
-                value={unknown.includes(title) ? UNKNOWN : (field ?? '')}
-                onChange={event =>
-                  onField(title, [
-                    ...said.filter(one => titleOf(one) !== title),
-                    `${title}=${event.currentTarget.value}`,
-                  ])
-                }
-              >
-                {unknown.includes(title) && (
-                  <option value={UNKNOWN} disabled>
-                    Choose
-                  </option>
-                )}
-                <option value="">Skip</option>
-                {fields.map(name => (
-                  <option key={name} value={name}>
-                    {name}
-                  </option>
-                ))}
-              </select>
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  );
-}
-
-function Rows({ preview }: { preview: Preview }) {
-  if (preview.rows.length === 0) return preview.question ? null : <p class="muted">This file contains no records.</p>;
-  return (
-    <>
-      <h3>Preview</h3>
-      {preview.rows.map(row => (
-        <pre key={row.line} class={row.reason ? 'bad' : 'muted'}>
-          {row.reason ? `Line ${count(row.line)}, ${row.field}: ${plain(row.reason)}` : JSON.stringify(row.record)}
-        </pre>
-      ))}
-    </>
-  );
-}
-
-/** Writes the rejected rows into a file of their own. */
-async function saveRejected(file: File, preview: Preview, { rejects }: Imported, { encoding }: ReadOptions) {
-  const titles = preview.columns.map(column => column.title);
-  const text = await textOf(file, encoding);
-  const rows = titles.length > 0 ? rejectedRows(text, titles, rejects) : rejectedObjects(text, rejects);
-  if (!rows) throw new Error('These rows cannot be told from others. Edit the file instead.');
-  const name = file.name.replace(/\.gz$/i, '').replace(/(\.\w+)?$/, '.rejected$1');
-  // Spreadsheets read UTF-8 where a mark says so.
-  saveFile(name, titles.length > 0 ? ['\ufeff', rows] : [rows]);
-}
-
-function Outcome({ done, save }: { done: Imported; save(): Promise<void> }) {
-  const { created, there, differ, updated, rejected, rejects } = done;
-  const [fault, setFault] = useState('');
-  return (
-    <>
-      <p role="status">
-        <b class="ok">{counted(created, 'new record')}</b>
-        {updated > 0 && ` · ${count(updated)} updated`}
-        {there > 0 && ` · ${count(there)} already there`}
-        {differ > 0 && `, ${count(differ)} of them with other values`}
-        {rejected > 0 && <b class="bad"> · {count(rejected)} rejected</b>}
-      </p>
-      {rejected > 0 && (
-        <>
-          <p class="muted">Correct the rejected lines and import the file again. Other lines are not imported twice.</p>
-          <p>
-            <button type="button" class="plain" onClick={() => save().catch(error => setFault(messageOf(error)))}>
-              Download {rejected > rejects.length ? `the first ${count(rejects.length)}` : 'the'} rejected rows
-            </button>
-          </p>
-          {fault && (
-            <p class="bad" role="alert">
-              {fault}
-            </p>
-          )}
-        </>
-      )}
-      {rejects.length > 0 && (
-        <ul class="errors all" aria-label="Rejected">
-          {rejects.map(({ line, field, reason }) => (
-            <li key={line}>
-              <b class="mono">
-                Line {count(line)}
-                {field && `, ${field}`}
-              </b>{' '}
-              <span>{plain(reason)}</span>
-            </li>
-          ))}
-        </ul>
-      )}
-    </>
-  );
 }

@@ -3,12 +3,21 @@
 import type { Question, ReadOptions } from '../../api/files';
 
 /** The message without the advice for the command line, which stands at its end. */
-export function plain(message: string): string {
+export function plain(original: string): string {
+  const message = original.replace(/ \(--[a-z-]+\)/g, '');
   const at = message.search(/ -{1,2}[a-z]/);
   if (at < 0) return message;
   const said = /^.*[.:?;](?= )/.exec(message.slice(0, at))?.[0];
   return said ? said.replace(/[:;]$/, '.') : message;
 }
+
+const NAMED_MAX = 4;
+
+/** Names in a sentence, as many as it bears. */
+export const someOf = (names: readonly string[]): string =>
+  names.length > NAMED_MAX
+    ? `${names.slice(0, NAMED_MAX - 1).join(', ')} and ${names.length - NAMED_MAX + 1} more`
+    : names.join(', ');
 
 export interface Choice {
   name: string;
@@ -30,6 +39,11 @@ const CHOICES: Partial<Record<keyof ReadOptions, Choice[]>> = {
     { name: 'Tab', options: { delimiter: 'tab' } },
     { name: 'Bar', options: { delimiter: '|' } },
   ],
+  listSeparator: [
+    { name: 'At commas', options: { listSeparator: ',' } },
+    { name: 'At semicolons', options: { listSeparator: ';' } },
+    { name: 'At bars', options: { listSeparator: '|' } },
+  ],
   spreadsheet: [
     { name: "Remove the '", options: { spreadsheet: true } },
     { name: "Keep the '", options: { spreadsheet: false } },
@@ -48,6 +62,7 @@ export const choicesOf = ({ option }: Question): Choice[] => (option && CHOICES[
 export function likely({ option, message }: Question): string {
   if (option === 'encoding') return /--encoding ([\w-]+)/.exec(message)?.[1] ?? 'windows-1252';
   if (option === 'timeZone') return Intl.DateTimeFormat().resolvedOptions().timeZone;
+  if (option === 'records') return /--records ([^\s,]+)/.exec(message)?.[1] ?? '';
   return option === 'skip' ? '1' : '';
 }
 

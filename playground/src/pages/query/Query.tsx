@@ -129,7 +129,7 @@ export default function Query() {
       name: 'Operation',
       content: (
         <>
-          {isEmpty.value && <FirstSteps />}
+          {isEmpty.value && <FirstSteps compact />}
           <Operation
             actions={actions}
             faults={outcome?.plan?.faults ?? outcome?.reply?.body.errors ?? NO_FAULTS}

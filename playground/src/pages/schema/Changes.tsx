@@ -1,11 +1,14 @@
 //! What the text would change, each change with what it costs; and the two things to do about it: try, apply.
 
+import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
-import type { Change, Safety } from '../../api/admin';
+import type { Change } from '../../api/admin';
 import { tellProgress } from '../../progress';
 import { go } from '../../router';
 import { SHORTCUTS, shown } from '../../shortcuts';
 import { toast } from '../../ui/Toast';
+import { CostBadge } from './CostBadge';
+import { affectsOnlyClients } from './cost';
 import {
   accept,
   applied,
@@ -26,65 +29,91 @@ import {
   trouble,
   unaccepted,
 } from './declared';
+import { isReady, queueReady, staged } from './files';
+import { NextSteps } from './NextSteps';
+import { collectionsIn, type Outline } from './outline';
 import { withRename } from './rename';
 
-const MARKS: Record<Safety, { name: string; class: string }> = {
-  SAFE: { name: '✓ safe', class: 'ok' },
-  NEEDS_BACKFILL: { name: '↻ in background', class: 'warn' },
-  BREAKING: { name: '✗ breaking', class: 'bad' },
-};
+/** Whether the first schema of the database was applied in this window. */
+const isFirst = signal(false);
 
-/** Applies, and says what to do next. */
-export async function applyAndTell(force: boolean): Promise<void> {
+/** Applies, and goes on to the import of the files that wait, or says what to do next. */
+async function applyAndTell(force: boolean): Promise<void> {
   const first = applied.value?.version === 0;
   if (!(await apply({ dryRun: false, force }))) return;
-  const next = first ? { name: 'Add records', act: () => go('data') } : { name: 'Query it', act: () => go('query') };
-  toast(`Version ${applied.value?.version} is live.`, next);
-  if (first)
-    outcome.value = { good: true, text: 'The API is ready. Every collection now has queries, filters and mutations.' };
+  isFirst.value = first;
+  if (queueReady() || first) return;
+  toast(`Version ${applied.value?.version} is live.`, { name: 'Query it', act: () => go('query') });
 }
+
+/** As the button: nothing that breaks is applied by a key. */
+export function applyByKey(): void {
+  if (isBlocked()) return;
+  if (unaccepted().length > 0) toast('Some changes are breaking. Accept them on the right, then apply.');
+  else void applyAndTell(false);
+}
+
+const isBlocked = (): boolean =>
+  text.value.trim() === '' ||
+  !isChanged() ||
+  faults.value.length > 0 ||
+  busy.value !== '' ||
+  staged.value.some(one => one.isReading);
 
 function discardAndTell(): void {
-  const before = text.value;
+  const [before, files] = [text.value, staged.value];
+  staged.value = [];
   void discard();
-  toast('Discarded the changes to the schema.', { name: 'Undo', act: () => void propose(before) });
+  toast('Discarded the changes to the schema.', {
+    name: 'Undo',
+    act: () => {
+      staged.value = files.filter(one => !one.isReading);
+      void propose(before);
+    },
+  });
 }
 
-interface Props {
+export interface ChangesProps {
+  draft: Outline;
   onFault(line: number, column: number): void;
   /** Replaces the text. */
   onText(sdl: string): void;
 }
 
-export function Changes({ onFault, onText }: Props) {
+export function Changes({ draft, onFault, onText }: ChangesProps) {
   const [force, setForce] = useState(false);
   const breaking = changes.value.filter(change => change.safety === 'BREAKING');
   const isBlank = text.value.trim() === '';
-  const blocked =
-    isBlank || !isChanged() || faults.value.length > 0 || busy.value !== '' || (unaccepted().length > 0 && !force);
+  const blocked = isBlocked() || (unaccepted().length > 0 && !force);
+  const imports = staged.value.some(one => isReady(one, draft));
+  const first = isFirst.value && !isChanged() ? collectionsIn(draft)[0] : undefined;
   const moved = applied.value !== undefined && base.value !== applied.value.version;
   return (
     <>
-      <div class="grow scroll" role="region" aria-label="Changes" tabIndex={0}>
+      {first && <NextSteps collection={first.name} />}
+      <div class="schema-changes" role="region" aria-label="Changes" tabIndex={0}>
         {trouble.value && <p class="note bad-note">{trouble.value}</p>}
         {isBlank && <p class="pad muted">The schema is empty.</p>}
         {faults.value.length > 0 && <Faults onFault={onFault} />}
-        {!isBlank && faults.value.length === 0 && <ChangeList changes={changes.value} onText={onText} />}
-        {outcome.value && (
-          <p class={outcome.value.good ? 'note' : 'note bad-note'} role="alert">
-            <b class={outcome.value.good ? 'ok' : 'bad'}>{outcome.value.good ? '✓' : '✗'}</b>
-            <span class="grow">{outcome.value.text}</span>
-          </p>
+        {!isBlank && !outcome.value?.good && changes.value.length + faults.value.length === 0 && (
+          <p class="pad muted">No changes.</p>
         )}
-        {moved && (
-          <p class="note warn-note">
-            Version {applied.value?.version} was applied after you started editing.
-            <button type="button" class="plain" onClick={() => void rebase()}>
-              Compare with version {applied.value?.version}
-            </button>
-          </p>
-        )}
+        {changes.value.length > 0 && <ChangeList changes={changes.value} onText={onText} />}
       </div>
+      {outcome.value && (
+        <p class={outcome.value.good ? 'note' : 'note bad-note'} role="alert">
+          <b class={outcome.value.good ? 'ok' : 'bad'}>{outcome.value.good ? '✓' : '✗'}</b>
+          <span class="grow">{outcome.value.text}</span>
+        </p>
+      )}
+      {moved && (
+        <p class="note warn-note">
+          Version {applied.value?.version} was applied after you started editing.
+          <button type="button" class="plain" onClick={() => void rebase()}>
+            Compare with version {applied.value?.version}
+          </button>
+        </p>
+      )}
       <div class="bar wraps foot" role="group" aria-label="Apply">
         <Busy />
         <span class="grow" />
@@ -114,10 +143,11 @@ export function Changes({ onFault, onText }: Props) {
           type="button"
           class={breaking.length > 0 ? 'run writes' : 'run'}
           disabled={blocked}
+          title={breaking.length === 0 ? shown(SHORTCUTS.apply.key) : undefined}
           onClick={() => void applyAndTell(force)}
         >
-          Apply v{(applied.value?.version ?? 0) + 1}{' '}
-          {breaking.length === 0 && <kbd class="optional">{shown(SHORTCUTS.apply.key)}</kbd>}
+          Apply v{(applied.value?.version ?? 0) + 1}
+          {imports && ' and import'}
         </button>
       </div>
     </>
@@ -140,15 +170,17 @@ function Busy() {
   );
 }
 
-function ChangeList({ changes: list, onText }: { changes: readonly Change[]; onText: Props['onText'] }) {
-  if (list.length === 0) return <p class="pad muted">No changes.</p>;
+function ChangeList({ changes: list, onText }: { changes: readonly Change[]; onText: ChangesProps['onText'] }) {
   return (
     <ul class="entries" aria-label="Changes">
       {list.map((change, at) => (
         <li key={at} class="change">
           <code class="grow">{change.coordinate}</code>
-          <b class={MARKS[change.safety].class}>{MARKS[change.safety].name}</b>
-          <span class="whole">{change.description}</span>
+          <CostBadge change={change} />
+          <span class="whole">
+            {change.description}
+            {affectsOnlyClients(change) && ' No data is lost: only clients may have to change.'}
+          </span>
           {change.safety === 'BREAKING' && <Decision change={change} onText={onText} />}
         </li>
       ))}
@@ -157,7 +189,7 @@ function ChangeList({ changes: list, onText }: { changes: readonly Change[]; onT
 }
 
 /** What somebody can say to a breaking change: it is meant, or it is only another name. */
-function Decision({ change, onText }: { change: Change; onText: Props['onText'] }) {
+function Decision({ change, onText }: { change: Change; onText: ChangesProps['onText'] }) {
   const { coordinate, successor } = change;
   const renamed = successor ? withRename(text.value, coordinate, successor) : undefined;
   return (

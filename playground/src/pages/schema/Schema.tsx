@@ -1,186 +1,237 @@
-//! The Schema page: collections at the left, the text in the middle, what it would change at the right.
+//! The Schema page: the draft as a map or as text, and beside it its forms, what it would change, and Apply.
+//! The address holds the view and the chosen type: `#/schema/Customer?view=text`.
 
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { PastSchema } from '../../api/admin';
-import { compareWith } from '../../editor/compare';
-import { type EditorView, offsetOf, replaceDocument, reveal } from '../../editor/create';
-import { format } from '../../editor/graphql';
-import { sdlLanguage } from '../../editor/sdl';
+import { replaceDocument } from '../../editor/create';
+import { replace, route } from '../../router';
 import { isKey, SHORTCUTS } from '../../shortcuts';
-import { collections, health, hidden, returned } from '../../state/server';
+import { countText, useCounts } from '../../state/counts';
+import { health, returned } from '../../state/server';
 import { useCommands } from '../../ui/commands';
-import { Editor, type EditorRef, useEditor } from '../../ui/Editor';
+import { useEditor } from '../../ui/Editor';
+import { chooseFiles, offered, offerFiles, useFileDrop } from '../../ui/file-drop';
 import { Split } from '../../ui/Split';
-import { named, Tabs } from '../../ui/Tabs';
+import { Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
-import { HiddenCollections } from '../Hidden';
-import { applyAndTell, Changes } from './Changes';
+import { counted } from '../../words';
+import { applyByKey } from './Changes';
 import {
   applied,
   askAgain,
   changes,
-  faults,
   followApplied,
   isChanged,
+  isExample,
   loadSchema,
   propose,
+  settled,
   text,
   textReplaced,
   trouble,
-  type,
-  unaccepted,
 } from './declared';
-import { Graph, relationsOf } from './Graph';
-import { Versions } from './Versions';
+import { stage, staged } from './files';
+import { type FormRequest, OpenForm } from './forms/OpenForm';
+import { type Card, diagramOf } from './map/diagram';
+import { SchemaMap } from './map/SchemaMap';
+import { NoCollections, Notes, Status } from './Notes';
+import { fieldIn, type Outline, outlineOf } from './outline';
+import { Side } from './Side';
+import { QueuedImport } from './StagedFiles';
+import { Comparison, formatText, type Place, Text } from './Text';
+import './schema.css';
+
+const VIEWS = [
+  { id: 'map', name: 'Map' },
+  { id: 'text', name: 'Text' },
+  { id: 'compare', name: 'Compare' },
+];
+
+const show = (view: string, chosen: string | undefined) => replace('schema', chosen, view === 'map' ? {} : { view });
 
 export default function Schema() {
+  const { rest, parameters } = route.value;
+  const view = VIEWS.find(one => one.id === parameters.get('view'))?.id ?? 'map';
+  const chosen = rest || undefined;
   const editor = useEditor();
-  const [view, setView] = useState('Schema');
-  const [side, setSide] = useState('Changes');
-  const [pane, setPane] = useState('Text');
-  const [chosen, setChosen] = useState('');
-  useEffect(() => void loadSchema(), []);
-  useEffect(() => void askAgain(), [returned.value]);
-  const version = health.value?.schema.version;
-  useEffect(() => {
-    if (version !== undefined) void followApplied(version);
-  }, [version]);
+  const [pane, setPane] = useState('Schema');
+  const [place, setPlace] = useState<Place>();
+  const [form, setForm] = useState<FormRequest>();
+  const isLoaded = useDraft();
+  const isOver = useFileDrop(offerFiles);
+  const { draft, diagram } = useDiagram();
+  const recordsOf = useRecords();
   useKeys();
 
-  const show = (name: string) => {
-    setChosen(name);
-    const at = new RegExp(`^\\s*(type|enum|interface|union)\\s+${name}\\b`, 'm').exec(text.value)?.index;
-    if (view === 'Schema' && at !== undefined && editor.current) reveal(editor.current, at);
-  };
-  const showPlace = (line: number, column: number) => {
-    setPane('Text');
-    setView('Schema');
-    setTimeout(() => editor.current && reveal(editor.current, offsetOf(editor.current, line, column)));
+  const choose = (name: string | undefined) => {
+    setPlace(undefined);
+    show(view, name);
   };
   /** One step of undo, where the editor is open. */
   const write = (sdl: string) => {
-    if (editor.current) replaceDocument(editor.current, sdl);
-    else void propose(sdl);
+    if (!editor.current) return void propose(sdl);
+    replaceDocument(editor.current, sdl);
+    settled.value = sdl;
+  };
+  const openForm = (request: FormRequest) => {
+    if (outlineOf(text.value)) setForm(request);
+    else toast('Fix the syntax errors in the text first.');
+  };
+  const openFromMap = (name: string, field?: string) => {
+    if (fieldIn(draft.types.get(name), field)) return openForm({ kind: 'field', type: name, field });
+    setPane('Design');
+    setTimeout(() => document.querySelector<HTMLElement>('.design-head h2')?.focus());
+  };
+  const showPlace = (line: number, column: number) => {
+    setPane('Schema');
+    setPlace({ line, column });
+    show('text', chosen);
   };
   const openPast = (past: PastSchema) => {
-    setSide('Changes');
-    setView('Compare');
+    show('compare', chosen);
     const before = isChanged() ? text.value : undefined;
     void propose(past.sdl);
     toast(
-      `Version ${past.version} is in the editor. Apply it to restore it.`,
+      `Version ${past.version} is the draft now. Apply it to restore it.`,
       before === undefined ? undefined : { name: 'Undo', act: () => void propose(before) },
     );
   };
+  const asked = parameters.get('new');
+  useEffect(() => {
+    if (!isLoaded || !asked) return;
+    show(view, chosen);
+    if (asked === 'rule' && chosen) return openForm({ kind: 'rule', type: chosen });
+    if (isExample()) void propose('');
+    openForm({ kind: 'collection' });
+  }, [isLoaded, asked]);
+  useEffect(() => {
+    if (!isLoaded || offered.value.length === 0) return;
+    const left = stage(offered.value);
+    offered.value = [];
+    if (left > 0) toast(`Left out ${counted(left, 'file')}: import these first.`);
+    choose(undefined);
+    setPane('Design');
+  }, [isLoaded, offered.value]);
   useCommands(
     'schema',
-    collections.value.map(one => ({ name: one.name, detail: 'declaration', act: () => show(one.name) })),
-    [collections.value, view],
+    [...draft.types.keys()].map(name => ({ name, detail: 'declaration', act: () => choose(name) })),
+    [draft, view],
   );
 
-  const collection = collections.value.find(one => one.name === chosen) ?? collections.value[0];
+  if (!applied.value || textReplaced.value === 0) return <p class="pad muted">{trouble.value || 'Loading'}</p>;
+  const newCollection = () => openForm({ kind: 'collection' });
+  const main = (
+    <>
+      <div class="bar schema-bar">
+        <Tabs
+          label="Views of the schema"
+          tabs={VIEWS}
+          value={view}
+          onChange={next => {
+            setPlace(undefined);
+            show(next, chosen);
+          }}
+        />
+        <span class="grow" />
+        {view === 'text' && (
+          <button type="button" class="ghost" onClick={() => formatText(editor.current)}>
+            Format
+          </button>
+        )}
+        <button type="button" class="ghost" onClick={chooseFiles}>
+          From a file
+        </button>
+        <button type="button" class="plain" onClick={newCollection}>
+          New collection
+        </button>
+      </div>
+      <Notes isMap={view === 'map'} onFault={showPlace} onText={write} />
+      <div class="grow column">
+        {view === 'text' && <Text key={textReplaced.value} view={editor} chosen={chosen} place={place} />}
+        {view === 'compare' && <Comparison />}
+        {view === 'map' && diagram.cards.length === 0 && <NoCollections onNew={newCollection} />}
+        {view === 'map' && diagram.cards.length > 0 && (
+          <SchemaMap diagram={diagram} chosen={chosen} recordsOf={recordsOf} onChoose={choose} onOpen={openFromMap} />
+        )}
+      </div>
+      <Status
+        collections={diagram.cards.filter(card => card.state !== 'removed').length}
+        onReview={() => setPane('Design')}
+      />
+    </>
+  );
+  const side = (
+    <Side
+      draft={draft}
+      cards={diagram.cards}
+      chosen={chosen}
+      recordsOf={recordsOf}
+      onChoose={choose}
+      onForm={openForm}
+      onPast={openPast}
+      onFault={showPlace}
+      onText={write}
+    />
+  );
   const panes = [
-    {
-      name: 'Collections',
-      width: 240,
-      class: 'side list-side',
-      content: <List chosen={collection?.name} show={show} />,
-    },
-    {
-      name: 'Text',
-      content: (
-        <>
-          <div class="bar">
-            <Tabs
-              label="Views of the schema"
-              tabs={named('Schema', 'Compare', 'Graph')}
-              value={view}
-              onChange={setView}
-            />
-            <span class="grow" />
-            {view === 'Schema' && (
-              <button type="button" class="ghost" onClick={() => formatText(editor.current)}>
-                Format
-              </button>
-            )}
-          </div>
-          <div class="grow column">
-            {!applied.value && <p class="pad muted">{trouble.value || 'Loading'}</p>}
-            {applied.value && view === 'Schema' && <Text key={textReplaced.value} view={editor} />}
-            {applied.value && view === 'Compare' && (
-              <Editor
-                key={`${textReplaced.value} ${applied.value.version}`}
-                label="Changes in the text"
-                doc={text.value}
-                language={compareWith(applied.value.sdl)}
-                readOnly
-              />
-            )}
-            {view === 'Graph' && collection && <Graph collection={collection} go={setChosen} />}
-            {view === 'Graph' && !collection && <p class="pad muted">Apply a schema to see its relations.</p>}
-          </div>
-          <div class="status" role="status">
-            <span>{applied.value?.version ? `version ${applied.value.version} is live` : 'no schema yet'}</span>
-            {isChanged() && <span class="warn">● not applied</span>}
-          </div>
-        </>
-      ),
-    },
-    {
-      name: 'Changes',
-      width: 400,
-      content: (
-        <>
-          <div class="bar">
-            <Tabs label="Beside the schema" tabs={named('Changes', 'Versions')} value={side} onChange={setSide} />
-          </div>
-          {side === 'Changes' ? <Changes onFault={showPlace} onText={write} /> : <Versions onOpen={openPast} />}
-        </>
-      ),
-    },
+    { name: 'Schema', content: main },
+    { name: 'Design', width: 380, content: side },
   ];
   return (
     <div class="page">
       <h1 class="unseen">Schema</h1>
       <Split id="schema" panes={panes} shown={pane} onShow={setPane} />
+      {isOver && <p class="schema-drop">Drop CSV or JSON files to make collections of them</p>}
+      {form && (
+        <OpenForm
+          key={JSON.stringify(form)}
+          request={form}
+          onWrite={(sdl, name) => {
+            const before = text.value;
+            write(sdl);
+            choose(name);
+            if (!name) toast('Removed it from the draft.', { name: 'Undo', act: () => write(before) });
+          }}
+          onClose={() => setForm(undefined)}
+        />
+      )}
+      <QueuedImport />
     </div>
   );
 }
 
-function Text({ view }: { view: EditorRef }) {
-  return (
-    <Editor
-      label="Schema"
-      doc={text.value}
-      language={sdlLanguage()}
-      keys={[{ key: SHORTCUTS.apply.key, run: runApply }]}
-      onChange={type}
-      view={view}
-      faults={faults.value}
-    />
-  );
+/** Loads the draft and keeps it compared with what is applied. Returns whether it was loaded since the page opened. */
+function useDraft(): boolean {
+  const [wasAsked, setWasAsked] = useState(false);
+  useEffect(() => void loadSchema().then(() => setWasAsked(true)), []);
+  useEffect(() => void askAgain(), [returned.value]);
+  const version = health.value?.schema.version;
+  useEffect(() => {
+    if (version !== undefined) void followApplied(version);
+  }, [version]);
+  return wasAsked && textReplaced.value > 0;
 }
 
-function runApply(): boolean {
-  applyByKey();
-  return true;
+/** While the text has a syntax error, the last draft that had none. */
+function useDiagram() {
+  const liveSdl = applied.value?.sdl ?? '';
+  const live = useMemo(() => outlineOf(liveSdl), [liveSdl]);
+  const last = useRef<Outline | undefined>(undefined);
+  last.current = useMemo(() => outlineOf(settled.value), [settled.value]) ?? last.current;
+  const draft = last.current ?? live ?? (outlineOf('') as Outline);
+  return { draft, diagram: useMemo(() => diagramOf(draft, live, changes.value), [draft, live, changes.value]) };
 }
 
-/** As the button: nothing that breaks is applied by a key. */
-function applyByKey(): void {
-  const breaks = unaccepted().length > 0;
-  if (!isChanged() || faults.value.length > 0) return;
-  if (breaks) toast('Some changes are breaking. Accept them on the right, then apply.');
-  else void applyAndTell(false);
-}
-
-function formatText(view: EditorView | undefined): void {
-  if (!view) return;
-  try {
-    replaceDocument(view, format(view.state.doc.toString()));
-  } catch {
-    toast('Fix the errors before formatting.');
-  }
+/** How many records a collection has, or how many rows wait for it, in words. */
+function useRecords(): (card: Card) => string {
+  const counts = useCounts();
+  const files = staged.value;
+  return ({ name, appliedName }) => {
+    const size = counts.get(appliedName ?? '');
+    if (size) return `${countText(size)} ${size.rows === 1 ? 'record' : 'records'}`;
+    const rows = files.find(one => one.collection === name)?.rows;
+    return rows ? `${countText({ rows: rows.count, whole: rows.complete })} to import` : '';
+  };
 }
 
 function useKeys(): void {
@@ -194,52 +245,4 @@ function useKeys(): void {
     addEventListener('keydown', onKeyDown);
     return () => removeEventListener('keydown', onKeyDown);
   }, []);
-}
-
-function List({ chosen, show }: { chosen?: string; show(name: string): void }) {
-  return (
-    <>
-      <div class="bar">
-        <b class="title">Collections</b>
-      </div>
-      <div class="grow scroll" role="region" aria-label="Collections" tabIndex={0}>
-        <ul class="list">
-          {collections.value.map(one => {
-            const { left, right } = relationsOf(one);
-            return (
-              <li key={one.name}>
-                <button
-                  type="button"
-                  aria-current={one.name === chosen ? 'true' : undefined}
-                  onClick={() => show(one.name)}
-                >
-                  <span>
-                    {one.name}{' '}
-                    {changes.value.some(change => change.coordinate.split('.')[0] === one.name) && (
-                      <b class="warn">±</b>
-                    )}
-                  </span>
-                  <span class="muted">{one.fields.length} fields</span>
-                </button>
-                {one.name === chosen && left.length + right.length > 0 && (
-                  <ul class="relations">
-                    {[...right, ...left].map(relation => (
-                      <li key={relation.field}>
-                        <span class="field">{relation.field}</span> → {relation.type}
-                        {relation.many ? ' (many)' : ''}
-                      </li>
-                    ))}
-                  </ul>
-                )}
-              </li>
-            );
-          })}
-          <HiddenCollections />
-        </ul>
-        {collections.value.length + hidden.value.collections.length === 0 && (
-          <p class="pad muted">No collections yet. Apply the example in the editor, or write your own.</p>
-        )}
-      </div>
-    </>
-  );
 }

@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { type PastSchema, schemaHistory } from '../../api/admin';
 import { messageOf } from '../../api/errors';
 import { returned } from '../../state/server';
+import { Time } from '../../ui/Time';
 import { applied } from './declared';
 
 export function Versions({ onOpen }: { onOpen(past: PastSchema): void }) {
@@ -27,7 +28,9 @@ export function Versions({ onOpen }: { onOpen(past: PastSchema): void }) {
           <li key={past.version}>
             <button type="button" class="open" onClick={() => onOpen(past)}>
               Version {past.version} {past.version === version && <b class="ok">live</b>}
-              <small>{new Date(Number(past.appliedMicros) / 1000).toLocaleString()}</small>
+              <small>
+                <Time of={Number(past.appliedMicros) / 1000} />
+              </small>
             </button>
           </li>
         ))}

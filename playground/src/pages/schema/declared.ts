@@ -32,6 +32,8 @@ export const applied = signal<DeclaredSchema | undefined>(undefined);
 /** The version that the text was written against. */
 export const base = signal(0);
 export const text = signal('');
+/** The text as it was when typing last paused. The map and the lists follow this one. */
+export const settled = signal('');
 /** Grows when the text was replaced from outside its editor. */
 export const textReplaced = signal(0);
 export const changes = signal<Change[]>([]);
@@ -49,21 +51,22 @@ export const outcome = signal<{ good: boolean; text: string } | undefined>(undef
 
 /** What somebody can start from: three collections with relations, as the README has them. */
 export const FIRST_SCHEMA = `# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+# @history keeps old versions of records, for time travel and undo.
 
-type Artist @collection {
+type Artist @collection @history(retain: "P7D") {
   id: ID!
   name: String! @unique
   albums: [Album!]! @relation(inverse: "artist", onDelete: CASCADE)
 }
 
-type Album @collection {
+type Album @collection @history(retain: "P7D") {
   id: ID!
   title: String! @index
   artist: Artist! @relation(inverse: "albums")
   tracks: [Track!]! @relation(inverse: "album", onDelete: CASCADE)
 }
 
-type Track @collection {
+type Track @collection @history(retain: "P7D") {
   id: ID!
   name: String! @index
   milliseconds: Int! @default(value: 0) @check(expr: { gte: 0 })
@@ -72,7 +75,7 @@ type Track @collection {
 }
 `;
 
-const keyOf = ({ coordinate, description }: Change) => `${coordinate} ${description}`;
+export const keyOf = ({ coordinate, description }: Change) => `${coordinate} ${description}`;
 
 export const isAccepted = (change: Change): boolean => accepted.value.has(keyOf(change));
 
@@ -84,6 +87,9 @@ export function accept(which: readonly Change[], yes: boolean): void {
 /** Breaking changes that nobody said yes to. */
 export const unaccepted = (): Change[] =>
   changes.value.filter(change => change.safety === 'BREAKING' && !isAccepted(change));
+
+/** Whether the text is the example that an empty database begins with. */
+export const isExample = (): boolean => applied.value?.version === 0 && text.value === FIRST_SCHEMA;
 
 export const isChanged = () => text.value !== (applied.value?.sdl ?? '');
 
@@ -168,6 +174,7 @@ whenLeaving(() => {
 let asked = 0;
 
 async function compare(): Promise<void> {
+  settled.value = text.value;
   asked += 1;
   const turn = asked;
   try {
@@ -212,6 +219,9 @@ export async function apply(options: { dryRun: boolean; force: boolean }): Promi
     await remove('drafts', DRAFT);
     applied.value = { sdl: text.value, version: result.version };
     base.value = result.version;
+    // An answer about the text before it was applied is no longer true.
+    asked += 1;
+    settled.value = text.value;
     changes.value = [];
     accepted.value = new Set();
     await look();

@@ -1,0 +1,14 @@
+//! The cost of a change as a badge.
+
+import type { Change } from '../../api/admin';
+import { affectsOnlyClients, COSTS } from './cost';
+
+export function CostBadge({ change }: { change: Change }) {
+  const { sign, name, tone } = COSTS[change.safety];
+  return (
+    <b class="badge" data-tone={tone}>
+      {sign} {name}
+      {affectsOnlyClients(change) && ' for clients'}
+    </b>
+  );
+}

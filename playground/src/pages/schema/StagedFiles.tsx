@@ -1,0 +1,139 @@
+//! The files that wait for the draft to be applied, with what is open about each; and their import afterwards.
+
+import { useRef } from 'preact/hooks';
+import type { ReadOptions } from '../../api/files';
+import { go } from '../../router';
+import { refreshCounts } from '../../state/counts';
+import { collections } from '../../state/server';
+import { toast } from '../../ui/Toast';
+import { counted, size } from '../../words';
+import { Import } from '../data/Import';
+import { Ask } from '../data/import/Ask';
+import { someOf } from '../data/question';
+import { queued, queueForNamesake, read, retarget, type Staged, staged, unstage } from './files';
+import type { Hint } from './hints';
+import { collectionsIn, type Outline } from './outline';
+
+export function StagedFiles({ draft }: { draft: Outline | undefined }) {
+  if (staged.value.length === 0) return null;
+  return (
+    <ul class="staged" aria-label="Files to import">
+      {staged.value.map(one => (
+        <StagedFile key={one.id} one={one} draft={draft} />
+      ))}
+    </ul>
+  );
+}
+
+function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined }) {
+  const { id, file, rows, collection, namesake, question } = one;
+  const say = (more: ReadOptions) => read(id, { options: { ...one.options, ...more } });
+  const isLost = collection && draft && !draft.types.get(collection)?.isCollection && !one.isReading;
+  return (
+    <li>
+      <div class="staged-head">
+        <span class="grow" role="status">
+          <b>{file.name}</b>{' '}
+          <span class="muted">
+            {one.isReading
+              ? 'is being read'
+              : rows
+                ? `${rows.complete ? counted(rows.count, 'row') : size(file.size)} → ${collection}`
+                : size(file.size)}
+          </span>
+        </span>
+        <button type="button" class="ghost icon" aria-label={`Leave out ${file.name}`} onClick={() => unstage(one)}>
+          ×
+        </button>
+      </div>
+      {rows?.complete === false && (
+        <p class="note muted">
+          The types fit its first {counted(rows.count, 'row')}. A later row that does not fit is rejected, and listed.
+        </p>
+      )}
+      {one.fault && (
+        <p class="note bad-note" role="alert">
+          <span class="grow">{one.fault}</span>
+          <button type="button" class="plain" onClick={() => read(id, {})}>
+            Try again
+          </button>
+        </p>
+      )}
+      {namesake && (
+        <p class="note warn-note">
+          <span class="whole" role="alert">
+            The collection {namesake} exists already.
+          </span>
+          <button type="button" class="plain" onClick={() => queueForNamesake(one)}>
+            Import into {namesake}
+          </button>
+          <button type="button" class="plain" onClick={() => read(id, { isNew: true })}>
+            Make a new collection
+          </button>
+        </p>
+      )}
+      {isLost && (
+        <label class="note warn-note">
+          The draft has no {collection}. Import into
+          <select value="" onChange={event => retarget(one, event.currentTarget.value)}>
+            <option value="" disabled>
+              Choose
+            </option>
+            {collectionsIn(draft).map(({ name }) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+        </label>
+      )}
+      {question && <Ask key={question.message} question={question} say={say} />}
+      {!question && !one.isReading && one.hints?.map(hint => <HintView key={hint.option} hint={hint} say={say} />)}
+    </li>
+  );
+}
+
+const UNTIL: Record<Hint['option'], string> = {
+  dateOrder: 'how its dates are written',
+  decimal: 'how its numbers are written',
+  timeZone: 'the zone of its times',
+  null: 'which words mean no value',
+};
+
+function HintView({ hint: { option, fields, words }, say }: { hint: Hint; say(options: ReadOptions): void }) {
+  const message = `The file does not say ${UNTIL[option]}, so ${someOf(fields)} ${fields.length === 1 ? 'stays' : 'stay'} text unless you do.`;
+  const choices = option === 'null' ? [{ name: `Read ${someOf(words)} as null`, options: { null: words } }] : undefined;
+  return <Ask question={{ option, message, line: null }} choices={choices} say={say} />;
+}
+
+/** Imports the queued files one after the other, and then shows the records of the first that had any. */
+export function QueuedImport() {
+  const arrived = useRef<{ collection: string; created: number }[]>([]);
+  const [next, ...later] = queued.value;
+  if (!next) return null;
+  const { collection: name, file } = next;
+  const advance = () => {
+    queued.value = later;
+    const [first] = arrived.current;
+    if (later.length > 0 || !first) return;
+    const created = arrived.current.reduce((sum, one) => sum + one.created, 0);
+    arrived.current = [];
+    go('data', first.collection);
+    toast(`Imported ${counted(created, 'new record')}.`, {
+      name: 'Use this in my app',
+      act: () => go('query', '', { use: '' }),
+    });
+  };
+  return (
+    <Import
+      key={`${later.length} ${file.name}`}
+      // A view may hide the collection, but does not apply to an import.
+      collection={collections.value.find(one => one.name === name) ?? { name, plural: `${name} records` }}
+      given={next}
+      onDone={({ created, rejected, question }) => {
+        arrived.current.push({ collection: name, created });
+        void refreshCounts();
+        if (rejected === 0 && !question) advance();
+      }}
+      onClose={advance}
+    />
+  );
+}

@@ -1,0 +1,78 @@
+//! The draft as text: in an editor, or compared with what is applied.
+
+import { EditorView } from '@codemirror/view';
+import { useEffect } from 'preact/hooks';
+import { compareWith } from '../../editor/compare';
+import { offsetOf, replaceDocument, reveal } from '../../editor/create';
+import { format } from '../../editor/graphql';
+import { sdlLanguage } from '../../editor/sdl';
+import { SHORTCUTS } from '../../shortcuts';
+import { Editor, type EditorRef } from '../../ui/Editor';
+import { toast } from '../../ui/Toast';
+import { applyByKey } from './Changes';
+import { applied, faults, text, textReplaced, type } from './declared';
+import { outlineOf } from './outline';
+
+/** Both from 1. */
+export interface Place {
+  line: number;
+  column: number;
+}
+
+interface Props {
+  view: EditorRef;
+  /** The type to scroll to. The focus stays where it is. */
+  chosen?: string;
+  /** Where the cursor goes, with the focus. */
+  place?: Place;
+}
+
+export function Text({ view, chosen, place }: Props) {
+  useEffect(() => {
+    const anchor = outlineOf(text.peek())?.types.get(chosen ?? '')?.node.name.loc?.start;
+    if (anchor === undefined || !view.current || anchor > view.current.state.doc.length) return;
+    view.current.dispatch({
+      selection: { anchor },
+      effects: EditorView.scrollIntoView(anchor, { y: 'start', yMargin: 60 }),
+    });
+  }, [chosen]);
+  useEffect(() => {
+    if (place && view.current) reveal(view.current, offsetOf(view.current, place.line, place.column));
+  }, [place]);
+  const run = () => {
+    applyByKey();
+    return true;
+  };
+  return (
+    <Editor
+      label="Schema"
+      doc={text.peek()}
+      language={sdlLanguage()}
+      keys={[{ key: SHORTCUTS.apply.key, run }]}
+      onChange={type}
+      view={view}
+      faults={faults.value}
+    />
+  );
+}
+
+export function Comparison() {
+  return (
+    <Editor
+      key={`${textReplaced.value} ${applied.value?.version}`}
+      label="Changes in the text"
+      doc={text.value}
+      language={compareWith(applied.value?.sdl ?? '')}
+      readOnly
+    />
+  );
+}
+
+export function formatText(view: EditorView | undefined): void {
+  if (!view) return;
+  try {
+    replaceDocument(view, format(view.state.doc.toString()));
+  } catch {
+    toast('Fix the errors before formatting.');
+  }
+}

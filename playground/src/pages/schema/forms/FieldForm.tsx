@@ -1,0 +1,154 @@
+//! The form of a field. A field whose type is a collection is a relation, and the form then covers both of its sides.
+
+import { SCALARS } from '../../../editor/sdl';
+import { applied } from '../declared';
+import { staged } from '../files';
+import { collectionsIn, type DeclaredField, type DeclaredType, inverseOf, outlineOf } from '../outline';
+import {
+  addField,
+  changeField,
+  type FieldPlace,
+  type FieldValues,
+  fieldProblems,
+  fieldValues,
+  isRelation,
+  isTime,
+  NEW_ENUM,
+  removeField,
+} from './field-values';
+import { Check, type Form, Options, Select, TextInput, useForm } from './inputs';
+import { type FormProps, SdlForm } from './SdlForm';
+
+interface Props extends FormProps {
+  type: DeclaredType;
+  field?: DeclaredField;
+}
+
+export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
+  const place: FieldPlace = {
+    outline,
+    type,
+    field,
+    applied: outlineOf(applied.value?.sdl ?? ''),
+    isColumn: staged.value.some(one => one.collection === type.name),
+  };
+  const form = useForm(
+    () => fieldValues(place),
+    values => fieldProblems(place, values),
+  );
+  const { values, bind } = form;
+  const named = { ...values, name: values.name || '…' };
+  const relates = isRelation(outline, values);
+  const inverse = field && inverseOf(outline, type.name, field);
+  // What an input that is not shown holds is not written.
+  const setType = (name: string) =>
+    form.set(
+      isRelation(outline, { type: name }) === relates
+        ? { type: name }
+        : { type: name, preset: '', index: false, inverse: '', onDelete: '' },
+    );
+  return (
+    <SdlForm
+      title={field ? `Edit ${type.name}.${field.name}` : `New field of ${type.name}`}
+      outline={outline}
+      form={form}
+      splices={field ? changeField(place, field, named) : addField(place, named)}
+      removal={
+        field && {
+          sentence: `Removes ${type.name}.${field.name}${inverse ? ` and its inverse, ${field.type}.${inverse.name}` : ''}. Values are deleted only when you apply the draft.`,
+          splices: () => removeField(place, field),
+        }
+      }
+      onWrite={sdl => onWrite(sdl, type.name)}
+      onClose={onClose}
+    >
+      <div class="sdl-pair">
+        <TextInput label="Name" autofocus {...bind('name')} />
+        <Select label="Type" value={values.type} onValue={setType}>
+          <TypeOptions place={place} />
+        </Select>
+      </div>
+      {values.type === NEW_ENUM && (
+        <div class="sdl-pair">
+          <TextInput label="Name of the enum" {...bind('enumName')} />
+          <TextInput label="Values" placeholder="OPEN, DONE" {...bind('enumValues')} />
+        </div>
+      )}
+      <div class="sdl-checks">
+        <Check label={relates ? 'To many' : 'List'} {...bind('list')} />
+        {!(relates && values.list) && <Check label="Required" {...bind('required')} />}
+        {type.isCollection && (!values.list || values.unique) && <Check label="Unique" {...bind('unique')} />}
+        {type.isCollection && !relates && <Check label="Index" {...bind('index')} />}
+      </div>
+      {relates && type.isCollection && <RelationInputs form={form} owner={type.name} />}
+      {!relates && (
+        <TextInput
+          label="Default"
+          hint={isTime(values) ? 'A value, or now' : values.list ? 'A list, such as []' : undefined}
+          suggestions={
+            isTime(values) ? ['now'] : values.type === 'Boolean' ? ['true', 'false'] : outline.enums.get(values.type)
+          }
+          {...bind('preset')}
+        />
+      )}
+      <TextInput label="Description" prose lines={values.description.includes('\n') ? 2 : 0} {...bind('description')} />
+    </SdlForm>
+  );
+}
+
+function TypeOptions({ place: { outline, type, field } }: { place: FieldPlace }) {
+  const embedded = [...outline.types.values()].filter(one => !one.isCollection && one !== type).map(one => one.name);
+  const collections = collectionsIn(outline).map(one => one.name);
+  const known = [...SCALARS, ...outline.enums.keys(), ...embedded, ...collections];
+  return (
+    <>
+      {field && !known.includes(field.type) && <Options names={[field.type]} />}
+      <optgroup label="Scalars">
+        <Options names={SCALARS} />
+      </optgroup>
+      <optgroup label="Relation to">
+        <Options names={collections.toSorted()} />
+      </optgroup>
+      <optgroup label="Enums">
+        <Options names={[...outline.enums.keys()]} />
+        <option value={NEW_ENUM}>New enum…</option>
+      </optgroup>
+      {embedded.length > 0 && (
+        <optgroup label="Embedded types">
+          <Options names={embedded} />
+        </optgroup>
+      )}
+    </>
+  );
+}
+
+function RelationInputs({ form, owner }: { form: Form<FieldValues>; owner: string }) {
+  const { type, list, inverse, inverseList, onDelete } = form.values;
+  const isManyToMany = list && (inverse === '' || inverseList);
+  const [target, holder] = list ? [owner, type] : [type, owner];
+  return (
+    <>
+      <div class="sdl-pair">
+        <TextInput label={`Inverse field in ${type}`} hint="Empty: none" {...form.bind('inverse')} />
+        {inverse !== '' && (
+          <Select
+            label={`Each ${type} has`}
+            value={inverseList ? 'many' : 'one'}
+            onValue={value => form.set({ inverseList: value === 'many' })}
+          >
+            <option value="many">many of {owner}</option>
+            <option value="one">one {owner}</option>
+          </Select>
+        )}
+      </div>
+      {(!isManyToMany || onDelete !== '') && (
+        <Select label={`When the ${target} is deleted`} {...form.bind('onDelete')}>
+          <option value="">{isManyToMany ? 'Delete its links' : 'Refuse (the default)'}</option>
+          {onDelete === 'RESTRICT' && <option value="RESTRICT">Refuse</option>}
+          <option value="CASCADE">Delete its {holder} records too</option>
+          <option value="SET_NULL">Clear the reference</option>
+        </Select>
+      )}
+    </>
+  );
+}

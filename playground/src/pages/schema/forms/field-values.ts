@@ -1,0 +1,253 @@
+//! A field as the values of its form, and those values as changes to the text. A relation is changed on both sides.
+
+import { Kind, parseConstValue } from 'graphql';
+import {
+  argumentOf,
+  type DeclaredField,
+  type DeclaredType,
+  directiveOf,
+  inverseOf,
+  namedTypeOf,
+  namesIn,
+  type Outline,
+  wordOf,
+} from '../outline';
+import { appliedName, nameProblem, type Problems, renameField } from './names';
+import {
+  type Arguments,
+  appendDefinition,
+  appendField,
+  directiveText,
+  quoted,
+  remove,
+  replace,
+  type Splice,
+  setDescription,
+  setDirective,
+  sourceOf,
+} from './splice';
+
+export interface FieldValues {
+  name: string;
+  description: string;
+  /** A type's name, or `NEW_ENUM`. */
+  type: string;
+  list: boolean;
+  required: boolean;
+  unique: boolean;
+  index: boolean;
+  /** As it is typed: a text without quotes, `now` for the time of the write. Empty for none. */
+  preset: string;
+  /** The field on the other side of a relation; empty for none. */
+  inverse: string;
+  inverseList: boolean;
+  /** Empty for the server's default. */
+  onDelete: string;
+  enumName: string;
+  enumValues: string;
+}
+
+/** The field that a form is about. */
+export interface FieldPlace {
+  outline: Outline;
+  type: DeclaredType;
+  /** Undefined for a new one. */
+  field?: DeclaredField;
+  applied?: Outline;
+  /** A file that waits to be imported has this field as a column, and must find it under another name too. */
+  isColumn?: boolean;
+}
+
+/** No type is called so. */
+export const NEW_ENUM = '+';
+
+const TEXTS = 'ID String Decimal BigInt DateTime Date Duration UUID Bytes Email CountryCode'.split(' ');
+export const isTime = ({ type, list }: FieldValues): boolean => !list && ['Date', 'DateTime'].includes(type);
+const isText = ({ type, list }: Pick<FieldValues, 'type' | 'list'>) => !list && TEXTS.includes(type);
+const enumValuesOf = ({ enumValues }: FieldValues) => enumValues.split(/[\s,]+/).filter(Boolean);
+
+export const isRelation = ({ types }: Outline, { type }: { type: string }): boolean =>
+  types.get(type)?.isCollection === true;
+
+export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
+  const has = (name: string) => field !== undefined && directiveOf(field, name) !== undefined;
+  const inverse = field && inverseOf(outline, type.name, field);
+  const onDelete = [field, inverse].map(one => one && wordOf(one, 'relation', 'onDelete')).find(Boolean);
+  return {
+    name: field?.name ?? '',
+    description: field?.node.description?.value ?? '',
+    type: field?.type ?? 'String',
+    list: field?.list ?? false,
+    required: field?.required ?? false,
+    unique: has('unique'),
+    index: has('index'),
+    preset: field ? presetOf(field) : '',
+    inverse: inverse?.name ?? '',
+    inverseList: inverse?.list ?? true,
+    onDelete: onDelete ?? '',
+    enumName: '',
+    enumValues: '',
+  };
+}
+
+function presetOf(field: DeclaredField): string {
+  const directive = directiveOf(field, 'default');
+  const value = argumentOf(directive, 'value');
+  if (!value) return directive ? 'now' : '';
+  if (value.kind !== Kind.STRING || !isText(field)) return sourceOf(value);
+  // An empty input is no default.
+  return value.value || '""';
+}
+
+function defaultOf(values: FieldValues): Arguments | undefined {
+  const { preset } = values;
+  if (preset === '') return undefined;
+  if (preset === 'now' && isTime(values)) return { now: 'true', value: undefined };
+  return { now: undefined, value: isText(values) && preset !== '""' ? quoted(preset) : preset.trim() };
+}
+
+/** Why a text is no GraphQL value, if it is none. A comment in it could hide what follows it in the schema. */
+export function valueProblem(text: string): string | undefined {
+  try {
+    return parseConstValue(text).loc?.end === text.trimEnd().length ? undefined : 'Remove the comment at its end.';
+  } catch (error) {
+    return (error as Error).message.replace(/^Syntax Error: /, '');
+  }
+}
+
+export function fieldProblems({ outline, type, field }: FieldPlace, values: FieldValues): Problems {
+  const others = (of: DeclaredType | undefined, own: DeclaredField | undefined) =>
+    (of?.fields ?? []).filter(one => one !== own).map(one => one.name);
+  const preset = defaultOf(values)?.value;
+  const problems: Problems = {
+    name: nameProblem(values.name, others(type, field)),
+    preset: preset === undefined ? undefined : valueProblem(preset),
+  };
+  if (isRelation(outline, values) && values.inverse) {
+    const taken = others(outline.types.get(values.type), field && inverseOf(outline, type.name, field));
+    problems.inverse = nameProblem(values.inverse, values.type === type.name ? [...taken, values.name] : taken);
+  }
+  if (values.type === NEW_ENUM) {
+    const words = enumValuesOf(values);
+    problems.enumName = nameProblem(values.enumName, namesIn(outline));
+    problems.enumValues =
+      words.length === 0
+        ? 'Enter at least one value.'
+        : words.map((word, at) => nameProblem(word, words.slice(0, at))).find(Boolean);
+  }
+  return problems;
+}
+
+function typeText(outline: Outline, values: FieldValues): string {
+  const name = values.type === NEW_ENUM ? values.enumName : values.type;
+  const required = values.required || (values.list && isRelation(outline, values));
+  return `${values.list ? `[${name}!]` : name}${required ? '!' : ''}`;
+}
+
+function newEnum({ sdl }: Outline, values: FieldValues): Splice[] {
+  if (values.type !== NEW_ENUM) return [];
+  const lines = enumValuesOf(values).map(one => `  ${one}\n`);
+  return appendDefinition(sdl, `enum ${values.enumName} {\n${lines.join('')}}`);
+}
+
+const inverseType = (type: DeclaredType, { inverseList }: FieldValues) =>
+  inverseList ? `[${type.name}!]!` : type.name;
+
+function addInverse({ outline, type }: FieldPlace, values: FieldValues): Splice[] {
+  const target = outline.types.get(values.type);
+  if (!target?.isCollection || !values.inverse) return [];
+  const relation = directiveText('relation', { inverse: quoted(values.name) });
+  return appendField(target, [`${values.inverse}: ${inverseType(type, values)} ${relation}`]);
+}
+
+/** The arguments of `@relation` on a field that had none; undefined if it needs none. */
+function relationOf(outline: Outline, values: FieldValues): Arguments | undefined {
+  const { inverse, onDelete } = values;
+  if (!isRelation(outline, values) || !(inverse || onDelete)) return undefined;
+  return { inverse: inverse ? quoted(inverse) : undefined, onDelete: onDelete || undefined };
+}
+
+export function addField(place: FieldPlace, values: FieldValues): Splice[] {
+  const { outline, type } = place;
+  const directives = {
+    relation: relationOf(outline, values),
+    unique: values.unique ? {} : undefined,
+    index: values.index ? {} : undefined,
+    default: defaultOf(values),
+  };
+  const declaration = [
+    `${values.name}: ${typeText(outline, values)}`,
+    ...Object.entries(directives).flatMap(([name, given]) => (given ? [directiveText(name, given)] : [])),
+  ].join(' ');
+  return [
+    ...appendField(type, values.description ? [quoted(values.description), declaration] : [declaration]),
+    ...addInverse(place, values),
+    ...newEnum(outline, values),
+  ];
+}
+
+function appliedFieldName({ applied }: FieldPlace, type: DeclaredType, field: DeclaredField): string | undefined {
+  const before = applied?.types.get(appliedName(type, [...applied.types.keys()]) ?? '');
+  return appliedName(field, before?.fields.map(one => one.name) ?? []);
+}
+
+/** Only what differs from the field's own values is written. */
+export function changeField(place: FieldPlace, field: DeclaredField, values: FieldValues): Splice[] {
+  const { outline, type } = place;
+  const before = fieldValues(place);
+  const inverse = inverseOf(outline, type.name, field);
+  const keepsInverse = inverse !== undefined && values.type === before.type && values.inverse !== '';
+  const splices = [...setDescription(field.node, values.description), ...changeType(outline, field, values)];
+  if (keepsInverse) splices.push(...changeRelation(place, { field, inverse }, values));
+  else if (values.type !== before.type || values.inverse !== before.inverse || values.onDelete !== before.onDelete) {
+    const relation = relationOf(outline, values);
+    splices.push(...setDirective(field, 'relation', relation && { ...relation, field: undefined }));
+    if (inverse) splices.push(...remove(inverse.node));
+  }
+  for (const flag of ['unique', 'index'] as const) {
+    if (values[flag] !== before[flag]) splices.push(...setDirective(field, flag, values[flag] ? {} : undefined));
+  }
+  if (values.preset !== before.preset || isText(values) !== isText(before))
+    splices.push(...setDirective(field, 'default', defaultOf(values)));
+  if (place.isColumn && values.name !== field.name && !directiveOf(field, 'column'))
+    splices.push(...setDirective(field, 'column', { name: quoted(field.name) }));
+  const renames = renameField(outline, { type, field }, values.name, appliedFieldName(place, type, field));
+  // The inverse that goes names the field too.
+  const isRemoved = ({ from }: Splice) => splices.some(one => one.from < from && from < one.to);
+  const added = keepsInverse ? [] : addInverse(place, values);
+  return [...splices, ...renames.filter(one => !isRemoved(one)), ...added, ...newEnum(outline, values)];
+}
+
+function changeType(outline: Outline, field: DeclaredField, values: FieldValues): Splice[] {
+  const text = typeText(outline, values);
+  if (values.type === field.type && values.list === field.list && values.required === field.required) return [];
+  // A list whose elements may be null stays one.
+  const allowsNull = field.list && namedTypeOf(field.node.type).loc?.endToken.next?.kind !== '!';
+  return replace(field.node.type, allowsNull && !isRelation(outline, values) ? text.replace('!]', ']') : text);
+}
+
+/** A relation that keeps both of its sides. */
+function changeRelation(
+  place: FieldPlace,
+  { field, inverse }: { field: DeclaredField; inverse: DeclaredField },
+  values: FieldValues,
+): Splice[] {
+  const { outline, type } = place;
+  const before = fieldValues(place);
+  const target = outline.types.get(field.type) as DeclaredType;
+  const splices = values.inverseList === inverse.list ? [] : replace(inverse.node.type, inverseType(type, values));
+  if (values.onDelete !== before.onDelete) {
+    const holder =
+      [field, inverse].find(one => wordOf(one, 'relation', 'onDelete')) ??
+      (directiveOf(field, 'relation') ? field : inverse);
+    splices.push(...setDirective(holder, 'relation', { onDelete: values.onDelete || undefined }));
+  }
+  const applied = appliedFieldName(place, target, inverse);
+  return [...splices, ...renameField(outline, { type: target, field: inverse }, values.inverse, applied)];
+}
+
+/** Removes a field, and the other side if it is a relation. */
+export function removeField({ outline, type }: FieldPlace, field: DeclaredField): Splice[] {
+  const inverse = inverseOf(outline, type.name, field);
+  return [...remove(field.node), ...(inverse ? remove(inverse.node) : [])];
+}

@@ -1,0 +1,231 @@
+//! What the forms of the Schema page write into the text, and what they leave alone.
+
+import { expect, test } from 'vitest';
+import shop from '../../../examples/shop/schema.graphql?raw';
+import teams from '../../../examples/teams/schema.graphql?raw';
+import {
+  addCollection,
+  type CollectionValues,
+  changeCollection,
+  collectionProblems,
+  collectionValues,
+  removeType,
+} from '../../src/pages/schema/forms/collection-values';
+import { excerptsOf } from '../../src/pages/schema/forms/excerpt';
+import {
+  addField,
+  changeField,
+  type FieldValues,
+  fieldProblems,
+  fieldValues,
+  NEW_ENUM,
+  removeField,
+} from '../../src/pages/schema/forms/field-values';
+import { addRule, changeRule, ruleProblems, ruleValues } from '../../src/pages/schema/forms/rule-values';
+import { removeDirective, spliced } from '../../src/pages/schema/forms/splice';
+import { withoutHints } from '../../src/pages/schema/hints';
+import { type DeclaredType, fieldIn, type Outline, outlineOf, rulesOf } from '../../src/pages/schema/outline';
+
+const BLOG = `# A blog.
+
+type User @collection {
+    id: ID!
+    # How to reach them.
+    email:   Email! @unique   # lower case
+    posts: [Post!]! @relation(inverse: "author", onDelete: CASCADE)  # theirs
+}
+
+"An article."
+type Post @collection @index(fields: ["author", "title"])
+  @access(to: [READ], role: "public", where: { or: [{ title: { ne: "" } }] }) {
+  id: ID!
+  title: String! @check(expr: { length: { lte: 80 } })
+  tags: [String]
+  author: User! @relation(inverse: "posts")
+}
+`;
+
+function placeOf(sdl: string, coordinate: string) {
+  const outline = outlineOf(sdl) as Outline;
+  const [name = '', field] = coordinate.split('.');
+  const type = outline.types.get(name) as DeclaredType;
+  return { outline, type, field: fieldIn(type, field), applied: outlineOf(BLOG) };
+}
+
+function withField(sdl: string, coordinate: string, more: Partial<FieldValues>): string {
+  const place = placeOf(sdl, coordinate);
+  const values = { ...fieldValues(place), ...more };
+  return spliced(sdl, place.field ? changeField(place, place.field, values) : addField(place, values));
+}
+
+function withCollection(sdl: string, name: string, more: Partial<CollectionValues>): string {
+  const { outline, type, applied } = placeOf(sdl, name);
+  const values = { ...collectionValues(type), ...more };
+  return spliced(sdl, type ? changeCollection(outline, type, values, applied) : addCollection(outline, values));
+}
+
+/** `BLOG` with each first text replaced by the second. */
+const blogWith = (...pairs: [string, string][]) =>
+  pairs.reduce((sdl, [before, after]) => {
+    expect(sdl).toContain(before);
+    return sdl.replace(before, () => after);
+  }, BLOG);
+
+test('a form that is not changed writes nothing, for any declaration of the examples', () => {
+  for (const sdl of [BLOG, shop, teams]) {
+    for (const type of (outlineOf(sdl) as Outline).types.values()) {
+      expect(withCollection(sdl, type.name, {})).toBe(sdl);
+      for (const field of type.fields) expect(withField(sdl, `${type.name}.${field.name}`, {})).toBe(sdl);
+      for (const rule of [type, ...type.fields].flatMap(rulesOf))
+        expect(changeRule(rule, ruleValues(rule))).toEqual([]);
+    }
+  }
+});
+
+test('each change of each field of the examples is read back, and keeps every comment', () => {
+  const comments = (sdl: string) => sdl.match(/# .*/g);
+  for (const sdl of [BLOG, shop, teams]) {
+    for (const type of (outlineOf(sdl) as Outline).types.values()) {
+      for (const field of type.fields) {
+        const before = fieldValues(placeOf(sdl, `${type.name}.${field.name}`));
+        const more = { name: 'other', description: 'Say "hi".', unique: !before.unique, index: !before.index };
+        for (const change of [
+          more,
+          { ...more, type: 'Int', inverse: '', inverseList: true, onDelete: '', preset: '1' },
+        ]) {
+          const next = withField(sdl, `${type.name}.${field.name}`, change);
+          expect(fieldValues(placeOf(next, `${type.name}.other`))).toEqual({ ...before, ...change });
+          expect(comments(next)).toEqual(comments(sdl));
+        }
+      }
+    }
+  }
+}, 60_000);
+
+test('a new field follows the last one and its comment, indented like it', () => {
+  expect(withField(BLOG, 'User', { name: 'bio', preset: 'say "hi"', description: 'About.' })).toBe(
+    blogWith(['# theirs\n', '# theirs\n    "About."\n    bio: String @default(value: "say \\"hi\\"")\n']),
+  );
+  expect(withField('type A @collection { id: ID! }', 'A', { name: 'at', type: 'Date', preset: 'now' })).toBe(
+    'type A @collection { id: ID! at: Date @default(now: true) }',
+  );
+  expect(withField('type A {\r\n\ta: Int # x\r\n}', 'A', { name: 'b', list: true, required: true })).toBe(
+    'type A {\r\n\ta: Int # x\r\n\tb: [String!]!\r\n}',
+  );
+});
+
+test('a new relation is written on both sides, and a new enum at the end', () => {
+  expect(withField(BLOG, 'Post', { name: 'editor', type: 'User', inverse: 'edited', onDelete: 'SET_NULL' })).toBe(
+    blogWith(
+      ['# theirs\n', '# theirs\n    edited: [Post!]! @relation(inverse: "editor")\n'],
+      ['"posts")\n', '"posts")\n  editor: User @relation(inverse: "edited", onDelete: SET_NULL)\n'],
+    ),
+  );
+  expect(withField(BLOG, 'Post', { name: 'state', type: NEW_ENUM, enumName: 'State', enumValues: 'A, B' })).toBe(
+    `${blogWith(['"posts")\n', '"posts")\n  state: State\n'])}\nenum State {\n  A\n  B\n}\n`,
+  );
+  expect(withField('type A @collection { id: ID! b: Int }', 'A.b', { type: 'A', inverse: 'c', unique: true })).toBe(
+    'type A @collection { id: ID! b: A @relation(inverse: "c") @unique c: [A!]! @relation(inverse: "b") }',
+  );
+});
+
+test('a changed field keeps its spacing, its other directives and its nullable elements', () => {
+  expect(withField(BLOG, 'User.email', { required: false, unique: false, index: true })).toBe(
+    blogWith(['Email! @unique ', 'Email @index ']),
+  );
+  expect(withField(BLOG, 'Post.tags', { type: 'Int' })).toBe(blogWith(['[String]', '[Int]']));
+  expect(withField(BLOG, 'Post.author', { onDelete: '' })).toBe(blogWith([', onDelete: CASCADE', '']));
+});
+
+test('a renamed field keeps its data and is followed by what names it; renamed back, nothing is left', () => {
+  const renamed = withField(BLOG, 'Post.title', { name: 'heading' });
+  expect(renamed).toBe(
+    blogWith(
+      ['"title"]', '"heading"]'],
+      ['{ title:', '{ heading:'],
+      ['  title: String!', '  heading: String!'],
+      ['80 } })', '80 } }) @rename(from: "title")'],
+    ),
+  );
+  expect(withField(renamed, 'Post.heading', { name: 'label' })).toContain('@rename(from: "title")');
+  expect(withField(renamed, 'Post.heading', { name: 'title' })).toBe(BLOG);
+  const both = withField(BLOG, 'Post.author', { name: 'writer', inverse: 'works' });
+  expect(both).toContain('works: [Post!]! @relation(inverse: "writer", onDelete: CASCADE) @rename(from: "posts")');
+  expect(both).toContain('writer: User! @relation(inverse: "works") @rename(from: "author")');
+});
+
+test('a removed relation takes its inverse along and leaves comments', () => {
+  const place = placeOf(BLOG, 'Post.author');
+  expect(place.field && spliced(BLOG, removeField(place, place.field))).toBe(
+    blogWith(
+      ['posts: [Post!]! @relation(inverse: "author", onDelete: CASCADE)  ', ''],
+      ['  author: User! @relation(inverse: "posts")\n', ''],
+    ),
+  );
+});
+
+test('collections are added, renamed and removed', () => {
+  expect(withCollection(BLOG, '', { name: 'Tag', history: '' })).toBe(
+    `${BLOG}\ntype Tag @collection {\n    id: ID!\n    name: String!\n}\n`,
+  );
+  expect(withCollection(BLOG, 'User', { name: 'Member', history: 'P7D', login: 'email', plural: 'folk' })).toBe(
+    blogWith(
+      [
+        'User @collection',
+        'Member @collection(plural: "folk") @history(retain: "P7D") @account(login: "email") @rename(from: "User")',
+      ],
+      ['User!', 'Member!'],
+    ),
+  );
+  const { outline, type } = placeOf(BLOG, 'Post');
+  expect(spliced(BLOG, removeType(outline, type))).toBe(
+    BLOG.slice(0, BLOG.indexOf('\n"An article."')).replace(/posts: .*\) +/, ''),
+  );
+});
+
+test('rules are added on lines of their own, changed by argument, and removed', () => {
+  const { type } = placeOf(BLOG, 'Post');
+  const [rule] = rulesOf(type);
+  const values = { operations: ['READ', 'UPDATE'], roles: 'user, EDITOR', where: '', check: '' };
+  const written = '@access(to: [READ, UPDATE], role: ["user", "EDITOR"])';
+  expect(spliced(BLOG, addRule(type, values))).toBe(blogWith(['}] }) {', `}] })\n  ${written} {`]));
+  expect(rule && spliced(BLOG, changeRule(rule, values))).toBe(BLOG.replace(/@access.*\)/, written));
+  expect(spliced(BLOG, removeDirective(rule))).toBe(BLOG.replace(/\n +@access.*\)/, ''));
+});
+
+test('what is no name or no value is a problem of its input', () => {
+  const place = placeOf(BLOG, 'Post');
+  const problems = (more: Partial<FieldValues>) => fieldProblems(place, { ...fieldValues(place), name: 'a', ...more });
+  expect(problems({ name: 'title' }).name).toBe('title exists already.');
+  expect(problems({ name: 'a: Int b' }).name).toContain('begins with a letter');
+  expect(problems({ type: 'Int', preset: '1) @hidden' }).preset).toBeDefined();
+  expect(problems({ type: 'Int', preset: '1 # one' }).preset).toBeDefined();
+  expect(problems({ type: 'User', inverse: 'posts' }).inverse).toBe('posts exists already.');
+  expect(collectionProblems(place.outline, { ...collectionValues(), name: 'User' }).name).toBe('User exists already.');
+  expect(ruleProblems({ ...ruleValues(), where: '{ a: ' }).where).toBeDefined();
+});
+
+test('an excerpt shows the declarations that change, and no others', () => {
+  const place = placeOf(BLOG, 'User');
+  const excerpts = excerptsOf(place.outline, addField(place, { ...fieldValues(place), name: 'bio' }));
+  expect(excerpts.map(pieces => pieces.map(piece => piece.kind))).toEqual([['same', 'added', 'same']]);
+  expect(excerpts[0]?.[0]?.text).toMatch(/^type User/);
+});
+
+test('comments that name options of the command line become hints', () => {
+  const inferred = `type A @collection {
+  # Dates in another notation. With --date-order they have a type.
+  born: String
+  # Numbers, and words that may mean none. With --null "-" they have a type.
+  size: String
+  # The files have no value for it.
+  note: JSON
+}`;
+  expect(withoutHints(inferred)).toEqual({
+    sdl: 'type A @collection {\n  born: String\n  size: String\n  # The files have no value for it.\n  note: JSON\n}',
+    hints: [
+      { option: 'dateOrder', fields: ['born'], words: [] },
+      { option: 'null', fields: ['size'], words: ['-'] },
+    ],
+  });
+});
