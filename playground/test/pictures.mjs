@@ -47,21 +47,6 @@ async function plan(chrome, server) {
   await context.close();
 }
 
-async function data(chrome, server) {
-  const { page, context } = await open(chrome, server, { ...SIZE, scheme: 'light', hash: '#/data/Product' });
-  await page
-    .getByRole('row', { name: /ZZ plant/ })
-    .getByRole('button')
-    .first()
-    .click();
-  await page.getByLabel('price Decimal').fill('17.90');
-  await page.getByText('1 pending change').waitFor();
-  await page.getByRole('combobox', { name: 'categories' }).fill('gard');
-  await page.getByRole('option', { name: 'Garden plants' }).waitFor();
-  await page.screenshot({ path: `${FOLDER}playground-data.png` });
-  await context.close();
-}
-
 /** Commits of a working day in the shop. Returns the version that the picture shows. */
 async function writeCustomers(server) {
   const { nodes } = (await server.data('{ customers { nodes { id } } }')).customers;
@@ -140,7 +125,6 @@ const chrome = await launch();
 try {
   await map(chrome, server);
   await plan(chrome, server);
-  await data(chrome, server);
   await time(chrome, server);
 } finally {
   await chrome.close();
