@@ -34,7 +34,7 @@ describe('large and small maps', () => {
     const watched = await open(chrome, server, { hash: '#/schema' });
     const { page } = watched;
     const map = page.getByRole('listbox', { name: 'Map of the schema' });
-    await page.locator('.map-card', { hasText: /^Item1990 records/ }).waitFor();
+    await page.locator('.map-card', { hasText: /^Item199, 0 records/ }).waitFor();
     assert.equal(await page.locator('.map-card').count(), COLLECTIONS);
     const opening = await longestOpening();
     await shot(page, 'large-map');

@@ -49,13 +49,14 @@ export function CardView({ card, box, records, related, hasFields, focus }: Prop
       class="map-card"
       role="option"
       aria-selected={focus === 'chosen'}
-      aria-label={label.filter(Boolean).join(', ')}
       data-collection={card.name}
       data-focus={focus}
       {...marksOf(card)}
       style={{ left: `${box.x}px`, top: `${box.y}px`, width: `${box.width}px`, height: `${box.height}px` }}
     >
-      <div class="map-head" title={card.name}>
+      {/* Lines and colours are said in words. The pane beside the map lists the fields. */}
+      <span class="unseen">{label.filter(Boolean).join(', ')}</span>
+      <div class="map-head" title={card.name} aria-hidden="true">
         <b>{card.name}</b>
         {(cost || state) && (
           <i>
@@ -72,7 +73,7 @@ export function CardView({ card, box, records, related, hasFields, focus }: Prop
 function Rows({ card }: { card: Card }) {
   const shown = shownRows(card);
   return (
-    <div class="map-rows">
+    <div class="map-rows" aria-hidden="true">
       {shown.map(row => (
         <div
           key={row.name}
