@@ -2,7 +2,7 @@
 
 import { type GraphQLSchema, parse, validate } from 'graphql';
 import { database, MAIN } from '../../api/connection';
-import { isActive, loadCollectionNames, loadDatabases } from '../../api/databases';
+import { isActive, loadCollections, loadDatabases } from '../../api/databases';
 import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
 import { privileges } from '../../state/session';
@@ -117,7 +117,8 @@ export async function loadSteps(schema: GraphQLSchema | undefined, all: readonly
     // A view lacks the mutation of the step before.
     const query = STEPS.find(step => step.id === 'view')?.query as string;
     const isValid = validate(schema, parse(query)).length === 0;
-    return isValid && (await loadCollectionNames(MAIN)).includes('OrderLine') ? STEPS : [];
+    const shop = isValid ? await loadCollections(MAIN, { withSizes: false }) : [];
+    return shop.some(one => one.name === 'OrderLine') ? STEPS : [];
   }
   const own = STEPS.filter(step => step.tour === 'shop');
   if (own.some(step => validate(schema, parse(step.query)).length > 0)) return [];
