@@ -2,19 +2,9 @@
 
 import { Fragment } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import { PAGES, type Page } from '../pages';
+import { GROUPS, type Page } from '../pages';
 import { href, route } from '../router';
 import { Icon } from '../ui/Icon';
-
-const GROUPS = [
-  ['overview'],
-  ['query', 'data', 'schema', 'live', 'sql', 'buckets'],
-  ['access', 'compare'],
-  ['indexes', 'cluster', 'databases'],
-].map(ids => ids.flatMap(id => PAGES.filter(page => page.id === id)));
-
-/** These stay in sight on a phone. */
-const PRIMARY = ['overview', 'query', 'data', 'schema'];
 
 export function Rail({ page }: { page: Page }) {
   const [isOpen, setOpen] = useState(false);
@@ -32,10 +22,10 @@ export function Rail({ page }: { page: Page }) {
       {GROUPS.map((group, at) => (
         <Fragment key={at}>
           {at > 0 && <hr />}
-          {group.map(({ id, name, icon }) => (
+          {group.map(({ id, name, icon, isPrimary }) => (
             <a
               key={id}
-              class={PRIMARY.includes(id) ? undefined : 'secondary'}
+              class={isPrimary ? undefined : 'secondary'}
               href={(page.id !== id && places.current.get(id)) || href(id)}
               aria-current={page.id === id ? 'page' : undefined}
               onClick={() => setOpen(false)}
