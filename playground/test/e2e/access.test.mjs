@@ -126,7 +126,7 @@ describe('access', () => {
     const { token } = await (await authenticate('sign-in', 'ada')).json();
     const watched = await open(chrome, server, { hash: `#key=${token}` });
     const { page } = watched;
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     await cell(page, 'Draft by ada').waitFor();
     for (const [word, found] of Object.entries({ 'bob@example': '0 records', draft: '1 record' })) {
       await write(page, 'Filter', word);

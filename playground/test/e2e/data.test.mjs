@@ -92,7 +92,7 @@ describe('data', () => {
     await rows(page).first().getByText('Customer 129').waitFor();
     await filter(page, '{ loyaltyPoints: { gte: 125 } }');
     await page.getByRole('button', { name: /Add index on/ }).click();
-    await page.getByText('in background').waitFor();
+    await page.getByRole('list', { name: 'Changes' }).getByText('in background').waitFor();
     await page.getByRole('button', { name: 'Discard' }).click();
     await watched.clean();
     await watched.context.close();
@@ -150,7 +150,7 @@ describe('data', () => {
     await page.getByRole('button', { name: /^Run mutation/ }).click();
     await page.getByText(/^Committed 1 change/).waitFor();
     assert.equal(await count(), 1);
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     await rows(page).first().waitFor();
     assert.equal(await page.getByRole('button', { name: /^Commit/ }).count(), 0, 'nothing is pending');
 
@@ -158,7 +158,7 @@ describe('data', () => {
     await add('twice@example.com');
     await page.getByRole('button', { name: 'Show mutation' }).click();
     await shows(page, 'Operation', 'mutation Edit');
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     await page.getByRole('button', { name: /^Commit/ }).click();
     await page.getByRole('button', { name: /^Commit/ }).waitFor({ state: 'detached' });
     await page.getByRole('link', { name: 'Query' }).click();

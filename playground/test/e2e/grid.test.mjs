@@ -22,6 +22,9 @@ type Bed @collection { id: ID! name: String! }
 type Pot { litres: Float! colour: String }
 enum Light { SUN SHADE }`;
 
+/** axe takes a second for each state: `make long` looks at the others. */
+const ALWAYS_INSPECTED = ['conflict', 'embedded', 'menu', 'set'];
+
 const nameAt = at => `plant ${String(at).padStart(3, '0')}`;
 
 describe('grid', () => {
@@ -72,7 +75,7 @@ describe('grid', () => {
   };
   const inspect = async name => {
     await shot(page, `grid-${name}`);
-    await watched.accessible(name);
+    if (IS_LONG || ALWAYS_INSPECTED.includes(name)) await watched.accessible(name);
     if (!IS_LONG) return;
     await page.emulateMedia({ colorScheme: 'dark' });
     for (const width of [1024, 390]) {
@@ -107,9 +110,9 @@ describe('grid', () => {
     await button('Plant').getByText('120').waitFor();
     assert.equal(await page.locator('td:focus').textContent(), 'Water');
     assert.deepEqual(await stored(16, 'note'), { note: null }, 'a cell waits for the commit');
-    await commit();
-    assert.deepEqual(await stored(16, 'note stock'), { note: 'Water', stock: 916 });
+    await press('Control+Shift+s');
     await button('Undo').click();
+    assert.deepEqual(await stored(16, 'note stock'), { note: 'Water', stock: 916 });
     await page.locator('.pending').getByText('note Water → null').waitFor();
     await button('Discard all').click();
     await button('Clear the selection').click();

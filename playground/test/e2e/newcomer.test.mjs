@@ -63,7 +63,7 @@ describe('a newcomer', () => {
     await page.getByRole('button', { name: /^Apply v2/ }).click();
     await page.getByText('Version 2 is live.').first().waitFor();
 
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     for (const [name, rows] of Object.entries({ Album: ALBUMS, Track: TRACKS })) {
       await button(name).click();
       await page.getByText(`No ${name.toLowerCase()}s yet.`).waitFor();
@@ -95,7 +95,7 @@ describe('a newcomer', () => {
     await page.locator('table[aria-label="Plan"]').getByText('index name on Track').waitFor();
     await shot(page, 'newcomer-plan');
 
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     await button('Track').click();
     await page.getByRole('gridcell', { name: 'Track 7', exact: true }).dblclick();
     await page.locator('.cell textarea').waitFor();

@@ -132,6 +132,7 @@ test('a paste checks every cell, keeps the text of a wrong one, and says what it
     'Pending: 2 changed records. Correct 1 invalid value before you commit. Skipped id, which cannot be written here.',
   );
   expect((await paste(['stock'], [['7']], 2)).edits.map(edit => edit.data)).toEqual([{ stock: 7 }, { stock: 7 }]);
+  expect((await paste(['stock'], [['+1']])).edits[0]?.data).toEqual({});
   await expect(paste(['stock'], [['1', '2']])).rejects.toThrow('has 2 columns');
   await expect(paste(['stock'], Array(1_002).fill(['1']))).rejects.toThrow('at most 1,000');
 });

@@ -1,6 +1,6 @@
 //! What a cell of the grid shows: the stored value by its type, or what is pending in its place.
 
-import type { Collection, Field } from '../../collection';
+import { type Collection, type Field, isNumeric } from '../../collection';
 import { href } from '../../router';
 import { collections, hidden } from '../../state/server';
 import { type Mark, type Row, summary, textOfValue, Value } from '../../ui/Grid';
@@ -117,7 +117,10 @@ export function fittingWidth(field: Field, rows: readonly Row[]): number {
     if (field.type === 'DateTime') return 19;
     return field.kind === 'enum' ? 1.2 * String(value).length + 2 : textOfValue(value, field).length + 1;
   };
-  const longest = Math.max(rows.length > 0 ? 0 : 14, ...rows.slice(0, 50).map(row => lengthOf(row[field.name])));
+  const values = rows.slice(0, 50).flatMap(row => (row[field.name] === null ? [] : [row[field.name]]));
+  // A few values say little about those to come.
+  const isShort = isNumeric(field) || field.kind === 'many' || field.type === 'Boolean';
+  const longest = Math.max(values.length >= 10 || isShort ? 0 : 18, ...values.map(lengthOf));
   const pixels = field.type === 'String' || field.kind === 'value' || field.kind === 'reference' ? 6.5 : 7.3;
   return Math.round(Math.min(300, Math.max(72, 7 * field.name.length + 50, pixels * longest + 22)));
 }

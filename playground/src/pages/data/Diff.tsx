@@ -63,9 +63,7 @@ export function Diff({ edit }: { edit: Edit }) {
           </>
         )}
         {isInvalid ? (
-          <b class="bad" title={edit.faults?.[name]}>
-            ✗ invalid
-          </b>
+          <b class="bad">✗ {edit.faults?.[name]}</b>
         ) : (
           <ins dir="auto">{brief(labelOfValue(edit.data[name], field))}</ins>
         )}{' '}

@@ -109,8 +109,9 @@ export function Structure(props: EditorProps) {
           disabled={isLocked}
           onClick={() => set([...list, blank], list.length)}
         >
-          + Add {list.length === 0 && <span class="muted mono">to {value === null ? hint : '[]'}</span>}
+          + Add
         </button>
+        {list.length === 0 && <span class="none muted mono">{value === null ? hint : '[]'}</span>}
       </>
     );
   };
@@ -148,15 +149,18 @@ export function Structure(props: EditorProps) {
       ) : isObject(value) || input.required ? (
         members(isObject(value) ? value : {})
       ) : (
-        <button
-          type="button"
-          class="ghost add"
-          aria-label={`Fill in ${input.name}`}
-          disabled={isLocked}
-          onClick={() => set({}, 0)}
-        >
-          + Fill in <span class="muted mono">{hint}</span>
-        </button>
+        <>
+          <button
+            type="button"
+            class="ghost add"
+            aria-label={`Fill in ${input.name}`}
+            disabled={isLocked}
+            onClick={() => set({}, 0)}
+          >
+            + Fill in
+          </button>
+          <span class="none muted mono">{hint}</span>
+        </>
       )}
     </div>
   );

@@ -7,6 +7,7 @@ import { schema } from '../../state/server';
 import { isUnrestricted } from '../../state/session';
 import type { Anchor } from '../../ui/Popover';
 import { recordsOf } from '../../words';
+import { UseInAppButton } from '../app/UseInAppButton';
 import { TimeTravelButton } from '../past/TimeTravel';
 import type { View } from './browse';
 import { ConditionForm } from './ConditionForm';
@@ -101,6 +102,7 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
               Export
             </button>
           )}
+          <UseInAppButton collection={collection} filter={view.filter} sort={view.sort} />
           <TimeTravelButton />
           {create && (
             <button type="button" class="plain" onClick={create}>

@@ -3,6 +3,7 @@
 import { messageOf } from '../../api/errors';
 import type { Collection, Field } from '../../collection';
 import { asOf, READ_ONLY } from '../../state/past';
+import { copyText } from '../../ui/copy';
 import type { Row } from '../../ui/Grid';
 import { toast } from '../../ui/Toast';
 import { found, listUpTo } from './browse';
@@ -58,12 +59,10 @@ export const recordsText = (sheet: Sheet): string =>
   writeTable([sheet.fields.map(field => field.name), ...tableOf(sheet)]);
 
 export async function copy(text: string, what: string): Promise<void> {
-  try {
-    await navigator.clipboard.writeText(text);
-    toast(`Copied ${what}.`);
-  } catch {
-    toast('The browser does not allow copying from a button here. Press Ctrl-C in the grid.');
-  }
+  const isCopied = await copyText(text);
+  toast(
+    isCopied ? `Copied ${what}.` : 'The browser does not allow copying from a button here. Press Ctrl-C in the grid.',
+  );
 }
 
 export async function paste(sheet: Sheet, area: Area, text: string): Promise<void> {

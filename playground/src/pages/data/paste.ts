@@ -10,9 +10,10 @@ import { count, counted, recordsOf } from '../../words';
 import { readByIds } from './browse';
 import { type Table, textOfCell } from './clipboard';
 import { editOf, inputOf, TO_BE_DELETED } from './draft';
-import { EDITS_MAX, isNothing } from './edits';
+import { type Cell, EDITS_MAX, isNothing } from './edits';
 import { resolve } from './linking';
 import { cellIn, cellOf, EMPTY, isNullable, type Typed, withCell, without } from './typing';
+import { write } from './values';
 
 /** Where the cursor is. */
 export interface Target {
@@ -102,9 +103,9 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
       const isSame = begun.kind === 'update' && (textOfCell(field, begun.before[field.name]) ?? '') === (text ?? '');
       if (typeof input === 'string' || input.many) {
         if (!isSame && text !== null) skipped.add(field.name);
-      } else if (isSame && text !== '') edit = withCell(edit, input, cellIn({ ...begun, typed: {}, data: {} }, input));
+      } else if (isSame && text !== '') edit = withCell(edit, input, storedCell(begun, input));
       else if (input.kind === 'relation') edit = await link(edit, input, text);
-      else edit = withCell(edit, input, { text: text ?? '', empty: text === null && !staysText(begun, input) });
+      else edit = withText(edit, input, text);
     }
     if (edit.kind === 'create')
       for (const input of collection.create)
@@ -112,6 +113,17 @@ export async function pasted(target: Target, table: Table): Promise<Pasted> {
     edits.push(edit);
   }
   return { edits, skipped: [...skipped] };
+}
+
+const storedCell = (edit: Typed, input: Input): Cell => cellIn({ ...edit, typed: {}, data: {} }, input);
+
+/** Another spelling of the stored value, such as a spreadsheet's `TRUE`, changes nothing. */
+function withText(edit: Typed, input: Input, text: string | null): Typed {
+  const next = withCell(edit, input, { text: text ?? '', empty: text === null && !staysText(edit, input) });
+  const stored = storedCell(edit, input);
+  const value = next.data[input.name] ?? undefined;
+  const isSame = value !== undefined && !stored.empty && write(input, value) === stored.text;
+  return isSame ? withCell(edit, input, stored) : next;
 }
 
 /** A string that cannot be null is emptied by an empty cell. */
