@@ -1,7 +1,7 @@
 //! From the demo's tour to an app: queries by clicking, history, snippets, SQL and buckets, in one page.
 
 import assert from 'node:assert/strict';
-import { after, before, describe, test } from 'node:test';
+import { after, afterEach, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { psql, shell } from './runners.mjs';
 import { IS_LONG, open, shot, shows, startDemo, textOf, write } from './stage.mjs';
@@ -26,6 +26,7 @@ for (const { scheme, width } of LOOKS) {
       watched = await open(await browser(), server, { scheme, width });
       page = watched.page;
     });
+    afterEach(t => shot(page, `after-${t.name.slice(0, 14).replace(/\W/g, '_')}-${width}`)); // TEMP
     after(async () => {
       await closePages();
       await server?.remove();
@@ -37,6 +38,10 @@ for (const { scheme, width } of LOOKS) {
       width < 836 && page.getByRole('tablist', { name: 'Panes' }).getByRole('tab', { name, exact: true }).click();
     const go = hash => page.evaluate(to => location.assign(to), hash);
     const cell = name => page.getByRole('cell', { name, exact: true }).first();
+      const shown = async (language, name = 'Snippet') => {
+        await tab(language);
+        return page.getByRole('tabpanel', { name: language }).getByRole('region', { name }).textContent();
+      };
     /** axe takes a second each time, so the default run leaves out the states that differ little from another. */
     const inspect = async (name, { always = false } = {}) => {
       await shot(page, `${name}-${scheme}-${width}`);
@@ -112,10 +117,6 @@ for (const { scheme, width } of LOOKS) {
     test('the snippets of the dialog run as they are shown', async () => {
       await pane('Operation');
       await button('Use in my app').click();
-      const shown = async (language, name = 'Snippet') => {
-        await tab(language);
-        return page.getByRole('tabpanel', { name: language }).getByRole('region', { name }).textContent();
-      };
       assert.match(await shown('TypeScript'), new RegExp(`connect\\({ url: '${server.url}' }\\)`));
       await inspect('snippet-typescript', { always: true });
       assert.match(await shell(await shown('curl')), /"title":"ZZ plant"/);
@@ -130,6 +131,16 @@ for (const { scheme, width } of LOOKS) {
       await page.getByRole('link', { name: 'Open in the SQL console' }).click();
       await button(/^Run selection/).click();
       await cell('ZZ plant').waitFor();
+    });
+
+    test('Data gives a snippet for its collection, search and order', async () => {
+      await go('#/data/Product?search=fern&orderBy=-price');
+      await button('Use in my app').click();
+      const rows = await psql(await shown('SQL', 'Setup'), await shown('SQL'));
+      const rest = JSON.parse(await shell(await shown('REST')));
+      assert.ok(rest.nodes.some(one => one.title === 'Boston fern') && rest.nodes.length < 5);
+      assert.deepEqual(rows.match(/^[^|]+/gm), rest.nodes.map(one => one.id));
+      await go('#/sql');
     });
 
     test('the SQL console shows errors at their place, and asks before it writes', async () => {

@@ -137,6 +137,7 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
             Clear
           </button>
         )}
+        <UseInAppButton collection={collection} filter={view.filter} sort={view.sort} />
       </div>
     </>
   );
