@@ -71,7 +71,7 @@ async function writeCustomers(server) {
     shown,
     update(1, 'data: { email: "hello@example.net" }'),
     remove(6),
-    reward(0, 5, 10),
+    reward(0, 4, 5, 10, 15),
     update(7, 'data: { country: "AT" }, push: { tags: ["moved"] }'),
     create('Pavel Novak', 'Rosa Vidal'),
     remove(13),
@@ -87,7 +87,14 @@ async function writeCustomers(server) {
 
 async function time(chrome, server) {
   const version = await writeCustomers(server);
-  const { page, context } = await open(chrome, server, { ...SIZE, scheme: 'light', hash: '#/data/Customer' });
+  const context = await chrome.newContext({ colorScheme: 'light', viewport: SIZE });
+  // The columns that change come first.
+  await context.addInitScript(() => {
+    const order = ['name', 'status', 'loyaltyPoints', 'country', 'email', 'orders', 'tags'];
+    const widths = { status: 170, loyaltyPoints: 130, tags: 210 };
+    localStorage.setItem('columns.Customer', JSON.stringify({ order, hidden: [], widths }));
+  });
+  const { page } = await open(chrome, server, { context, hash: '#/data/Customer' });
   await page.getByRole('button', { name: 'Time travel' }).click();
   await page.getByLabel('As of').fill(version);
   await page.keyboard.press('Enter');
