@@ -31,7 +31,7 @@ const REST_MS = 60;
 /** What the slider runs over: a collection's name or a span. Query keeps the collection that Data showed last. */
 const scale = signal('');
 
-export function Scrubber({ moment }: { moment: string }) {
+export default function Scrubber({ moment }: { moment: string }) {
   const { page, rest } = route.value;
   const inGrid =
     page === 'data' ? (collections.value.find(one => one.name === rest) ?? collections.value[0]) : undefined;

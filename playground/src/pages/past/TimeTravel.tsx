@@ -1,10 +1,10 @@
-//! The button that enters the past, and the place of the bar, which loads when it is first shown.
+//! The button that enters the past, and the bar, which loads when it is first shown.
 
 import { messageOf } from '../../api/errors';
 import { asOf, travelTo } from '../../state/past';
 import { useCommands } from '../../ui/commands';
+import { onDemand } from '../../ui/onDemand';
 import { toast } from '../../ui/Toast';
-import { useLoaded } from '../../ui/useLoaded';
 import { serverNow } from './as-of';
 
 const enterPast = () => void serverNow().then(travelTo, error => toast(messageOf(error)));
@@ -22,17 +22,4 @@ export function TimeTravelButton() {
   );
 }
 
-export function TimeTravelBar({ moment }: { moment: string }) {
-  const { value: loaded, error } = useLoaded(() => import('./Scrubber'));
-  if (loaded) return <loaded.Scrubber moment={moment} />;
-  return (
-    <p class="note viewing">
-      <span class="grow">{error ?? 'Loading time travel'}</span>
-      {error && (
-        <button type="button" class="plain" onClick={() => travelTo(undefined)}>
-          Back to now
-        </button>
-      )}
-    </p>
-  );
-}
+export const TimeTravelBar = onDemand(() => import('./Scrubber'));
