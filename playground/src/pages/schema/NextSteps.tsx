@@ -1,9 +1,12 @@
 //! What leads on from the first schema of a database.
 
 import { href } from '../../router';
+import { collections } from '../../state/server';
 import { chooseFiles } from '../../ui/file-drop';
+import { UseInAppButton } from '../app/UseInAppButton';
 
 export function NextSteps({ collection }: { collection: string }) {
+  const served = collections.value.find(one => one.name === collection);
   return (
     <section class="next-steps" aria-label="Next steps">
       <h3>The API is ready</h3>
@@ -21,9 +24,11 @@ export function NextSteps({ collection }: { collection: string }) {
         <li>
           <a href={href('schema', collection, { new: 'rule' })}>Add a rule</a>. Without one, only admins have access.
         </li>
-        <li>
-          <a href={href('query', '', { use: '' })}>Use it in your app</a>, from TypeScript, Python, REST or SQL.
-        </li>
+        {served && (
+          <li>
+            <UseInAppButton collection={served} class="link" />: code for TypeScript, Python, REST and SQL.
+          </li>
+        )}
       </ol>
     </section>
   );

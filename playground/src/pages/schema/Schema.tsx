@@ -112,6 +112,11 @@ export default function Schema() {
     choose(undefined);
     setPane('Design');
   }, [isLoaded, offered.value]);
+  const proposed = staged.value.findLast(one => one.collection)?.collection;
+  useEffect(() => {
+    // Another address would close an open form.
+    if (proposed && !form) choose(proposed);
+  }, [proposed]);
   useCommands(
     'schema',
     [...draft.types.keys()].map(name => ({ name, detail: 'declaration', act: () => choose(name) })),

@@ -2,9 +2,11 @@
 
 import { useRef } from 'preact/hooks';
 import type { ReadOptions } from '../../api/files';
+import { type Collection, sampleOf } from '../../collection';
 import { go } from '../../router';
 import { refreshCounts } from '../../state/counts';
 import { collections } from '../../state/server';
+import { openTab } from '../../state/tabs';
 import { toast } from '../../ui/Toast';
 import { counted, size } from '../../words';
 import { Import } from '../data/Import';
@@ -92,16 +94,21 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
 }
 
 const UNTIL: Record<Hint['option'], string> = {
-  dateOrder: 'how its dates are written',
-  decimal: 'how its numbers are written',
-  timeZone: 'the zone of its times',
+  dateOrder: 'how the dates are written',
+  decimal: 'how the numbers are written',
+  timeZone: 'in which zone the times are',
   null: 'which words mean no value',
 };
 
 function HintView({ hint: { option, fields, words }, say }: { hint: Hint; say(options: ReadOptions): void }) {
-  const message = `The file does not say ${UNTIL[option]}, so ${someOf(fields)} ${fields.length === 1 ? 'stays' : 'stay'} text unless you do.`;
+  const message = `${someOf(fields)} ${fields.length === 1 ? 'stays' : 'stay'} text unless you say ${UNTIL[option]}.`;
   const choices = option === 'null' ? [{ name: `Read ${someOf(words)} as null`, options: { null: words } }] : undefined;
   return <Ask question={{ option, message, line: null }} choices={choices} say={say} />;
+}
+
+async function query(collection: Collection): Promise<void> {
+  await openTab({ query: sampleOf(collection), variables: '' });
+  go('query');
 }
 
 /** Imports the queued files one after the other, and then shows the records of the first that had any. */
@@ -117,10 +124,8 @@ export function QueuedImport() {
     const created = arrived.current.reduce((sum, one) => sum + one.created, 0);
     arrived.current = [];
     go('data', first.collection);
-    toast(`Imported ${counted(created, 'new record')}.`, {
-      name: 'Use this in my app',
-      act: () => go('query', '', { use: '' }),
-    });
+    const shown = collections.value.find(one => one.name === first.collection);
+    toast(`Imported ${counted(created, 'new record')}.`, shown && { name: 'Query them', act: () => void query(shown) });
   };
   return (
     <Import
