@@ -140,7 +140,7 @@ describe('a schema of 500 collections', () => {
     await page.keyboard.type('Item321');
     await page.locator('dialog').getByText('records').first().waitFor();
     await page.keyboard.press('Escape');
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     await page.getByRole('button', { name: /^Item321/ }).click();
     await page.locator('table[aria-label="Item321"]').waitFor();
     await page.getByText('No item321s yet.').waitFor();

@@ -107,7 +107,8 @@ for (const [scheme, width] of IS_LONG
       await button('Write to the draft').click();
       await page
         .getByRole('list', { name: 'Consequences' })
-        .getByText(/SET_NULL/).first()
+        .getByText(/SET_NULL/)
+        .first()
         .waitFor();
       await inspect('field form');
       await input('Required').uncheck();
