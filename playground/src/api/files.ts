@@ -74,6 +74,9 @@ export interface Imported {
   question: Question | null;
 }
 
+/** Fields that were proposed for columns, with the names that they have now. One that was removed has the name `''`. */
+export type Renamed = ReadonlyMap<string, string>;
+
 /** A file that is meant for a collection. */
 export interface Upload {
   collection: string;
@@ -81,6 +84,7 @@ export interface Upload {
   options: ReadOptions;
   /** Tells its rows from equal ones that came under the same name. */
   label?: string;
+  renamed?: Renamed;
 }
 
 async function send<T>(to: string, upload: Upload, more: Record<string, string>, signal?: AbortSignal): Promise<T> {
@@ -131,6 +135,13 @@ const unknownIn = ({ question, rows }: Preview): string[] => {
   return [...new Set([asked, ...named].filter(title => title !== undefined))];
 };
 
+/** The server matches a title with a field by its letters and digits. */
+const lettersOf = (name: string) =>
+  name
+    .normalize('NFD')
+    .replace(/[^\p{L}\p{N}]/gu, '')
+    .toLowerCase();
+
 /** The column in which the page says why rows were rejected, where it writes them into a file. */
 export const REASON = 'Rejected because';
 
@@ -148,13 +159,16 @@ export async function previewFile(
 ): Promise<{ preview: Preview; options: ReadOptions; unknown: string[] }> {
   let { options } = upload;
   const unknown: string[] = [];
+  const fieldFor = (title: string) =>
+    [...(upload.renamed ?? [])].find(([proposed]) => lettersOf(proposed) === lettersOf(title))?.[1];
+  const optionFor = (title: string) => `${title}=${fieldFor(title) ?? ''}`;
   for (;;) {
     const preview = await send<Preview>('/admin/import/read', { ...upload, options }, { first: String(rows) }, signal);
     const columns = options.columns ?? [];
-    const fresh = unknownIn(preview).filter(title => !columns.includes(`${title}=`));
+    const fresh = unknownIn(preview).filter(title => !columns.includes(optionFor(title)));
     if (fresh.length === 0 || columns.length > COLUMNS_MAX) return { preview, options, unknown };
-    unknown.push(...fresh.filter(title => title !== REASON));
-    options = { ...options, columns: [...columns, ...fresh.map(title => `${title}=`)] };
+    unknown.push(...fresh.filter(title => title !== REASON && fieldFor(title) === undefined));
+    options = { ...options, columns: [...columns, ...fresh.map(optionFor)] };
   }
 }
 

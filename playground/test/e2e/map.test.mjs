@@ -78,7 +78,7 @@ for (const [scheme, width] of IS_LONG
         { fullName: '<b>Ann</b>', born: '1990-04-03', calls: 3 },
         { fullName: 'Bob', born: '1985-06-05', calls: 12 },
       ]);
-      assert.doesNotMatch((await applied()).sdl, /--date-order/);
+      assert.doesNotMatch((await applied()).sdl, /--date-order|@column/);
       await watched.clean();
     });
 

@@ -13,6 +13,7 @@ import {
   previewFile,
   type Question,
   type ReadOptions,
+  type Renamed,
   TOO_LARGE,
 } from '../../api/files';
 import type { Collection } from '../../collection';
@@ -34,7 +35,7 @@ const LISTS: Question = { option: 'listSeparator', message: 'Some cells may be l
 interface Props {
   collection: Pick<Collection, 'name' | 'plural'>;
   /** A file that was chosen before. If its import is confirmed, it starts unless the file leaves something open. */
-  given?: { file: File; options: ReadOptions; isConfirmed: boolean };
+  given?: { file: File; options: ReadOptions; renamed?: Renamed; isConfirmed: boolean };
   onClose(): void;
   onDone(imported: Imported): void;
 }
@@ -76,7 +77,8 @@ export function Import({ collection, given, onClose, onDone }: Props) {
     });
   const look = (chosen: File, read: ReadOptions, { isConfirmed = false } = {}) =>
     work('Reading', async signal => {
-      const found = await previewFile({ collection: collection.name, file: chosen, options: read }, ROWS_SHOWN, signal);
+      const upload = { collection: collection.name, file: chosen, options: read, renamed: given?.renamed };
+      const found = await previewFile(upload, ROWS_SHOWN, signal);
       setPreview(found.preview);
       setOptions(found.options);
       setUnknown(before => [...before, ...found.unknown]);

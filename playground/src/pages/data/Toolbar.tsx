@@ -137,7 +137,6 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
             Clear
           </button>
         )}
-        <UseInAppButton collection={collection} filter={view.filter} sort={view.sort} />
       </div>
     </>
   );

@@ -9,6 +9,7 @@ import {
   inferSchema,
   type Question,
   type ReadOptions,
+  type Renamed,
   TOO_LARGE,
 } from '../../api/files';
 import { applied, isExample, propose, text } from './declared';
@@ -25,6 +26,7 @@ export interface Staged {
   collection?: string;
   rows?: { count: number; complete: boolean };
   hints?: Hint[];
+  renamed?: Renamed;
   isReading?: boolean;
   question?: Question;
   /** The applied collection that has its name: the user says whether it goes there. */
@@ -39,6 +41,7 @@ export interface Queued {
   file: File;
   options: ReadOptions;
   collection: string;
+  renamed?: Renamed;
   /** The user has confirmed the import already. */
   isConfirmed: boolean;
 }
@@ -111,7 +114,7 @@ async function infer(id: number): Promise<void> {
   const { sdl, hints } = withoutHints(found.sdl);
   const draft = draftWithout(one).sdl;
   const rows = { count: found.rows, complete: found.complete };
-  change(id, { collection: found.collection, types: typesOf(found), rows, hints });
+  change(id, { collection: found.collection, types: typesOf(found), rows, hints, renamed: undefined });
   await propose(spliced(draft, appendDefinition(draft, sdl)));
 }
 
@@ -128,6 +131,15 @@ export function followRename(from: string, to: string | undefined): void {
     const types = one.types.flatMap(name => (name === from ? (to ?? []) : name));
     return { ...one, types, collection: one.collection === from ? to : one.collection };
   });
+}
+
+/** A field has another name now, or none: the column that it was proposed for follows it. */
+export function followField(collection: string, from: string, to: string): void {
+  const one = staged.value.find(file => file.collection === collection);
+  if (!one || from === to) return;
+  const renamed = new Map(one.renamed);
+  const [proposed = from] = [...renamed].find(([, name]) => name === from) ?? [];
+  change(one.id, { renamed: renamed.set(proposed, to) });
 }
 
 export const retarget = ({ id }: Staged, collection: string): void => change(id, { collection });
@@ -147,6 +159,6 @@ export function queueForNamesake(one: Staged): void {
 export function queueReady(): boolean {
   const ready = staged.value.filter(one => isReady(one, outlineOf(text.value)));
   staged.value = staged.value.filter(one => !ready.includes(one));
-  queued.value = ready.map(({ file, options, collection = '' }) => ({ file, options, collection, isConfirmed: true }));
+  queued.value = ready.map(({ file, options, renamed, collection = '' }) => ({ file, options, renamed, collection, isConfirmed: true }));
   return ready.length > 0;
 }

@@ -2,7 +2,7 @@
 
 import { SCALARS } from '../../../editor/sdl';
 import { applied } from '../declared';
-import { staged } from '../files';
+import { followField } from '../files';
 import { collectionsIn, type DeclaredField, type DeclaredType, inverseOf, outlineOf } from '../outline';
 import {
   addField,
@@ -25,13 +25,7 @@ interface Props extends FormProps {
 }
 
 export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
-  const place: FieldPlace = {
-    outline,
-    type,
-    field,
-    applied: outlineOf(applied.value?.sdl ?? ''),
-    isColumn: staged.value.some(one => one.collection === type.name),
-  };
+  const place: FieldPlace = { outline, type, field, applied: outlineOf(applied.value?.sdl ?? '') };
   const form = useForm(
     () => fieldValues(place),
     values => fieldProblems(place, values),
@@ -59,7 +53,10 @@ export function FieldForm({ outline, type, field, onWrite, onClose }: Props) {
           splices: () => removeField(place, field),
         }
       }
-      onWrite={sdl => onWrite(sdl, type.name)}
+      onWrite={(sdl, outcome) => {
+        if (field) followField(type.name, field.name, outcome === 'removed' ? '' : values.name);
+        onWrite(sdl, type.name);
+      }}
       onClose={onClose}
     >
       <div class="sdl-pair">

@@ -54,8 +54,6 @@ export interface FieldPlace {
   /** Undefined for a new one. */
   field?: DeclaredField;
   applied?: Outline;
-  /** A file that waits to be imported has this field as a column, and must find it under another name too. */
-  isColumn?: boolean;
 }
 
 /** No type is called so. */
@@ -209,8 +207,6 @@ export function changeField(place: FieldPlace, field: DeclaredField, values: Fie
   }
   if (values.preset !== before.preset || isText(values) !== isText(before))
     splices.push(...setDirective(field, 'default', defaultOf(values)));
-  if (place.isColumn && values.name !== field.name && !directiveOf(field, 'column'))
-    splices.push(...setDirective(field, 'column', { name: quoted(field.name) }));
   const renames = renameField(outline, { type, field }, values.name, appliedFieldName(place, type, field));
   // The inverse that goes names the field too.
   const isRemoved = ({ from }: Splice) => splices.some(one => one.from < from && from < one.to);
