@@ -4,7 +4,8 @@ import { parse, validate } from 'graphql';
 import { expect, test } from 'vitest';
 import shop from '../../../examples/shop/schema.graphql?raw';
 import { buildSchema, collectionsOf, parseSdl } from '../../src/catalog';
-import type { Collection } from '../../src/collection';
+import type { Collection, Input } from '../../src/collection';
+import { microsOf, timeText } from '../../src/moment';
 import { declared } from '../../src/pages/data/browse';
 import { type Clause, clausesOf, whereOf } from '../../src/pages/data/clauses';
 import { readTable, type Table, writeTable } from '../../src/pages/data/clipboard';
@@ -12,6 +13,8 @@ import { conditionOf, exampleOf, filterOf, operandOf, subjectsOf } from '../../s
 import { pasted, tellPasted } from '../../src/pages/data/paste';
 import { rangeAfter, rangeOf, variablesOf, withPage, withValues } from '../../src/pages/data/range';
 import { pageQuery, rangeOperation } from '../../src/pages/data/read';
+import { cellOf } from '../../src/pages/data/typing';
+import { read } from '../../src/pages/data/values';
 import { viewOf } from '../../src/pages/data/view';
 import * as server from '../../src/state/server';
 import sdl from './shop.api.graphql?raw';
@@ -48,6 +51,13 @@ test('every condition that is offered is a filter that the schema takes, and is 
     expect(clauses.map(clause => told(conditionOf(clause, subjects)))).toEqual(conditions.map(told));
     expect(faultsOf(collection, exampleOf(subjects))).toEqual([]);
   }
+});
+
+test('a time is edited in the form that the grid shows, and is read back as the same moment', () => {
+  const input = collections.find(one => one.name === 'Order')?.update.find(one => one.name === 'placedAt') as Input;
+  expect(cellOf(input, '2026-01-31T09:00:00Z').text).toBe(timeText('2026-01-31T09:00:00Z'));
+  for (const moment of ['2026-01-31T09:00:00Z', '2026-10-25T01:30:10.12Z', '2026-07-01T23:59:59.000001Z'])
+    expect(microsOf(read(input, cellOf(input, moment).text) as string)).toBe(microsOf(moment));
 });
 
 test('a search narrows a filter, also one that has an or of its own', () => {

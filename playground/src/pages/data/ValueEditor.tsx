@@ -8,7 +8,7 @@ import { localTime, parseMoment } from '../../moment';
 import { TextArea } from '../../ui/TextArea';
 import type { Cell } from './edits';
 import { isStructured, Structure } from './Structure';
-import { EMPTY } from './typing';
+import { cellOf, EMPTY } from './typing';
 import { choicesOf, isJson } from './values';
 
 export interface EditorProps {
@@ -158,8 +158,8 @@ function DatePicker({ input, cell, onChange }: EditorProps) {
         aria-hidden="true"
         value={value}
         onInput={({ currentTarget }) => {
-          const text = isDay ? currentTarget.value : parseMoment(currentTarget.value)?.replace('.000Z', 'Z');
-          if (text) onChange({ text, empty: false });
+          const picked = isDay ? currentTarget.value : parseMoment(currentTarget.value);
+          if (picked) onChange(cellOf(input, picked));
         }}
       />
       <button

@@ -13,7 +13,6 @@ import { editOf, inputOf, TO_BE_DELETED } from './draft';
 import { type Cell, EDITS_MAX, isNothing } from './edits';
 import { resolve } from './linking';
 import { cellIn, cellOf, EMPTY, isNullable, type Typed, withCell, without } from './typing';
-import { write } from './values';
 
 /** Where the cursor is. */
 export interface Target {
@@ -122,7 +121,7 @@ function withText(edit: Typed, input: Input, text: string | null): Typed {
   const next = withCell(edit, input, { text: text ?? '', empty: text === null && !staysText(edit, input) });
   const stored = storedCell(edit, input);
   const value = next.data[input.name] ?? undefined;
-  const isSame = value !== undefined && !stored.empty && write(input, value) === stored.text;
+  const isSame = value !== undefined && !stored.empty && cellOf(input, value).text === stored.text;
   return isSame ? withCell(edit, input, stored) : next;
 }
 

@@ -4,6 +4,7 @@
 import { computed } from '@preact/signals';
 import { messageOf } from '../../api/errors';
 import { type Collection, fieldNamed, type Input } from '../../collection';
+import { localTime, parseMoment } from '../../moment';
 import { asOf, READ_ONLY } from '../../state/past';
 import { schema } from '../../state/server';
 import { isUnrestricted, session } from '../../state/session';
@@ -18,8 +19,14 @@ export type Typed = Edit & { kind: 'create' | 'update' };
 
 export const EMPTY: Cell = { text: '', empty: true };
 
+/** A time is edited as the grid shows it, with as much of a fraction as it has. */
+const timeToEdit = (moment: string): string => localTime(moment).replace(/\.?0+(Z?)$/, '$1');
+
 export const cellOf = (input: Input, value: unknown): Cell => ({
-  text: write(input, value),
+  text:
+    input.type === 'DateTime' && typeof value === 'string' && parseMoment(value)
+      ? timeToEdit(value)
+      : write(input, value),
   empty: value === null || value === undefined,
 });
 
