@@ -111,6 +111,10 @@ describe('commits', () => {
     await row('Fern').getByTitle('Now: 7').waitFor();
     assert.equal(await row('<b>Ivy</b>').getAttribute('data-mark'), null);
     await inspect('now');
+    await page.setViewportSize({ width: 390, height: 900 });
+    await button(page, '1 changed').press('Enter');
+    await page.waitForFunction(() => document.querySelector('td[title="Now: 7"]').getBoundingClientRect().right <= 390);
+    await page.setViewportSize({ width: 1440, height: 900 });
 
     await page.getByLabel('Compare with').selectOption('before');
     await marked('<b>Ivy</b>', 'Created by this commit');

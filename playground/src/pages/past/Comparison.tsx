@@ -5,7 +5,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors';
 import type { Collection } from '../../collection';
 import { route } from '../../router';
-import type { Mark, Row } from '../../ui/Grid';
+import { type Mark, ROW_PIXELS, type Row } from '../../ui/Grid';
 import { count } from '../../words';
 import { found } from '../data/browse';
 import { overlay } from '../data/overlay';
@@ -49,6 +49,14 @@ export function Comparison({ collection, moment, commit, newest }: Props) {
   }, [compared, isSorted]);
   const marks = [...(compared?.rows.values() ?? [])];
   const tally = KINDS.map(kind => ({ kind, rows: marks.filter(one => one?.mark.kind === kind).length }));
+  const lastShown = useRef(-1);
+  const showNext = (kind: Mark['kind']) => {
+    const places = withDeleted(found.value.rows, compared?.deleted ?? [], isSorted).flatMap((row, at) =>
+      compared?.rows.get(row.id)?.mark.kind === kind ? at : [],
+    );
+    lastShown.current = places.find(at => at > lastShown.current) ?? places[0] ?? 0;
+    scrollToRow(lastShown.current);
+  };
   return (
     <div class="past-legend" role="group" aria-label="Differences in the rows shown">
       <label>
@@ -67,12 +75,32 @@ export function Comparison({ collection, moment, commit, newest }: Props) {
       {tally.map(
         ({ kind, rows }) =>
           rows > 0 && (
-            <span key={kind} class="mark-sample" data-kind={kind}>
+            <button
+              key={kind}
+              type="button"
+              class="mark-sample"
+              data-kind={kind}
+              title="Scroll to the next one"
+              onClick={() => showNext(kind)}
+            >
               {count(rows)} {kind === 'added' ? 'created' : kind}
-            </span>
+            </button>
           ),
       )}
     </div>
+  );
+}
+
+/** Its first changed cell comes into sight too, which is often far to the right. */
+function scrollToRow(at: number): void {
+  const box = document.querySelector('.records .gridbox');
+  if (!box) return;
+  box.scrollTop = at * ROW_PIXELS - box.clientHeight / 3;
+  // The grid draws the row after the scroll event, which comes before the next frame.
+  requestAnimationFrame(() =>
+    box
+      .querySelector(`[aria-rowindex="${at + 2}"] > [data-mark]`)
+      ?.scrollIntoView({ block: 'nearest', inline: 'center' }),
   );
 }
 
