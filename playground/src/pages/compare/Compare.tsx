@@ -6,10 +6,11 @@ import type { ViewAs } from '../../api/connection';
 import { rolesOf } from '../../roles';
 import { href, replace, route } from '../../router';
 import { ViewDialog } from '../../shell/ViewAs';
-import { health, isEmpty } from '../../state/server';
+import { collections, health, isEmpty } from '../../state/server';
 import { useLoaded } from '../../ui/useLoaded';
 import { RuleExamples } from '../access/RuleExamples';
 import { FirstSteps } from '../FirstSteps';
+import { tourOf } from '../query/tours';
 import { loadApi } from './api';
 import { Side } from './Side';
 import { defaultCollection, defaultViews, parseView, textOfView } from './views';
@@ -50,6 +51,7 @@ export default function Compare() {
         <span class="grow muted optional">as two users or roles see it, live</span>
         <a href={href('access')}>All rules</a>
       </div>
+      {users.length === 0 && grants.some(one => one.role === 'user') && <NoUsers />}
       <div class="compare">
         {(['left', 'right'] as const).map(side => (
           <section key={side} class="pane" aria-label={side === 'left' ? 'First view' : 'Second view'}>
@@ -124,6 +126,19 @@ function ViewChoice({ view, users, roles, onChoose }: ChoiceProps) {
         </ViewDialog>
       )}
     </div>
+  );
+}
+
+function NoUsers() {
+  return (
+    <p class="note">
+      <span class="grow">Some rules are for signed-in users, but nobody has signed up yet.</span>
+      {tourOf(collections.value) === 'todos' && (
+        <a class="plain" href={href('query', '', { tour: 'users' })}>
+          Add two users
+        </a>
+      )}
+    </p>
   );
 }
 
