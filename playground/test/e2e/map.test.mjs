@@ -107,8 +107,7 @@ for (const [scheme, width] of IS_LONG
       await button('Write to the draft').click();
       await page
         .getByRole('list', { name: 'Consequences' })
-        .getByText(/SET_NULL/)
-        .first()
+        .getByText('Pet.owner is required and cannot become null')
         .waitFor();
       await inspect('field form');
       await input('Required').uncheck();

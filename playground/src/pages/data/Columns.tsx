@@ -1,7 +1,7 @@
 //! All columns of a collection in a list: to show, to hide and to order them.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type Collection, fieldNamed } from '../../collection';
+import { type Collection, type Field, fieldNamed } from '../../collection';
 import { Dialog } from '../../ui/Dialog';
 import { changeLayout, layoutOf, moveColumn, PLAIN, setHidden } from './layout';
 
@@ -67,7 +67,7 @@ export function ColumnsDialog({ collection, onClose }: { collection: Collection;
                 checked={!hidden.includes(name)}
                 onChange={event => setHidden(collection, name, event.currentTarget.checked ? 'shown' : 'hidden')}
               />
-              <span class="ellipsis">{name}</span> <small class="type">{fieldNamed(collection, name)?.type}</small>
+              <span class="ellipsis">{name}</span> <small class="type">{typeText(fieldNamed(collection, name))}</small>
             </label>
             {mover(name, -1)}
             {mover(name, 1)}
@@ -89,3 +89,5 @@ export function ColumnsDialog({ collection, onClose }: { collection: Collection;
     </Dialog>
   );
 }
+
+const typeText = (field?: Field) => (field?.list || field?.kind === 'many' ? `[${field.type}]` : field?.type);

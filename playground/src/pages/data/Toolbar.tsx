@@ -85,9 +85,6 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
             + Add filter
           </button>
         )}
-        {form && (
-          <ConditionForm collection={collection} subjects={subjects} {...form} onClose={() => setForm(undefined)} />
-        )}
         <span class="actions">
           <button type="button" class="ghost" onClick={() => open('columns')}>
             Columns{hidden > 0 && ` (${hidden} hidden)`}
@@ -111,6 +108,9 @@ export function Toolbar({ collection, query, view, open, create }: Props) {
           )}
         </span>
       </div>
+      {form && (
+        <ConditionForm collection={collection} subjects={subjects} {...form} onClose={() => setForm(undefined)} />
+      )}
       <div class="bar where">
         <code class="muted" aria-hidden="true">
           where

@@ -180,7 +180,7 @@ export default function Schema() {
   );
   const panes = [
     { name: 'Schema', content: main },
-    { name: 'Design', width: 380, content: side },
+    { name: 'Design', width: innerWidth < 1280 ? 320 : 380, content: side },
   ];
   return (
     <div class="page">

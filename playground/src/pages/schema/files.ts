@@ -159,6 +159,12 @@ export function queueForNamesake(one: Staged): void {
 export function queueReady(): boolean {
   const ready = staged.value.filter(one => isReady(one, outlineOf(text.value)));
   staged.value = staged.value.filter(one => !ready.includes(one));
-  queued.value = ready.map(({ file, options, renamed, collection = '' }) => ({ file, options, renamed, collection, isConfirmed: true }));
+  queued.value = ready.map(({ file, options, renamed, collection = '' }) => ({
+    file,
+    options,
+    renamed,
+    collection,
+    isConfirmed: true,
+  }));
   return ready.length > 0;
 }

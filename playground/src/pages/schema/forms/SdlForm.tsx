@@ -139,8 +139,14 @@ function Excerpts({ outline, splices }: { outline: Outline; splices: readonly Sp
   const region = useRef<HTMLDivElement>(null);
   // The first change stays in sight, below the start of its declaration if both fit.
   useEffect(() => {
-    const first = region.current?.querySelector<HTMLElement>('ins, del');
-    if (region.current && first) region.current.scrollTop = first.offsetTop - region.current.clientHeight / 2;
+    const element = region.current as HTMLDivElement;
+    // It shrinks when the consequences appear below it.
+    const observer = new ResizeObserver(() => {
+      const first = element.querySelector<HTMLElement>('ins, del');
+      if (first) element.scrollTop = first.offsetTop - element.clientHeight / 2;
+    });
+    observer.observe(element);
+    return () => observer.disconnect();
   }, [JSON.stringify(splices)]);
   return (
     <div ref={region} class="sdl-excerpts" role="region" aria-label="SDL" tabIndex={0}>

@@ -63,7 +63,10 @@ export function CardView({ card, box, records, related, hasFields, focus }: Prop
             {cost?.sign} {state ?? (hasFields && cost?.name)}
           </i>
         )}
-        <span>{facts.join(' · ')}</span>
+        <span>
+          {facts[0]}
+          <small>{facts.slice(1).map(fact => ` · ${fact}`)}</small>
+        </span>
       </div>
       {rows}
     </div>

@@ -12,8 +12,8 @@ import './map.css';
 
 /** With more collections, or on a narrower screen, cards begin without their fields. */
 const DETAILED = { cardsMax: 24, widthMin: 600 };
-/** Below this scale cards show only their names, in larger letters. */
-const FAR_SCALE = 0.5;
+/** Below this scale cards show only their names and counts, in larger letters. */
+const FAR_SCALE = 0.6;
 const ZOOM_STEP = 1.3;
 const PAN_PIXELS = 120;
 const ARROWS: Record<string, Point> = {

@@ -34,7 +34,7 @@ export const keyOf = ([left, right]: Link): string => `${left} ${right}`;
 const GROUP_MAX = 30;
 /** The size of the parts of a larger one. */
 const PART_SIZE = 14;
-const GAP = { column: 88, row: 30, group: 56 };
+const GAP = { column: 76, row: 30, group: 56 };
 /** The shape of the whole, as that of a screen. */
 const ASPECT = 1.5;
 

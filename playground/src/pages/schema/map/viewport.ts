@@ -48,7 +48,7 @@ export class Viewport {
 
   fit(): void {
     const { width, height } = this.#size();
-    const margin = Math.min(MARGIN, width / 20);
+    const margin = Math.min(MARGIN, width / 32);
     const fitting = Math.min((width - 2 * margin) / this.#content.width, (height - 2 * margin) / this.#content.height);
     const scale = clamp(fitting, SCALE.min, SCALE.fitMax);
     this.#show({ x: (width - this.#content.width * scale) / 2, y: (height - this.#content.height * scale) / 2 }, scale);
