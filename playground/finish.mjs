@@ -5,8 +5,8 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 
-/** The chunks that the first page loads until its editor completes names. A browser test counts the same on the wire. */
-const FIRST_LOAD = ['Query', 'catalog'];
+/** The chunks that the first page loads until its editor and Docs are ready. A browser test counts the same on the wire. */
+const FIRST_LOAD = ['Query', 'Builder'];
 /** Gzipped scripts and styles: of the first load, and of what the first paint waits for. */
 const FIRST_LOAD_BYTES = 350_000;
 const FIRST_PAINT_BYTES = 60_000;

@@ -26,6 +26,9 @@ export default defineConfig({
         assetFileNames: 'assets/[name][extname]',
         codeSplitting: {
           groups: [
+            // Without these two groups, what the first page shares with others comes in dozens of small files.
+            { name: 'shell', tags: ['$initial'], priority: 3 },
+            { name: 'Query', test: /src\/pages\/query\/Query\.tsx/ },
             { name: 'graphql', test: /node_modules\/graphql\//, priority: 2 },
             // The grammar of SQL comes with its page.
             { name: 'codemirror', test: id => EDITOR.test(id) && !id.includes('lang-sql'), priority: 1 },
