@@ -27,6 +27,7 @@ import {
 import { asking } from './ask';
 import { replacingSelection } from './replace-selection';
 import { colours, theme } from './theme';
+import { wrapping } from './wrap';
 
 export type { Diagnostic, EditorView, Extension };
 
@@ -91,7 +92,7 @@ function extensions(options: EditorOptions): Extension {
     faults,
     faultLinter,
     options.readOnly
-      ? [EditorState.readOnly.of(true), EditorView.editable.of(false), EditorView.lineWrapping]
+      ? [EditorState.readOnly.of(true), EditorView.editable.of(false), wrapping]
       : [
           history(),
           indentUnit.of('  '),

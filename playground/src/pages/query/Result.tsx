@@ -11,6 +11,7 @@ import { copyText } from '../../ui/copy';
 import { saveFile } from '../../ui/download';
 import { Editor, useEditor } from '../../ui/Editor';
 import { columnsOf, Grid } from '../../ui/Grid';
+import { Icon } from '../../ui/Icon';
 import { named, Tabs } from '../../ui/Tabs';
 import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
@@ -27,6 +28,7 @@ const SHOWN_BYTES_MAX = 5_000_000;
 const BEGINNING: Room = { charsMax: 500_000, stringCharsMax: 1_000 };
 
 const VIEWS = named('Result', 'Table', 'Plan');
+const ICONS = { copy: 'M7 7h10v10H7zM13 7V3H3v10h4', download: 'M10 3v10M6 9l4 4 4-4M4 17h12' };
 
 interface Props {
   outcome?: Outcome;
@@ -97,13 +99,14 @@ export function Result({ outcome, writes, view, onView, explain, quicken, onPlac
 
 function Takeaway({ reply, text }: { reply: Reply; text: string }) {
   const copy = async () => toast((await copyText(text)) ? 'Result copied.' : 'Could not copy. Download it instead.');
+  const download = () => saveFile('result.json', [reply.raw], 'application/json');
   return (
     <>
-      <button type="button" class="ghost" onClick={() => void copy()}>
-        Copy
+      <button type="button" class="ghost icon" aria-label="Copy" title="Copy" onClick={() => void copy()}>
+        <Icon path={ICONS.copy} size={16} />
       </button>
-      <button type="button" class="ghost" onClick={() => saveFile('result.json', [reply.raw], 'application/json')}>
-        Download
+      <button type="button" class="ghost icon" aria-label="Download" title="Download" onClick={download}>
+        <Icon path={ICONS.download} size={16} />
       </button>
     </>
   );
