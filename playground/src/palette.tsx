@@ -6,6 +6,9 @@ import { PAGES } from './pages';
 import { keyOf, matching } from './search';
 import { type Command, commands } from './ui/commands';
 import { Dialog } from './ui/Dialog';
+import { Icon } from './ui/Icon';
+
+const COMMAND_ICON = 'M4 10h12M11.5 5.5L16 10l-4.5 4.5';
 
 /** What the pages offer while they are not shown. It arrives after the palette has opened. */
 function usePageCommands(): { offered: Command[]; failed: string[] } {
@@ -14,7 +17,7 @@ function usePageCommands(): { offered: Command[]; failed: string[] } {
   useEffect(() => {
     for (const page of PAGES) {
       page.commands?.().then(
-        more => setOffered(before => [...before, ...more]),
+        more => setOffered(before => [...before, ...more.map(one => ({ icon: page.icon, ...one }))]),
         () => setFailed(before => [...before, page.name]),
       );
     }
@@ -27,7 +30,11 @@ export function Palette({ onClose }: { onClose(): void }) {
   // By its key: entries that arrive later must not move the choice.
   const [chosenKey, choose] = useState<string>();
   const { offered, failed } = usePageCommands();
-  const all = useMemo(() => [...[...commands.value.values()].flat(), ...offered], [commands.value, offered]);
+  // The pages come first.
+  const all = useMemo(
+    () => [commands.value.get('shell') ?? [], ...commands.value.values(), offered].flat(),
+    [commands.value, offered],
+  );
   const found = useMemo(() => matching(all, text), [all, text]);
   const at = Math.max(
     0,
@@ -81,7 +88,8 @@ export function Palette({ onClose }: { onClose(): void }) {
             onPointerMove={() => choose(keyOf(command))}
             onClick={() => act(command)}
           >
-            <span class="ellipsis">{command.name}</span>
+            <Icon path={command.icon ?? COMMAND_ICON} size={16} />
+            <span class="grow ellipsis">{command.name}</span>
             <span class="muted">{command.detail}</span>
           </li>
         ))}

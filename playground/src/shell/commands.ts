@@ -4,7 +4,7 @@ import { viewAs } from '../api/connection';
 import { messageOf } from '../api/errors';
 import { received, requestOk } from '../api/request';
 import { sampleOf } from '../collection';
-import { PAGES } from '../pages';
+import { PAGES, pageOf } from '../pages';
 import { go } from '../router';
 import { SHORTCUTS } from '../shortcuts';
 import { collections } from '../state/server';
@@ -16,7 +16,8 @@ import { toast } from '../ui/Toast';
 
 const place = (name: string, page: string, rest: string, keywords: string): Command => ({
   name,
-  detail: PAGES.find(one => one.id === page)?.name,
+  detail: pageOf(page).name,
+  icon: pageOf(page).icon,
   keywords,
   act: () => go(page, rest),
 });
@@ -43,16 +44,22 @@ export function useShellCommands(showHelp: () => void): void {
   useCommands(
     'shell',
     [
-      ...PAGES.map(({ id, name, keywords }) => ({ name, detail: 'page', keywords, act: () => go(id) })),
+      ...PAGES.map(({ id, name, keywords, icon }) => ({ name, detail: 'page', keywords, icon, act: () => go(id) })),
       ...collections.value.map(collection => ({
         name: collection.plural,
         detail: 'query a collection',
+        icon: pageOf('query').icon,
         act: () => {
           void openTab({ query: sampleOf(collection), variables: '' });
           go('query');
         },
       })),
-      ...collections.value.map(one => ({ name: one.name, detail: 'records', act: () => go('data', one.name) })),
+      ...collections.value.map(one => ({
+        name: one.name,
+        detail: 'records',
+        icon: pageOf('data').icon,
+        act: () => go('data', one.name),
+      })),
       ...PLACES,
       {
         name: 'Download the OpenAPI document',

@@ -9,6 +9,8 @@ export interface Command {
   detail?: string;
   /** Other words that find it, separated by spaces. */
   keywords?: string;
+  /** A path of 20 by 20. */
+  icon?: string;
   act(): void;
 }
 
