@@ -27,7 +27,7 @@ export function Results({ outcome, onError }: { outcome?: Outcome; onError(): vo
         </p>
       )}
       {reply && <Messages reply={reply} onError={onError} />}
-      {results.length > 1 && (
+      {results.length > (reply?.error ? 0 : 1) && (
         <div class="bar small">
           <Tabs
             small
@@ -76,10 +76,11 @@ export function Results({ outcome, onError }: { outcome?: Outcome; onError(): vo
 }
 
 function Summary({ reply, result }: { reply: SqlReply; result?: SqlResult }) {
+  const done = result?.tag.startsWith('SELECT') ? counted(result.rows.length, 'row') : (result?.tag ?? '');
   return (
     <>
-      <b class={reply.error ? 'bad' : 'ok'}>{reply.error ? `✗ ${reply.error.code}` : `✓ ${result?.tag ?? ''}`}</b>
-      {result?.columns && ` · ${counted(result.rows.length, 'row')}`} · {duration(reply.elapsedMicros / 1_000)}
+      <b class={reply.error ? 'bad' : 'ok'}>{reply.error ? `✗ ${reply.error.code}` : `✓ ${done}`}</b>
+      {` · ${duration(reply.elapsedMicros / 1_000)}`}
     </>
   );
 }
@@ -125,7 +126,11 @@ function Rows({ result }: { result: SqlResult }) {
       ),
     [result],
   );
-  return <Grid key={result.tag} label="Rows" rows={result.rows} columns={columns} />;
+  return (
+    <div class="grow column sql-rows">
+      <Grid key={result.tag} label="Rows" rows={result.rows} columns={columns} />
+    </div>
+  );
 }
 
 function download({ columns, rows }: SqlResult): void {

@@ -24,7 +24,7 @@ import './sql.css';
 
 const SIDES = named('Tables', 'History');
 const NO_TABLES: SqlTable[] = [];
-const EDITOR_PIXELS = 240;
+const EDITOR_PIXELS = 180;
 const EDITOR_PIXELS_MIN = 60;
 
 const stop = () => cancel().catch(error => toast(messageOf(error)));

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { SqlCatalog, SqlTable } from '../../api/sql';
+import { type Count, countText, useCounts } from '../../state/counts';
 import type { Loaded } from '../../ui/useLoaded';
 import { matches } from '../query/shelf';
 import { identifier } from './names';
@@ -23,6 +24,7 @@ export const sampleOf = ({ name }: SqlTable): string => `SELECT * FROM ${identif
 
 export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
   const [search, setSearch] = useState('');
+  const counts = useCounts();
   if (!value) return <p class={error ? 'pad bad' : 'pad muted'}>{error ?? 'Loading'}</p>;
   const found = value.tables.filter(one => matches(search, [one.name, ...one.columns.map(column => column.name)]));
   return (
@@ -40,7 +42,7 @@ export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
       <div class="grow scroll" role="region" aria-label="List of tables" tabIndex={0}>
         <ul class="sql-tables">
           {found.slice(0, TABLES_SHOWN_MAX).map(table => (
-            <Table key={table.name} table={table} onRead={onRead} />
+            <Table key={table.name} table={table} rows={counts.get(table.collection)} onRead={onRead} />
           ))}
         </ul>
         {found.length > TABLES_SHOWN_MAX && (
@@ -66,7 +68,7 @@ export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
   );
 }
 
-function Table({ table, onRead }: { table: SqlTable; onRead(sql: string): void }) {
+function Table({ table, rows, onRead }: { table: SqlTable; rows?: Count; onRead(sql: string): void }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <li>
@@ -86,7 +88,7 @@ function Table({ table, onRead }: { table: SqlTable; onRead(sql: string): void }
         >
           {table.name}
         </button>
-        {table.linkField && <span class="badge">links</span>}
+        {table.linkField ? <span class="badge">links</span> : <span class="muted number">{countText(rows)}</span>}
       </div>
       {isOpen && (
         <dl class="mono">
@@ -94,7 +96,7 @@ function Table({ table, onRead }: { table: SqlTable; onRead(sql: string): void }
             <div key={column.name}>
               <dt class="field ellipsis">{column.name}</dt>
               <dd class="muted ellipsis" title={column.type}>
-                {column.type}
+                {column.type.replace(/^(timestamp.*) with time zone/, '$1tz')}
               </dd>
             </div>
           ))}

@@ -56,7 +56,7 @@ export async function run(script: Script, mode: 'read' | 'write'): Promise<void>
     if (writes) void look();
     void record({
       language: 'sql',
-      name: reply.results.at(-1)?.tag ?? 'SQL',
+      name: reply.error?.message ?? reply.results.at(-1)?.tag ?? 'SQL',
       query: script.sql,
       variables: '',
       millis: reply.elapsedMicros / 1_000,
