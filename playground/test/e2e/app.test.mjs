@@ -1,7 +1,7 @@
 //! From the demo's tour to an app: queries by clicking, history, snippets, SQL and buckets, in one page.
 
 import assert from 'node:assert/strict';
-import { after, afterEach, before, describe, test } from 'node:test';
+import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { psql, shell } from './runners.mjs';
 import { IS_LONG, open, shot, shows, startDemo, textOf, write } from './stage.mjs';
@@ -26,7 +26,6 @@ for (const { scheme, width } of LOOKS) {
       watched = await open(await browser(), server, { scheme, width });
       page = watched.page;
     });
-    afterEach(t => shot(page, `after-${t.name.slice(0, 14).replace(/\W/g, '_')}-${width}`)); // TEMP
     after(async () => {
       await closePages();
       await server?.remove();
@@ -38,10 +37,10 @@ for (const { scheme, width } of LOOKS) {
       width < 836 && page.getByRole('tablist', { name: 'Panes' }).getByRole('tab', { name, exact: true }).click();
     const go = hash => page.evaluate(to => location.assign(to), hash);
     const cell = name => page.getByRole('cell', { name, exact: true }).first();
-      const shown = async (language, name = 'Snippet') => {
-        await tab(language);
-        return page.getByRole('tabpanel', { name: language }).getByRole('region', { name }).textContent();
-      };
+    const shown = async (language, name = 'Snippet') => {
+      await tab(language);
+      return page.getByRole('tabpanel', { name: language }).getByRole('region', { name }).textContent();
+    };
     /** axe takes a second each time, so the default run leaves out the states that differ little from another. */
     const inspect = async (name, { always = false } = {}) => {
       await shot(page, `${name}-${scheme}-${width}`);
@@ -63,6 +62,7 @@ for (const { scheme, width } of LOOKS) {
       await button('Now', tour).click();
       await shows(page, 'Result', '"stock": 30');
       await inspect('tour-past');
+      assert.equal(await page.locator('[aria-label="Open operations"] [role=tab]').count(), 1);
       await button('End the tour').click();
       await tour.waitFor({ state: 'detached' });
     });
@@ -90,7 +90,7 @@ for (const { scheme, width } of LOOKS) {
       await pane('Operation');
       const text = async () => (await textOf(page, 'Operation')).replace(/\s+/g, ' ').trim();
       const start =
-        'query Products { products(where: { stock: { eq: 30 } }, orderBy: { sku: ASC }) { nodes { sku title stock';
+        'query Products { products( where: { stock: { eq: 30 } } orderBy: { sku: ASC } ) { nodes { sku title stock';
       assert.equal(await text(), `${start} parcel { grams alive } } } }`);
       await page.getByRole('textbox', { name: 'Operation' }).press('Control+z');
       assert.equal(await text(), `${start} } } }`);
@@ -139,7 +139,10 @@ for (const { scheme, width } of LOOKS) {
       const rows = await psql(await shown('SQL', 'Setup'), await shown('SQL'));
       const rest = JSON.parse(await shell(await shown('REST')));
       assert.ok(rest.nodes.some(one => one.title === 'Boston fern') && rest.nodes.length < 5);
-      assert.deepEqual(rows.match(/^[^|]+/gm), rest.nodes.map(one => one.id));
+      assert.deepEqual(
+        rows.match(/^[^|]+/gm),
+        rest.nodes.map(one => one.id),
+      );
       await go('#/sql');
     });
 
@@ -213,7 +216,7 @@ for (const { scheme, width } of LOOKS) {
     test('the tour goes on in the database with rules, and views it as a user', async () => {
       await go('#/query?tour=users');
       await shows(page, 'Operation', 'AddTwoUsers');
-      await button(/^Run mutation/).click();
+      await button('Add Ada and Bob').click();
       await shows(page, 'Result', '"created": true');
       await button('Next →').click();
       await shows(page, 'Result', 'tulip');

@@ -46,3 +46,10 @@ test('a variable goes with its last use', () => {
   expect(fewer.text).toBe('query Q($n: Int) { c(first: $n) }');
   expect(fewer.unset(['c'], ['first']).text).toBe('query Q { c }');
 });
+
+test('long arguments get a line each, once', () => {
+  const long = draft('{\n  a(where: { name: { contains: "x, y" } }, first: 3) { b }\n}').wrapped(['a']);
+  expect(long.text).toBe('{\n  a(\n    where: { name: { contains: "x, y" } }\n    first: 3\n  ) { b }\n}');
+  expect(long.wrapped(['a']).text).toBe(long.text);
+  expect(draft('{ a(x: 1, y: 2) }').wrapped(['a']).text).toBe('{ a(x: 1, y: 2) }');
+});

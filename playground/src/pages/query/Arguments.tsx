@@ -83,7 +83,9 @@ const firstValueOf = (type: GraphQLNamedInputType): string =>
 export function PageSize({ list, tree }: Omit<Props, 'names'>) {
   if (!tree.draft?.field(list.path) || tree.draft.argument(list.path, ['last'])) return null;
   const set = (text?: string) =>
-    tree.change(draft => (text ? draft.set(list.path, ['first'], text) : draft.unset(list.path, ['first'])));
+    tree.change(draft =>
+      text ? draft.set(list.path, ['first'], text).wrapped(list.path) : draft.unset(list.path, ['first']),
+    );
   return (
     <div class="builder-condition">
       <span class="muted">first</span>
@@ -119,11 +121,13 @@ export function FieldButtons(props: Props) {
     tree.change(draft =>
       isFiltered
         ? draft.unset(list.path, where)
-        : draft.set(list.path, [...where, operator], firstValueOf(operandOf(list, names, operator))),
+        : draft.set(list.path, [...where, operator], firstValueOf(operandOf(list, names, operator))).wrapped(list.path),
     );
   const sort = () => {
     const key = names.reduceRight((text, name) => `{ ${name}: ${text} }`, direction ? 'DESC' : 'ASC');
-    tree.change(draft => (isDescending ? draft.unset(list.path, ['orderBy']) : draft.set(list.path, ['orderBy'], key)));
+    tree.change(draft =>
+      isDescending ? draft.unset(list.path, ['orderBy']) : draft.set(list.path, ['orderBy'], key).wrapped(list.path),
+    );
   };
   return (
     <>

@@ -156,6 +156,7 @@ function Branch({ field, path, tree, list, children }: RowProps & { children?: C
   const isOpen = chosen ?? isSelected;
   const { kind, type } = fieldOf(field);
   const isList = kind === 'many';
+  const typeName = isList ? `[${type}]` : type;
   const record = isList ? objectOf(objectOf(field)?.getFields().nodes) : objectOf(field);
   const toggle = () => {
     const leaves = fieldsOf(record).filter(isLeaf).slice(0, STARTER_FIELDS_MAX);
@@ -173,10 +174,10 @@ function Branch({ field, path, tree, list, children }: RowProps & { children?: C
           type="button"
           class="builder-open"
           aria-expanded={isOpen}
-          aria-label={`Fields of ${field.name}`}
+          aria-label={`Fields of ${field.name}: ${typeName}`}
           onClick={() => setOpen(!isOpen)}
         >
-          <span class="type ellipsis">{isList ? `[${type}]` : type}</span>
+          <span class="type ellipsis">{typeName}</span>
         </button>
       </div>
       {isOpen && (

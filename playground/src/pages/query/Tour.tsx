@@ -16,7 +16,7 @@ import { activeTab, edit, openTab, replaced, selectTab, tabs } from '../../state
 import { toast } from '../../ui/Toast';
 import { useLoaded } from '../../ui/useLoaded';
 import { serverNow } from '../past/as-of';
-import { loadSteps, SALE, type Step, USERS } from './examples';
+import { loadSteps, SALE, STEPS, type Step, USERS } from './examples';
 import { forget, outcomes } from './run';
 import { tourOf, wantedStep } from './tours';
 import './tour.css';
@@ -54,8 +54,11 @@ function isUntouched(): boolean {
 
 async function openExample({ id, query }: Step, variables?: string): Promise<void> {
   const content = { query, variables: variables ?? (id === 'past' ? variablesAt(await versionBefore()) : '') };
-  const open = tabs.value.find(tab => tab.query === query) ?? (isUntouched() ? activeTab() : undefined);
+  // The tour stays in one tab, until the user changes an example.
+  const isFree = isUntouched() || STEPS.some(step => step.query === activeTab()?.query);
+  const open = tabs.value.find(tab => tab.query === query) ?? (isFree ? activeTab() : undefined);
   if (!open) return void (await openTab(content));
+  if (open.query !== query) forget(open.id);
   selectTab(open.id);
   edit(content);
   replaced.value += 1;
@@ -126,7 +129,7 @@ export default function Tour({ run, showSnippets }: Props) {
       <div class="tour-body">
         <p aria-live="polite">{step.text}</p>
         <div class="tour-actions">
-          <Actions step={step} show={variables => show(step, variables)} />
+          <Actions step={step} run={run} show={variables => show(step, variables)} />
           <button type="button" class="plain tour-next" onClick={next ? () => show(next) : finish}>
             {next ? 'Next' : 'Finish'} →
           </button>
@@ -136,7 +139,14 @@ export default function Tour({ run, showSnippets }: Props) {
   );
 }
 
-function Actions({ step, show }: { step: Step; show(variables?: string): void }) {
+function Actions({ step, run, show }: { step: Step; run(): void; show(variables?: string): void }) {
+  if (step.id === 'users') {
+    return (
+      <button type="button" class="run" disabled={activeTab()?.query !== step.query} onClick={run}>
+        Add Ada and Bob
+      </button>
+    );
+  }
   if (step.id === 'live') return <Sale />;
   if (step.id === 'view') return <Views />;
   if (step.id !== 'past') return null;
@@ -185,7 +195,7 @@ function Views() {
           class="plain"
           aria-pressed={viewAs?.name === email}
           onClick={() =>
-            view(email).catch(error => toast(isRefusal(error) ? 'Add the two users first.' : messageOf(error)))
+            view(email).catch(error => toast(isRefusal(error) ? 'Add Ada and Bob first, in step 4.' : messageOf(error)))
           }
         >
           As {name}

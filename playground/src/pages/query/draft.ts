@@ -21,6 +21,9 @@ export type Path = readonly string[];
 type Parent = OperationDefinitionNode | FieldNode;
 type Member = ArgumentNode | ObjectFieldNode;
 
+/** With a field's name, about what the editor shows beside a result. */
+const ARGUMENTS_CHARS_MAX = 40;
+
 const placeOf = (node: ASTNode) => node.loc as Location;
 const spliced = (text: string, from: number, to: number, insert = '') => text.slice(0, from) + insert + text.slice(to);
 const indentAt = (text: string, at: number) =>
@@ -109,6 +112,19 @@ export class Draft {
     return this.#next(
       spliced(this.text, end, end, `${hasOwnLine ? `\n${indentAt(this.text, start)}` : ', '}${member}`),
     );
+  }
+
+  /** Gives each argument of a field its own line, if they are on one that has become too long. */
+  wrapped(path: Path): Draft {
+    const args = this.field(path)?.arguments ?? [];
+    const [first, last] = [args[0], args.at(-1)];
+    if (!first || !last || first === last) return this;
+    const [{ start }, { end }] = [placeOf(first), placeOf(last)];
+    const isInline = this.text[start - 1] === '(' && this.text[end] === ')';
+    if (!isInline || end - start <= ARGUMENTS_CHARS_MAX || this.text.slice(start, end).includes('\n')) return this;
+    const indent = indentAt(this.text, start);
+    const lines = args.map(one => `\n${indent}  ${this.text.slice(placeOf(one).start, placeOf(one).end)}`);
+    return this.#next(spliced(this.text, start, end, `${lines.join('')}\n${indent}`));
   }
 
   /** Removes a value from the arguments of a field, and the objects that it leaves empty. */

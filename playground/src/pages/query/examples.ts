@@ -35,7 +35,10 @@ export const STEPS: Step[] = [
     name: 'A relation',
     text: 'One query follows relations in any direction: here from orders to their customers, lines and products.',
     query: `query LatestOrders {
-  orders(first: 3, orderBy: { placedAt: DESC }) {
+  orders(
+    orderBy: { placedAt: DESC }
+    first: 3
+  ) {
     nodes {
       number
       total
@@ -84,7 +87,7 @@ export const STEPS: Step[] = [
     id: 'users',
     tour: 'todos',
     name: 'Two users',
-    text: 'The database todos has accounts and access rules. Run this mutation to add two users with their to-dos.',
+    text: 'The database todos has accounts and access rules. This mutation adds two users with their to-dos: the next step needs them.',
     query: `mutation AddTwoUsers {
 ${user('Ada', ['Water the fern', 'Repot the ZZ plant'])}
 ${user('Bob', ['Order tulip bulbs'])}
