@@ -53,7 +53,7 @@ describe('indexes', () => {
       await listed.getByRole('button', { name: 'Explain' }).click();
       await page.locator('table[aria-label="Plan"] .warn').first().waitFor();
       await page.getByRole('button', { name: 'Add index' }).click();
-      await page.getByText('in background').waitFor();
+      await page.getByRole('list', { name: 'Changes' }).getByText('in background').waitFor();
       await page.getByRole('button', { name: 'Discard' }).click();
       await page.getByRole('link', { name: 'Indexes' }).click();
       await listed.getByRole('button', { name: 'Open' }).click();

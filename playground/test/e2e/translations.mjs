@@ -27,7 +27,7 @@ export const READS = [
     `{ customers(where: { or: [{ country: { in: ["PT", "IE"] } }, { address: { city: { eq: "hamburg", ignoreCase: true } } }] }) { ${NAMES} } }`,
   ],
   [`{ customers(where: { not: { address: { city: { ne: "Hamburg" } } } }) { ${NAMES} } }`],
-  [`{ customers(where: { address: { isNull: true } }) { ${NAMES} } }`],
+  [`{ customers(where: { address: { isNull: false } }) { ${NAMES} } }`],
   [`{ customers(where: { name: { contains: "TOMÁS", ignoreCase: true } }) { ${NAMES} } }`],
   [
     `{ products(where: { not: { title: { contains: "_'%\\\\" } }, tags: { has: "green", hasAny: ["large", "pet-safe"], length: { gte: 2 } } }) { ${TITLES} } }`,
