@@ -1,8 +1,8 @@
-//! Takes the pictures that the README shows of the page, with the shop that `vivarium demo` serves.
+//! Takes the pictures that the README and the manual show of the page, with the shop that `vivarium demo` serves.
 
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { launch, open, Server, shows, write } from './e2e/stage.mjs';
+import { launch, open, shows, startDemo, write } from './e2e/stage.mjs';
 
 const FOLDER = fileURLToPath(new URL('../../docs/pictures/', import.meta.url));
 const SIZE = { width: 1440, height: 800 };
@@ -29,7 +29,7 @@ const SHELF = `query Shelf($price: Decimal!) {
 
 async function plan(chrome, server) {
   const { page, context } = await open(chrome, server, { ...SIZE, scheme: 'dark' });
-  await shows(page, 'Operation', 'nodes');
+  await page.getByRole('button', { name: 'End the tour' }).click();
   await write(page, 'Operation', SHELF);
   await write(page, 'Variables', '{ "price": "20" }');
   await page.getByRole('button', { name: /^Run/ }).click();
@@ -91,7 +91,7 @@ async function time(chrome, server) {
   // The columns that change come first.
   await context.addInitScript(() => {
     const order = ['name', 'status', 'loyaltyPoints', 'country', 'email', 'orders', 'tags'];
-    const widths = { status: 170, loyaltyPoints: 130, tags: 210 };
+    const widths = { name: 130, status: 150, loyaltyPoints: 125, country: 96, email: 215, orders: 86, tags: 239 };
     localStorage.setItem('columns.Customer', JSON.stringify({ order, hidden: [], widths }));
   });
   const { page } = await open(chrome, server, { context, hash: '#/data/Customer' });
@@ -108,7 +108,7 @@ async function time(chrome, server) {
 
 /** The shop with a draft that has a change of each cost. */
 async function map(chrome, server) {
-  const { page, context } = await open(chrome, server, { ...SIZE, scheme: 'dark', hash: '#/schema?view=text' });
+  const { page, context } = await open(chrome, server, { ...SIZE, height: 900, hash: '#/schema?view=text' });
   const { sdl } = (await server.admin('{ schema { sdl } }')).schema;
   await write(
     page,
@@ -127,7 +127,7 @@ async function map(chrome, server) {
   await context.close();
 }
 
-const server = await new Server(undefined, 'demo').start();
+const server = await startDemo();
 const chrome = await launch();
 try {
   await map(chrome, server);
