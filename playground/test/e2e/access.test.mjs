@@ -251,8 +251,8 @@ describe('access', () => {
     const [left, right] = ['First view', 'Second view'].map(name => page.getByRole('region', { name }));
     const shown = (pane, pattern) => row(pane, pattern).waitFor();
     await shown(left, /^rule 2update, deleteDraft by ada.*⊘ hidden/);
-    await shown(left, /^rule 1rule 2update, deleteNews by ada/);
-    await shown(right, /^rule 1only readNews by ada/);
+    await shown(right, /^rule 1rule 2update, deleteNews by bob/);
+    await shown(left, /^rule 1only readNews by bob/);
     await right.getByText('hidden from ada@example.com').waitFor();
     await right
       .getByRole('listitem')
