@@ -76,6 +76,15 @@ const faultLinter = linter(view => view.state.field(faults), {
   needsRefresh: update => update.startState.field(faults) !== update.state.field(faults),
 });
 
+/** As long as CodeMirror waits for Tab after Escape. */
+const LEAVE_MS = 2_000;
+
+/** CodeMirror does this only for an Escape that has no selection to collapse. */
+function letTabLeave(view: EditorView): boolean {
+  view.setTabFocusMode(LEAVE_MS);
+  return false;
+}
+
 function extensions(options: EditorOptions): Extension {
   return [
     Prec.highest(keymap.of(options.keys ?? [])),
@@ -105,6 +114,7 @@ function extensions(options: EditorOptions): Extension {
           options.oneLine ? [] : [highlightActiveLine(), highlightActiveLineGutter()],
         ],
     keymap.of([
+      { key: 'Escape', run: letTabLeave },
       ...closeBracketsKeymap,
       ...defaultKeymap,
       ...searchKeymap,

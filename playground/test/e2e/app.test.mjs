@@ -1,6 +1,7 @@
 //! From the demo's tour to an app: queries by clicking, history, snippets, SQL and buckets, in one page.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { psql, shell } from './runners.mjs';
@@ -231,6 +232,34 @@ for (const { scheme, width } of LOOKS) {
     });
 
     if (IS_LONG) {
+      test('the SQL console completes names, cuts a long result, saves it, and cancels', async () => {
+        await page.goto(`${server.url}/#/sql`);
+        await pane('Tables');
+        await button('order_lines').click();
+        await write(page, 'SQL', 'SELECT * FROM customers ORDER BY loyal');
+        await page.keyboard.press('Control+Space');
+        await page.getByRole('option', { name: /^loyalty_points/ }).click();
+        assert.match(await textOf(page, 'SQL'), /BY loyalty_points$/);
+
+        await write(page, 'SQL', "SELECT '=1+1' AS sum, -1 AS sum FROM customers a, customers b");
+        await page.keyboard.press('Control+Enter');
+        await page.getByText('Only the first 1,000 rows are shown.').waitFor();
+        await inspect('sql-long');
+        const [download] = await Promise.all([page.waitForEvent('download'), button('Download CSV').click()]);
+        const lines = readFileSync(await download.path(), 'utf8')
+          .trim()
+          .split(/\r?\n/);
+        assert.deepEqual([lines.length, ...lines.slice(0, 2)], [1_001, 'sum,sum_', "'=1+1,-1"]);
+
+        await write(page, 'SQL', 'SELECT count(*) FROM order_lines a, order_lines b, order_lines c, order_lines d');
+        await page.keyboard.press('Control+Enter');
+        await button(/^Cancel/).click();
+        await page
+          .getByRole('alert')
+          .getByText(/^Cancelled|57014/)
+          .waitFor();
+      });
+
       test('Docs and SQL lead on in an empty database', async () => {
         await server.send('/db', { name: 'empty' });
         await page.goto(`${server.url}/?db=empty`);
@@ -249,6 +278,26 @@ for (const { scheme, width } of LOOKS) {
         await pane('Tables');
         await button('Columns of notes').waitFor();
         await watched.clean();
+      });
+
+      test('a key that is no admin reads a bucket under its rule, and is in no snippet', async () => {
+        await server.createKey('root', 'admin');
+        const { sdl } = (await server.admin('{ schema { sdl } }')).schema;
+        await server.apply(`${sdl}\nextend schema @bucket(name: "flags", to: [READ], role: "reader")`);
+        await server.data('mutation { putKv(bucket: "flags", key: "sale", value: true) { entry { key } } }');
+        const key = await server.createKey('reader', 'reader');
+        await page.goto(`${server.url}/#key=${key}`);
+        await button('Signed in as reader').waitFor();
+        await go('#/buckets/flags');
+        await button('Use in my app').click();
+        const snippet = await shown('curl');
+        assert.ok(!snippet.includes(key));
+        assert.match(await shell(snippet, { VIVARIUM_KEY: key }), /"key":"sale"/);
+        await page.keyboard.press('Escape');
+        await button('sale').click();
+        await shows(page, 'Value', 'true');
+        assert.equal(await button(/^(Save|Delete|New entry)$/).count(), 0);
+        await inspect('buckets-reader');
       });
     }
   });

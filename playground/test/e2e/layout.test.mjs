@@ -137,6 +137,8 @@ describe('layout', () => {
     ['#/schema?view=text', '.cm-content[aria-label="Schema"]'],
     ['#/data/Customer', 'table[aria-label="Customer"] td'],
     ['#/live', '.cm-content[aria-label="Subscription"]'],
+    ['#/sql', '.sql-table'],
+    ['#/buckets/carts', '.empty'],
     ['#/indexes', 'table[aria-label="Indexes"] td'],
     ['#/cluster', 'table.nodes td'],
   ]) {

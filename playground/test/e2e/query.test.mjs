@@ -342,6 +342,7 @@ describe('query', () => {
       'Operation',
       'Tab indents',
     );
+    await page.keyboard.press('Control+a');
     await page.keyboard.press('Escape');
     await page.keyboard.press('Tab');
     assert.notEqual(await page.evaluate(() => document.activeElement?.getAttribute('aria-label')), 'Operation');

@@ -172,7 +172,7 @@ function Status({ outcome }: { outcome?: Outcome }) {
           <span>{duration(reply.millis)}</span>
           {reply.timing && <span title={partsOf(reply.timing)}>{duration(reply.timing.total)} server</span>}
           {typeof cost === 'number' && <span>cost {count(cost)}</span>}
-          {cost && typeof cost === 'object' && (
+          {typeof cost === 'object' && cost !== null && (
             <>
               {cost.reads !== undefined && <span>{count(cost.reads)} reads</span>}
               {cost.estimated !== undefined && <span>cost {count(cost.estimated)}</span>}
