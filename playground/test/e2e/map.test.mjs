@@ -167,6 +167,7 @@ type Pet @collection @history(retain: "P30D")
       await card(/^Person.*change: breaking/)
         .locator('[data-field=calls][data-tone=bad]')
         .waitFor();
+      assert.equal(await page.getByRole('alert').getByText('is live').count(), 0, 'that was said of another text');
       await inspect('costs');
       await button('Discard').click();
       await watched.clean();

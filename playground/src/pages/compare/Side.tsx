@@ -163,7 +163,7 @@ function Rules({ admissions, view, roles }: { admissions: Admissions; view: View
   return (
     <section class="compare-rules" aria-label={`Rules for ${view.name}`} tabIndex={0}>
       {admissions.admin ? (
-        <p class="muted">No rule applies to an admin.</p>
+        <p class="muted">An admin bypasses all rules.</p>
       ) : rules.length === 0 ? (
         <p class="muted">This collection has no rule for reading: only admins can.</p>
       ) : (

@@ -133,6 +133,8 @@ export async function followApplied(version: number): Promise<void> {
 function replaceText(sdl: string): void {
   clearTimeout(soon);
   needsForce.value = false;
+  outcome.value = undefined;
+  needsForce.value = false;
   unkept = false;
   text.value = sdl;
   textReplaced.value += 1;
@@ -191,7 +193,6 @@ async function compare(): Promise<void> {
 /** Back to what is applied. */
 export async function discard(): Promise<void> {
   await remove('drafts', DRAFT);
-  outcome.value = undefined;
   base.value = applied.value?.version ?? 0;
   replaceText(applied.value?.sdl || (base.value === 0 ? FIRST_SCHEMA : ''));
 }
