@@ -5,7 +5,8 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import { browser, closePages } from './browser.mjs';
 import { open, Server, shot, watchTasks } from './stage.mjs';
 
-const FIELDS = Array.from({ length: 500 }, (_, at) => `f${at}`);
+/** With the id, as many as a collection can have. */
+const FIELDS = Array.from({ length: 499 }, (_, at) => `f${at}`);
 const SCHEMA = `type Wide @collection { id: ID! ${FIELDS.map(name => `${name}: Int`).join(' ')} }
 type Tick @collection { id: ID! number: Int! @unique name: String count: Int! }`;
 const ROWS = 20_000;
@@ -57,7 +58,7 @@ describe('a large grid', () => {
     });
     await page
       .locator('.pending')
-      .getByText(/f498 \d+498 → 12345/)
+      .getByText(/f497 \d+497 → 12345/)
       .waitFor();
     assert.ok((await page.getByRole('columnheader').count()) < 40, 'only columns in sight are drawn');
     await shot(page, 'grid-wide');

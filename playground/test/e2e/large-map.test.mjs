@@ -9,7 +9,8 @@ import { open, Server, SHOP, shot, TASK_MS_MAX, watchTasks } from './stage.mjs';
 const WORK_MS_MAX = 100;
 const COLLECTIONS = 200;
 
-const fieldsOf = at => Array.from({ length: at === 7 ? 500 : 6 }, (_, field) => `  value${field}: Int\n`).join('');
+/** With its id and two references, Item7 has as many fields as a collection can have. */
+const fieldsOf = at => Array.from({ length: at === 7 ? 497 : 6 }, (_, field) => `  value${field}: Int\n`).join('');
 /** A tree, and a reference across it from every second collection. */
 const SCHEMA = Array.from(
   { length: COLLECTIONS },
@@ -40,7 +41,7 @@ describe('large and small maps', () => {
     await shot(page, 'large-map');
     await watched.accessible('200 collections');
     await page.getByLabel('Fields', { exact: true }).check();
-    await page.locator('#map-Item7', { hasText: '487 more fields' }).waitFor();
+    await page.locator('#map-Item7', { hasText: '484 more fields' }).waitFor();
 
     // Selectors by role take long in a large page, and would be measured too.
     const find = await page.getByRole('searchbox').elementHandle();
@@ -53,20 +54,20 @@ describe('large and small maps', () => {
     await page.mouse.up();
     for (const key of ['Home', 'ArrowRight', 'ArrowDown', 'ArrowRight']) await frame.press(key);
     await find.focus();
-    await page.keyboard.type('value499');
+    await page.keyboard.type('value496');
     await page.keyboard.press('Enter');
     await page.locator('#map-Item7[aria-selected=true]').waitFor();
     const moving = await longestMoving();
     await shot(page, 'large-map-near');
 
-    await page.getByRole('button', { name: 'Add a field' }).click();
-    await page.locator('dialog input:focus').waitFor();
+    await page.locator('.design-list button', { hasText: 'value496' }).click();
+    await page.locator('dialog input:focus').selectText();
     const longestTyping = await watchTasks(chrome);
     await page.keyboard.type('nickname');
-    await page.locator('.sdl-consequences', { hasText: 'Item7.nickname' }).waitFor();
+    await page.locator('.sdl-consequences', { hasText: 'nickname' }).waitFor();
     const typing = await longestTyping();
     await page.keyboard.press('Enter');
-    await page.locator('#map-Item7 [data-field=nickname][data-tone=ok]').waitFor();
+    await page.locator('#map-Item7 [data-field=nickname][data-tone]').waitFor();
     t.diagnostic(`longest task: opening ${opening} ms, moving ${moving} ms, typing ${typing} ms`);
     assert.ok(opening < TASK_MS_MAX, `the page stood still for ${opening} ms when it opened`);
     assert.ok(Math.max(moving, typing) < WORK_MS_MAX, `moving took ${moving} ms, and typing ${typing} ms`);

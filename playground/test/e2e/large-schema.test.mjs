@@ -93,7 +93,7 @@ describe('a schema of 500 collections', () => {
 
     const docs = page.getByRole('region', { name: 'Documentation' });
     await docs.getByText(/\d+ more: search by name/).waitFor();
-    assert.ok((await docs.getByRole('listitem').count()) <= DRAWN_MAX + 1);
+    assert.ok((await docs.locator('ul[aria-label="Collections"] > li').count()) <= DRAWN_MAX + 1);
 
     const longestTask = await watchTasks(chrome);
     await watchPopup(page);

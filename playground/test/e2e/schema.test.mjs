@@ -205,25 +205,37 @@ describe('schema', () => {
     });
   }
 
-  test('who applies an index to many records is told how far it is', async () => {
+  /** Indexes so many new records, and returns whether the page showed how far that was before it was done. */
+  async function showsProgress(t, rows) {
     const large = await new Server(NOTE).start();
+    t.after(() => large.remove());
     const create = 'mutation ($data: [NoteCreate!]!) { createNotes(data: $data) { affectedCount } }';
-    for (let part = 0; part < 10; part++) {
-      await large.data(create, { data: Array.from({ length: 1000 }, (_, at) => ({ text: `note ${part} ${at}` })) });
-    }
+    for (let from = 0; from < rows; from += 1000)
+      await large.data(create, { data: Array.from({ length: 1000 }, (_, at) => ({ text: `note ${from + at}` })) });
     const watched = await open(chrome, large, { hash: TEXT });
     const { page } = watched;
     await shows(page, 'Schema', 'Note');
     await write(page, 'Schema', NOTE.replace('text: String!', 'text: String! @index'));
     await page.getByText('in background').waitFor();
+    await page.locator('.foot').evaluate(foot => {
+      window.told = '';
+      new MutationObserver(() => {
+        window.told += `${foot.textContent}\n`;
+      }).observe(foot, { subtree: true, childList: true, characterData: true });
+    });
     await page.getByRole('button', { name: /Apply v2/ }).click();
-    await page.getByText(/^Note: [\d,]+ of 10,000 written$/).waitFor();
-    await shot(page, 'schema-progress-dark');
-    await page.getByText('Version 2 is live. Indexed 10,000 records.').waitFor();
-    await page.getByText(/of 10,000 written/).waitFor({ state: 'detached' });
+    const all = rows.toLocaleString('en');
+    await page.getByText(`Version 2 is live. Indexed ${all} records.`).waitFor({ timeout: 120_000 });
+    await page.getByText(`of ${all} written`).waitFor({ state: 'detached' });
+    const told = await page.evaluate(() => window.told);
     await watched.clean();
     await watched.context.close();
-    await large.remove();
+    return new RegExp(`Note: [\\d,]+ of ${all} written`).test(told);
+  }
+
+  test('who applies an index to many records is told how far it is', async t => {
+    // A release build indexes the first number before the page asks.
+    assert.ok((await showsProgress(t, 10_000)) || (await showsProgress(t, 90_000)));
   });
 
   test('at 390 pixels it is usable', async () => {
