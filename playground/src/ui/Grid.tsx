@@ -50,8 +50,8 @@ export interface Cells {
 
 export const ROW_PIXELS = 28;
 /** Drawn above and below what is in sight, so that scrolling shows no holes. */
-const ROWS_AROUND = 12;
-const PIXELS_AROUND = 300;
+const ROWS_AROUND = 6;
+const PIXELS_AROUND = 120;
 /** Up to so many columns are all drawn, for the browser's search and for screen readers. */
 const COLUMNS_DRAWN_MAX = 30;
 
@@ -75,7 +75,7 @@ interface Props {
 
 export function Grid(props: Props) {
   const { label, rows, columns, cells, rowClass, rowKey, rowMark, cellMark } = props;
-  const { box, seen, look } = useSight(props);
+  const { box, seen, onScroll } = useSight(props);
   const first = Math.max(0, Math.floor(seen.top / ROW_PIXELS) - ROWS_AROUND);
   const end = Math.min(rows.length, Math.ceil((seen.top + seen.height) / ROW_PIXELS) + ROWS_AROUND);
   useLayoutEffect(() => props.onSight?.(first, end), [first, end]);
@@ -131,7 +131,7 @@ export function Grid(props: Props) {
     );
   };
   return (
-    <div ref={box} class="grow gridbox" role="region" aria-label={label} tabIndex={cells ? -1 : 0} onScroll={look}>
+    <div ref={box} class="grow gridbox" role="region" aria-label={label} tabIndex={cells ? -1 : 0} onScroll={onScroll}>
       <table
         class={isSized ? 'grid sized' : 'grid'}
         style={isSized ? { minWidth: `${leftOf(columns.length)}px` } : undefined}
@@ -201,7 +201,8 @@ function useSight({ rows, question, cells, rowKey, onEnd }: Props) {
     observer.observe(element);
     return () => observer.disconnect();
   }, [rows, question, onEnd]);
-  return { box, seen, look };
+  // In a task of its own: within the frame, drawing a whole screen of cells would add to the time of laying them out.
+  return { box, seen, onScroll: () => setTimeout(look) };
 }
 
 const marked = (mark: Mark | undefined) =>

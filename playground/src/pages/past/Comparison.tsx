@@ -96,12 +96,12 @@ function scrollToRow(at: number): void {
   const box = document.querySelector('.records .gridbox');
   if (!box) return;
   box.scrollTop = at * ROW_PIXELS - box.clientHeight / 3;
-  // The grid draws the row after the scroll event, which comes before the next frame.
-  requestAnimationFrame(() =>
+  const reveal = () =>
     box
       .querySelector(`[aria-rowindex="${at + 2}"] > [data-mark]`)
-      ?.scrollIntoView({ block: 'nearest', inline: 'center' }),
-  );
+      ?.scrollIntoView({ block: 'nearest', inline: 'center' });
+  // The grid draws the row in the task after the next frame.
+  requestAnimationFrame(() => setTimeout(reveal));
 }
 
 /** Compares the rows that the grid has read, each once. */
