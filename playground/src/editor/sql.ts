@@ -7,6 +7,8 @@ import { Compartment, type Extension } from '@codemirror/state';
 import type { EditorView } from '@codemirror/view';
 import type { SqlTable } from '../api/sql';
 
+export { closeCompletion } from '@codemirror/autocomplete';
+
 const language = new Compartment();
 
 function support(tables: readonly SqlTable[]): Extension {

@@ -94,6 +94,11 @@ async function lookAtShards(): Promise<void> {
   // The next look reports a server that does not answer.
   const found = isCluster ? await askOutage().catch(() => undefined) : undefined;
   isAskingNodes = false;
+  reportOutage(found);
+}
+
+/** Also called by the Cluster page, which asks more often: the header must not contradict it. */
+export function reportOutage(found: Outage | undefined): void {
   if (outage.value?.unavailable.length && found?.unavailable.length === 0) returned.value += 1;
   outage.value = found;
 }

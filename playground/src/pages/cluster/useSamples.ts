@@ -3,6 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { loadCluster } from '../../api/cluster';
 import { hasCode, messageOf, NoAnswer } from '../../api/errors';
+import { reportOutage } from '../../state/server';
 import type { Sample } from './progress';
 import { topologyOf } from './topology';
 
@@ -33,6 +34,7 @@ export function useSamples(): Samples {
         const report = await loadCluster(AbortSignal.timeout(TIMEOUT_MS));
         const sample = { topology: topologyOf(report), time: Date.now() };
         const isAdmin = report.caller.clusterAdmin;
+        if (isCurrent && report.shards.nodes.length > 1) reportOutage(report.shards);
         if (isCurrent) setState(({ samples }) => ({ samples: [...samples, sample].slice(-SAMPLES_MAX), isAdmin }));
       } catch (failure) {
         const error =

@@ -4,7 +4,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { messageOf, type Place } from '../../api/errors';
 import { loadSqlCatalog, type SqlTable } from '../../api/sql';
 import { type EditorView, type Fault, reveal } from '../../editor/create';
-import { setTables, sqlLanguage } from '../../editor/sql';
+import { closeCompletion, setTables, sqlLanguage } from '../../editor/sql';
 import { replace, route } from '../../router';
 import { isKey, SHORTCUTS, shown } from '../../shortcuts';
 import { asOf } from '../../state/past';
@@ -41,7 +41,10 @@ export default function Sql() {
   const faults = useMemo(() => faultsOf(outcome.value), [outcome.value]);
 
   const start = () => {
-    const { doc, selection } = (editor.current as EditorView).state;
+    const view = editor.current as EditorView;
+    // Its list would cover the result.
+    closeCompletion(view);
+    const { doc, selection } = view.state;
     const { from, to } = selection.main.empty ? { from: 0, to: doc.length } : selection.main;
     void run({ sql: doc.sliceString(from, to), offset: from }, 'read');
     return true;
