@@ -83,7 +83,7 @@ describe('an answer of 18 MB', () => {
     const { page } = watched;
     await shows(page, 'Operation', 'nodes');
     const longestTask = await watchTasks(chrome);
-    await page.getByRole('link', { name: 'Data' }).click();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
     const rows = page.locator('table[aria-label="Note"] tbody tr:not(.spacer)');
     await rows.first().waitFor({ timeout: SERVER_MS_MAX });
     await rows.first().getByRole('button').first().click();
