@@ -34,6 +34,8 @@ describe('large and small maps', () => {
     const longestOpening = await watchTasks(chrome);
     const watched = await open(chrome, server, { hash: '#/schema' });
     const { page } = watched;
+    // A build for tests on a busy machine takes long to count and to compare 200 collections.
+    page.setDefaultTimeout(120_000);
     const map = page.getByRole('listbox', { name: 'Map of the schema' });
     await page.locator('.map-card', { hasText: /^Item199, 0 records/ }).waitFor();
     assert.equal(await page.locator('.map-card').count(), COLLECTIONS);

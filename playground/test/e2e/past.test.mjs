@@ -112,8 +112,11 @@ describe('commits', () => {
     assert.equal(await row('<b>Ivy</b>').getAttribute('data-mark'), null);
     await inspect('now');
     await page.setViewportSize({ width: 390, height: 900 });
+    const cell = await page.getByTitle('Now: 7').elementHandle();
+    await page.locator('.gridbox').evaluate(box => box.scrollTo(box.scrollWidth, 0));
+    assert.ok((await cell.boundingBox()).x < 0);
     await button(page, '1 changed').press('Enter');
-    await page.waitForFunction(() => document.querySelector('td[title="Now: 7"]').getBoundingClientRect().right <= 390);
+    await page.waitForFunction(shown => shown.getBoundingClientRect().left >= 0, cell);
     await page.setViewportSize({ width: 1440, height: 900 });
 
     await page.getByLabel('Compare with').selectOption('before');
