@@ -3,7 +3,8 @@
 import { render } from 'preact';
 import { restoreConnection } from './api/connection';
 import { App } from './app';
-import { followHash } from './router';
+import { pageOf } from './pages';
+import { followHash, route } from './router';
 import { followSystem } from './state/settings';
 import './styles/tokens.css';
 import './styles/base.css';
@@ -15,5 +16,8 @@ import './styles/live.css';
 restoreConnection();
 followSystem();
 followHash();
+// The page's scripts arrive while the shell is drawn. The shell asks for them again, and reports a failure.
+const first = pageOf(route.value.page);
+first.load().catch(() => undefined);
 const root = document.getElementById('root');
 if (root) render(<App />, root);
