@@ -17,24 +17,15 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'n
                       img-src 'self' data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'; require-trusted-types-for 'script'";
 
-/// Where the page's files are, as its build writes it into them.
+/// Where the page's files are, as its build writes it into the HTML. They name each other by relative addresses.
 const BASE: &str = "/playground/";
-/// Under a path prefix, this script runs first and adds the prefix to the page's requests. Without it the page would
-/// send its credential to whatever else the proxy serves.
-const PREFIX_SCRIPT_NAME: &str = "prefix.js";
-const PREFIX_SCRIPT: &str = "{ const send = fetch; globalThis.fetch = (to, init) => \
-                             send(typeof to === 'string' && to.startsWith('/') ? '__PREFIX__' + to : to, init); }";
 
 /// The HTML for `/`, `/graphql` and client-side routes below `/playground/`. Its nonce is fresh: knowing it allows
 /// injecting styles.
 pub fn home(service: &HttpService) -> Response {
     let page = vivarium_playground::get("index.html").expect("the page is embedded when this is compiled");
     let (nonce, prefix) = (format!("{:032x}", service.nonce()), &service.options().http.path_prefix);
-    let mut text = String::from_utf8_lossy(page.bytes).replace(NONCE, &nonce);
-    if !prefix.is_empty() {
-        let script = format!("<script src=\"{BASE}{PREFIX_SCRIPT_NAME}\"></script><script");
-        text = text.replacen("<script", &script, 1).replace(BASE, &format!("{prefix}{BASE}"));
-    }
+    let text = String::from_utf8_lossy(page.bytes).replace(NONCE, &nonce).replace(BASE, &format!("{prefix}{BASE}"));
     let mut response = Response::builder().status(StatusCode::OK).body(text);
     let headers = response.headers_mut();
     protect(headers, page.media_type);
@@ -47,25 +38,18 @@ pub fn home(service: &HttpService) -> Response {
 
 /// Serves `path` below `/playground/`: an asset, the HTML for a client-side route, or `None`.
 pub fn below(service: &HttpService, path: &str, request: &Request) -> Option<Response> {
-    let prefix = &service.options().http.path_prefix;
     match vivarium_playground::get(path) {
         Some(_) if path == "index.html" => Some(home(service)),
-        Some(asset) => Some(file(prefix, path, asset, request)),
-        None if path == PREFIX_SCRIPT_NAME && !prefix.is_empty() => {
-            let mut response = Response::builder().body(PREFIX_SCRIPT.replace("__PREFIX__", prefix));
-            protect(response.headers_mut(), "text/javascript; charset=utf-8");
-            response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-            Some(response)
-        }
+        Some(asset) => Some(file(path, asset, request)),
         None if path.rsplit('/').next().is_some_and(|last| last.contains('.')) => None,
         None => Some(home(service)),
     }
 }
 
-fn file(prefix: &str, path: &str, asset: Asset, request: &Request) -> Response {
+fn file(path: &str, asset: Asset, request: &Request) -> Response {
     // Fonts are compressed already.
     let encoding = if asset.media_type == "font/woff2" { Encoding::Plain } else { Encoding::choose(request.headers()) };
-    let encoded = encoded(prefix, path, asset, encoding);
+    let encoded = encoded(path, asset, encoding);
     let known = request.headers().get(header::IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     let is_known = known.is_some_and(|known| super::schema::matches_tag(known, encoded.tag));
     let mut response = if is_known {
@@ -99,18 +83,13 @@ struct Encoded {
 }
 
 /// Cached per file and encoding; there are few of both.
-fn encoded(prefix: &str, path: &str, asset: Asset, encoding: Encoding) -> Encoded {
+fn encoded(path: &str, asset: Asset, encoding: Encoding) -> Encoded {
     static MADE: OnceLock<Mutex<BTreeMap<(String, Encoding), Encoded>>> = OnceLock::new();
     let mut made = MADE.get_or_init(Mutex::default).lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-    *made.entry((format!("{prefix}/{path}"), encoding)).or_insert_with(|| {
-        let text = str::from_utf8(asset.bytes).ok().filter(|text| !prefix.is_empty() && text.contains(BASE));
-        let plain: &'static [u8] = match text {
-            Some(text) => Vec::leak(text.replace(BASE, &format!("{prefix}{BASE}")).into_bytes()),
-            None => asset.bytes,
-        };
+    *made.entry((path.to_owned(), encoding)).or_insert_with(|| {
         let bytes = match encoding {
-            Encoding::Plain => plain,
-            _ => Vec::leak(encoding.encode(plain, CompressionLevel::Thorough)),
+            Encoding::Plain => asset.bytes,
+            _ => Vec::leak(encoding.encode(asset.bytes, CompressionLevel::Thorough)),
         };
         Encoded { bytes, tag: String::leak(entity_tag(bytes)) }
     })
@@ -133,7 +112,7 @@ mod tests {
     fn an_encoded_file_is_smaller_and_has_a_tag_of_its_own() {
         let asset = vivarium_playground::get("assets/app.js").unwrap();
         let [plain, gzip, brotli] =
-            [Encoding::Plain, Encoding::Gzip, Encoding::Brotli].map(|one| encoded("", "assets/app.js", asset, one));
+            [Encoding::Plain, Encoding::Gzip, Encoding::Brotli].map(|one| encoded("assets/app.js", asset, one));
         assert!(brotli.bytes.len() < gzip.bytes.len() && gzip.bytes.len() < plain.bytes.len());
         assert!(plain.tag != gzip.tag && gzip.tag != brotli.tag);
         let mut back = Vec::new();

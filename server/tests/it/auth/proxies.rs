@@ -47,11 +47,12 @@ fn links_stay_under_the_path_prefix() {
 
     let home = server.get("/apis/shop", None);
     let files = Vec::from_iter(home.text().split('"').filter(|part| part.contains("/playground/")));
-    assert_eq!(files[0], "/apis/shop/playground/prefix.js");
+    assert!(files.contains(&"/apis/shop/playground/assets/app.js"), "{files:?}");
     for path in files {
         let file = server.get(path, None);
         assert!(path.starts_with("/apis/shop/playground/") && file.status == 200, "{path}");
-        assert!(!file.text().replace("/apis/shop/playground/", "").contains("/playground/"), "{path}");
+        let is_absolute = |start: &str| file.text().contains(&format!("{start}/playground/assets/"));
+        assert!(!["\"", "'", "`", "("].into_iter().any(is_absolute), "{path}");
     }
 }
 
