@@ -153,9 +153,11 @@ fn guide(processes: &[Process], leader: String) -> String {
     let read = "{ customers(where: { name: { eq: \\\"Ada\\\" } }) { totalCount } }";
     let write = "mutation { createCustomer(data: { name: \\\"Ada\\\", email: \\\"ada@example.org\\\" }) { customer { customerNo } } }";
     format!(
-        "\n{rows}\nAny node accepts any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
+        "\n{rows}\nWatch writes and elections at {}/#/overview\n\n\
+         Any node accepts any request. In another terminal, write to one and read from another:\n\n{}{}\nKill the \
          leader. The others elect a new one and lose no data:\n\n    kill -9 {}\n{}    {program} cluster status --url \
          {}\n\nStart it again; it catches up:\n\n    {program} {}\n\n{}",
+        other.spec.url(),
         ask(&victim.spec, write),
         ask(&other.spec, read),
         victim.id,
