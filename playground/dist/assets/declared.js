@@ -1,45 +1,93 @@
-import{A as e,F as t,d as n,f as r,l as i,r as a}from"./words.js";import{t as o}from"./progress.js";import{R as s,_ as c,b as l,f as u,v as d,y as f}from"./app.js";var p=`schema`,m=new f(`localStorage`,`drafts`),h=t(void 0),g=t(0),_=t(``),v=t(0),y=t([]),b=t(new Set),x=t(!1),S=t([]),C=t(``),w=t(``),T=t(void 0),E=t(void 0),D=({coordinate:e,description:t})=>`${e} ${t}`,O=e=>b.value.has(D(e));function k(e,t){let n=e.map(D);b.value=new Set([...b.value].filter(e=>!n.includes(e)).concat(t?n:[]))}var A=()=>y.value.filter(e=>e.safety===`BREAKING`&&!O(e)),j=()=>_.value!==(h.value?.sdl??``);async function M(){try{let e=await n();h.value=e,C.value=``;for(let e of m.left())await V(e);R&&await V(B(_.value));let t=(await u(`drafts`)).find(e=>e.id===p);g.value=t?.base??e.version,F(t?.sdl??(e.version===0?`# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+import{B as e,Bt as t,H as n,Ht as r,P as i,Sn as a,Ut as o,V as s,fn as c,pt as l,r as u,z as d}from"./app.js";import{f}from"./Query.js";var p=`schema`,m=new s(`localStorage`,`drafts`),h=a(void 0),g=a(0),_=a(``),v=a(``),y=a(0),b=a([]),x=a(new Set),S=a(!1),C=a([]),w=a(``),T=a(``),E=a(void 0),D=a(void 0),O=`# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+# @history keeps old versions of records, for time travel and undo.
 
-type Artist @collection {
+type Artist @collection @history(retain: "P7D") {
   id: ID!
   name: String! @unique
   albums: [Album!]! @relation(inverse: "artist", onDelete: CASCADE)
 }
 
-type Album @collection {
+type Album @collection @history(retain: "P7D") {
   id: ID!
   title: String! @index
   artist: Artist! @relation(inverse: "albums")
   tracks: [Track!]! @relation(inverse: "album", onDelete: CASCADE)
 }
 
-type Track @collection {
+type Track @collection @history(retain: "P7D") {
   id: ID!
   name: String! @index
   milliseconds: Int! @default(value: 0) @check(expr: { gte: 0 })
   composer: String
   album: Album @relation(inverse: "tracks")
 }
-`:e.sdl))}catch(t){C.value=e(t)}}async function N(){C.value&&(h.value?await U():await M())}async function P(e){if(!h.value||h.value.version===e||w.value)return;let t=!j();try{h.value=await n()}catch{return}t||!j()?await W():U()}function F(e){clearTimeout(L),x.value=!1,R=!1,_.value=e,v.value+=1,U()}var I=350,L,R=!1;function z(e){_.value=e,x.value=!1,E.value=void 0,R=!0,clearTimeout(L),L=setTimeout(()=>{U(),V(B(e))},I)}var B=e=>({id:p,sdl:e,base:g.value});async function V(e){e.sdl===h.value?.sdl?await d(`drafts`,e.id):await c(`drafts`,e),_.value===e.sdl&&(R=!1),m.settle(e.id)}l(()=>{R&&m.leave(B(_.value))});var H=0;async function U(){H+=1;let t=H;try{let e=_.value.trim()?await r(_.value):{__typename:`SchemaDiff`,changes:[]};if(t!==H)return;C.value=``,S.value=e.__typename===`InvalidSchema`?e.errors:[],y.value=e.__typename===`SchemaDiff`?e.changes:[]}catch(n){t===H&&(C.value=e(n))}}async function W(){await d(`drafts`,p),E.value=void 0,g.value=h.value?.version??0,F(h.value?.sdl||(g.value===0?`# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+`,k=({coordinate:e,description:t})=>`${e} ${t}`,A=e=>x.value.has(k(e));function j(e,t){let n=e.map(k);x.value=new Set([...x.value].filter(e=>!n.includes(e)).concat(t?n:[]))}var M=()=>b.value.filter(e=>e.safety===`BREAKING`&&!A(e)),N=()=>h.value?.version===0&&_.value===`# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+# @history keeps old versions of records, for time travel and undo.
 
-type Artist @collection {
+type Artist @collection @history(retain: "P7D") {
   id: ID!
   name: String! @unique
   albums: [Album!]! @relation(inverse: "artist", onDelete: CASCADE)
 }
 
-type Album @collection {
+type Album @collection @history(retain: "P7D") {
   id: ID!
   title: String! @index
   artist: Artist! @relation(inverse: "albums")
   tracks: [Track!]! @relation(inverse: "album", onDelete: CASCADE)
 }
 
-type Track @collection {
+type Track @collection @history(retain: "P7D") {
   id: ID!
   name: String! @index
   milliseconds: Int! @default(value: 0) @check(expr: { gte: 0 })
   composer: String
   album: Album @relation(inverse: "tracks")
 }
-`:``))}async function G(e){F(e),await V(B(e))}async function K(t){w.value=t.dryRun?`Trying`:`Applying`;let n=o(e=>{T.value=e});E.value=void 0;try{let e=[...new Set(y.value.filter(O).map(e=>e.coordinate))],n=await i(_.value,{...t,accept:e,expectedVersion:g.value});return x.value=n.__typename===`RefusedChange`,E.value=q(n,t.dryRun),n.__typename===`InvalidSchema`&&(S.value=n.errors),n.__typename!==`AppliedSchema`||t.dryRun?!1:(await d(`drafts`,p),h.value={sdl:_.value,version:n.version},g.value=n.version,y.value=[],b.value=new Set,await s(),!0)}catch(t){return E.value={good:!1,text:e(t)},!1}finally{n(),w.value=``}}function q(e,t){switch(e.__typename){case`AppliedSchema`:{let n=e.backfilled===`0`?``:` ${t?`It indexes`:`Indexed`} ${a(Number(e.backfilled),`record`)}.`;return{good:!0,text:t?`This can be applied.${n}`:`Version ${e.version} is live.${n}`}}case`InvalidSchema`:return{good:!1,text:`Fix the underlined errors first.`};case`RefusedChange`:return{good:!1,text:e.reason};case`VersionMismatch`:return{good:!1,text:`Version ${e.found} was applied in the meantime; you started from version ${e.expected}. Review the changes, then apply again.`}}}async function J(){try{h.value=await n(),g.value=h.value.version,await V(B(_.value)),E.value=void 0,await U()}catch(t){C.value=e(t)}}export{k as accept,h as applied,K as apply,N as askAgain,g as base,w as busy,y as changes,W as discard,S as faults,P as followApplied,O as isAccepted,j as isChanged,M as loadSchema,x as needsForce,E as outcome,T as progress,G as propose,J as rebase,_ as text,v as textReplaced,C as trouble,z as type,A as unaccepted};
+`,P=()=>_.value!==(h.value?.sdl??``);async function F(){try{let e=await r();h.value=e,w.value=``;for(let e of m.left())await W(e);V&&await W(U(_.value));let t=(await i(`drafts`)).find(e=>e.id===p);g.value=t?.base??e.version,R(t?.sdl??(e.version===0?`# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+# @history keeps old versions of records, for time travel and undo.
+
+type Artist @collection @history(retain: "P7D") {
+  id: ID!
+  name: String! @unique
+  albums: [Album!]! @relation(inverse: "artist", onDelete: CASCADE)
+}
+
+type Album @collection @history(retain: "P7D") {
+  id: ID!
+  title: String! @index
+  artist: Artist! @relation(inverse: "albums")
+  tracks: [Track!]! @relation(inverse: "album", onDelete: CASCADE)
+}
+
+type Track @collection @history(retain: "P7D") {
+  id: ID!
+  name: String! @index
+  milliseconds: Int! @default(value: 0) @check(expr: { gte: 0 })
+  composer: String
+  album: Album @relation(inverse: "tracks")
+}
+`:e.sdl))}catch(e){w.value=c(e)}}async function I(){w.value&&(h.value?await K():await F())}async function L(e){if(!h.value||h.value.version===e||T.value)return;let t=!P();try{h.value=await r()}catch{return}t||!P()?await q():K()}function R(e){clearTimeout(B),S.value=!1,D.value=void 0,S.value=!1,V=!1,_.value=e,y.value+=1,K()}var z=350,B,V=!1;function H(e){_.value=e,S.value=!1,D.value=void 0,V=!0,clearTimeout(B),B=setTimeout(()=>{K(),W(U(e))},z)}var U=e=>({id:p,sdl:e,base:g.value});async function W(t){t.sdl===h.value?.sdl?await e(`drafts`,t.id):await d(`drafts`,t),_.value===t.sdl&&(V=!1),m.settle(t.id)}n(()=>{V&&m.leave(U(_.value))});var G=0;async function K(){v.value=_.value,G+=1;let e=G;try{let t=_.value.trim()?await o(_.value):{__typename:`SchemaDiff`,changes:[]};if(e!==G)return;w.value=``,C.value=t.__typename===`InvalidSchema`?t.errors:[],b.value=t.__typename===`SchemaDiff`?t.changes:[]}catch(t){e===G&&(w.value=c(t))}}async function q(){await e(`drafts`,p),g.value=h.value?.version??0,R(h.value?.sdl||(g.value===0?`# Types with @collection are stored. Vivarium makes their queries, filters and mutations.
+# @history keeps old versions of records, for time travel and undo.
+
+type Artist @collection @history(retain: "P7D") {
+  id: ID!
+  name: String! @unique
+  albums: [Album!]! @relation(inverse: "artist", onDelete: CASCADE)
+}
+
+type Album @collection @history(retain: "P7D") {
+  id: ID!
+  title: String! @index
+  artist: Artist! @relation(inverse: "albums")
+  tracks: [Track!]! @relation(inverse: "album", onDelete: CASCADE)
+}
+
+type Track @collection @history(retain: "P7D") {
+  id: ID!
+  name: String! @index
+  milliseconds: Int! @default(value: 0) @check(expr: { gte: 0 })
+  composer: String
+  album: Album @relation(inverse: "tracks")
+}
+`:``))}async function J(e){R(e),await W(U(e))}async function Y(n){T.value=n.dryRun?`Trying`:`Applying`;let r=f(e=>{E.value=e});D.value=void 0;try{let r=[...new Set(b.value.filter(A).map(e=>e.coordinate))],i=await t(_.value,{...n,accept:r,expectedVersion:g.value});return S.value=i.__typename===`RefusedChange`,D.value=X(i,n.dryRun),i.__typename===`InvalidSchema`&&(C.value=i.errors),i.__typename!==`AppliedSchema`||n.dryRun?!1:(await e(`drafts`,p),h.value={sdl:_.value,version:i.version},g.value=i.version,G+=1,v.value=_.value,b.value=[],x.value=new Set,await l(),!0)}catch(e){return D.value={good:!1,text:c(e)},!1}finally{r(),T.value=``}}function X(e,t){switch(e.__typename){case`AppliedSchema`:{let n=e.backfilled===`0`?``:` ${t?`It indexes`:`Indexed`} ${u(Number(e.backfilled),`record`)}.`;return{good:!0,text:t?`This can be applied.${n}`:`Version ${e.version} is live.${n}`}}case`InvalidSchema`:return{good:!1,text:`Fix the underlined errors first.`};case`RefusedChange`:return{good:!1,text:e.reason};case`VersionMismatch`:return{good:!1,text:`Version ${e.found} was applied in the meantime; you started from version ${e.expected}. Review the changes, then apply again.`}}}async function Z(){try{h.value=await r(),g.value=h.value.version,await W(U(_.value)),D.value=void 0,await K()}catch(e){w.value=c(e)}}export{O as FIRST_SCHEMA,j as accept,h as applied,Y as apply,I as askAgain,g as base,T as busy,b as changes,q as discard,C as faults,L as followApplied,A as isAccepted,P as isChanged,N as isExample,k as keyOf,F as loadSchema,S as needsForce,D as outcome,E as progress,J as propose,Z as rebase,v as settled,_ as text,y as textReplaced,w as trouble,H as type,M as unaccepted};

@@ -1,0 +1,1 @@
+import{Nn as e,at as t,ct as n,g as r,it as i,jn as a,p as o,wt as s}from"./app.js";async function c(){return s.value?.clusterAdmin?[{name:`New database`,detail:`command`,keywords:`create`,act:()=>i(`databases`,`new`)},...(await r()).filter(e=>o(e)&&e.name!==a).map(({name:r})=>({name:r,detail:`database`,act:()=>location.assign(e(r)+t(n.value.page))}))]:[]}export{c as commands};

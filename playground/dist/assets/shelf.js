@@ -1,0 +1,2 @@
+function e(e,t){if(e.trim()===``)return!0;let n=t.join(`
+`).toLowerCase();return e.toLowerCase().split(/\s+/).every(e=>n.includes(e))}var t=e=>e.slice(0,300).replace(/^\s*(#|--).*$/gm,``).replace(/^\s*(query|mutation|subscription)\b[^{]*/,``).replace(/\s+/g,` `).trim();export{t as n,e as t};
