@@ -9,7 +9,9 @@ import { open, Server, shot, watchTasks } from './stage.mjs';
 const FIELDS = Array.from({ length: 499 }, (_, at) => `f${at}`);
 const SCHEMA = `type Wide @collection { id: ID! ${FIELDS.map(name => `${name}: Int`).join(' ')} }
 type Tick @collection { id: ID! number: Int! @unique name: String count: Int! }`;
-const ROWS = 20_000;
+/** A release build takes GRID_ROWS=1000000. */
+const ROWS = Number(process.env.GRID_ROWS ?? 20_000);
+const WRITERS = 16;
 /** While somebody types or scrolls. */
 const TASK_MS_MAX = 100;
 
@@ -72,7 +74,7 @@ describe('a large grid', () => {
     let commits = 0;
     let isWriting = true;
     const began = performance.now();
-    const writers = Array.from({ length: 8 }, async (_, at) => {
+    const writers = Array.from({ length: WRITERS }, async (_, at) => {
       const query = 'mutation ($n: Int!) { updateTick(by: { number: $n }, increment: { count: 1 }) { __typename } }';
       for (; isWriting; commits += 1) await server.data(query, { n: at + 1 });
     });
