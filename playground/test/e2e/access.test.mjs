@@ -287,6 +287,7 @@ describe('access', () => {
         await inspect(watched, `compare-${width}`);
       }
     }
+    await server.data('mutation { deleteInvoices(where: { number: { gte: 0 } }) { affectedCount } }');
     await page.getByLabel('Collection', { exact: true }).selectOption('Invoice');
     await left.getByText('No rule lets ada@example.com list Invoice.').waitFor();
     await right.getByText('admin sees no record of Invoice.').waitFor();
