@@ -102,10 +102,10 @@ impl LeaderClient {
         if voters.is_empty() {
             return Err(Error::Refused(format!("node {id} is the only voter of its cluster and cannot be removed")));
         }
-        let lives = |voter: &&u64| {
-            **voter == self.node
-                || raft_status.followers.iter().any(|follower| follower.node == **voter && follower.active)
-        };
+        let is_active = |voter| raft_status.followers.iter().any(|follower| follower.node == voter && follower.active);
+        // Raft counts a node as active for a while after its death, and also one that the leader cannot call.
+        let is_connected = |voter| self.address_book.transport().is_none_or(|transport| transport.is_connected(voter));
+        let lives = |voter: &&u64| **voter == self.node || is_active(**voter) && is_connected(**voter);
         let alive = voters.iter().filter(lives).count();
         if alive <= voters.len() / 2 {
             return Err(Error::Refused(format!(
