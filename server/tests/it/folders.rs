@@ -161,6 +161,8 @@ fn a_corrupt_table_is_detected_and_rebuilt_from_the_log() {
         count += 100;
         (!tables().is_empty()).then_some(())
     });
+    // A file is part of the store only once its flush has ended, and a stop does not wait for that.
+    succeed(&["compact", "--url", &server.url]);
     assert!(server.stop().0.success());
     for table in tables() {
         damage(&table, table.metadata().unwrap().len() / 2);
