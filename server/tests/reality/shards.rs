@@ -106,7 +106,17 @@ fn privileged_a_disk_that_fills_during_a_copy_stops_only_its_node_and_the_copy_r
     cluster.deployment.disks[0].empty();
     cluster.serve(2);
     let writers = cluster::Load::new(&cluster);
-    writers.during(1, || drop(cluster.settle(REPLICAS)));
+    let held = || -> Option<usize> {
+        cluster.shards(1)["nodes"].as_array()?.iter().map(|node| node["holds"].as_array().map(Vec::len)).sum()
+    };
+    writers.during(1, || {
+        // Six slow copies remain, and each has its own time limit.
+        let mut before = 0;
+        while before < 64 * REPLICAS {
+            before = until("a copy ends", || held().filter(|now| *now > before));
+        }
+        cluster.settle(REPLICAS);
+    });
     writers.assert_kept(&[1, 2, 3]);
     for key in 0..150 {
         assert_eq!(cluster.with(2, |server| server.get(&format!("/kv/b/{key}"), None)).json(), json!(text), "{key}");
