@@ -17,7 +17,18 @@ type Note @collection @history {
 type Comment @collection @history { id: ID! text: String! @unique note: Note! @relation(inverse: "comments") }
 type Pin @collection @history { id: ID! name: String! @unique note: Note @relation(onDelete: SET_NULL) }
 type Tag @collection @history { id: ID! name: String! @unique }
-type Visit @collection { id: ID! name: String! @unique note: Note! @relation(onDelete: CASCADE) }`;
+type Visit @collection { id: ID! name: String! @unique note: Note! @relation(onDelete: CASCADE) }
+type Bed @collection {
+  id: ID!
+  name: String! @unique
+  price: Decimal
+  size: Size
+  extra: JSON
+  note: Note @relation(onDelete: SET_NULL)
+  tags: [Tag!]! @relation
+}
+type Size { width: Int! depth: Int }
+type Shed @collection { id: ID! name: String! @unique code: String @hidden }`;
 
 const EVERYTHING = `{
   notes(first: 100) { nodes { id title stock tags { nodes { name } } } }
@@ -25,6 +36,7 @@ const EVERYTHING = `{
   pins { nodes { id name note { id } } }
   tags { nodes { id name } }
   visits { nodes { id } }
+  beds { nodes { name price size { width depth } extra note { id } tags { nodes { name } } } }
 }`;
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
@@ -188,6 +200,25 @@ describe('commits', () => {
     await beginUndo(created);
     await refused('Note Elm was deleted later.');
     await watched.clean();
+  });
+
+  test('without @history, an update is undone from the recent past, unless a field is hidden', async () => {
+    await commit(
+      `createBed(data: { name: "north", price: "1.50", size: { width: 2 }, extra: { a: 1 }, note: ${note('Fern')}, tags: { connect: [{ name: "green" }] } })`,
+      'createShed(data: { name: "old" })',
+    );
+    const earlier = await server.data(EVERYTHING);
+    const hidden = await commit('updateShed(by: { name: "old" }, data: { name: "new" })', 'createNote(data: { title: "Box" })');
+    await beginUndo(hidden);
+    await refused('Shed has no @history, and the old values of its hidden fields cannot be read.');
+    await commit('deleteNote(by: { title: "Box" })');
+    await beginUndo(
+      await commit(
+        'updateBed(by: { name: "north" }, data: { price: null, size: { width: 3, depth: 4 }, extra: { b: 2 }, note: { create: { title: "Bay" } }, tags: { set: [{ name: "rare" }] } })',
+      ),
+    );
+    await confirmUndo();
+    assert.deepEqual(await server.data(EVERYTHING), earlier);
   });
 
   /** Lets another client write after the page has checked, and before its mutation arrives. */

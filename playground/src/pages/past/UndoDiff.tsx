@@ -9,7 +9,7 @@ import { recordName } from './rows';
 import { SIGNS, TONES } from './Tally';
 import type { Declarations } from './undo/declarations';
 import { type Link, linksNotIn } from './undo/links';
-import { restoredDifferences } from './undo/obstacles';
+import { restoredDifferences } from './undo/rewrite';
 import type { Written, WrittenCollection } from './undo/written';
 
 /** Drawn at a time. */

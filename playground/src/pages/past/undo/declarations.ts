@@ -1,7 +1,7 @@
 //! What an undo needs to know of the declared schema.
 
 import { Kind, type ObjectTypeDefinitionNode, type ObjectTypeExtensionNode, parse, print } from 'graphql';
-import type { Collection, Field } from '../../../collection';
+import { type Collection, type Field, fieldNamed } from '../../../collection';
 import { fieldsToFill, hasUnseen, inversesOf, type Referrer, referrersOf, restoreRulesOf } from '../../data/rules';
 
 /** A many-to-many relation, by one of its fields. */
@@ -23,6 +23,7 @@ export interface Declarations {
   /** The fields that a restore copies from the old version, as far as the API shows them. */
   restoredFields(collection: Collection): Field[];
   hasHiddenValues(collection: Collection): boolean;
+  isOneToOne(collection: Collection, field: string): boolean;
 }
 
 type Type = ObjectTypeDefinitionNode | ObjectTypeExtensionNode;
@@ -60,6 +61,12 @@ export function declarationsOf(sdl: string, collections: readonly Collection[]):
     referrers,
     account: types.find(type => type.directives?.some(one => one.name.value === 'account'))?.name.value,
     embeddedTargets: new Set(embeddedTargets),
+    isOneToOne(collection, name) {
+      const field = fieldNamed(collection, name);
+      const target = field?.kind === 'reference' ? named.get(field.type) : undefined;
+      const inverse = inverses.get(`${collection.name}.${name}`);
+      return target !== undefined && inverse !== undefined && fieldNamed(target, inverse)?.kind === 'reference';
+    },
     restoredFields: cached(({ name, fields }) => {
       const rules = restoreRulesOf(sdl, name);
       const isStored = (field: Field) =>

@@ -3,9 +3,11 @@
 
 import type { Operation } from '../../../api/http';
 import type { Collection } from '../../../collection';
+import { effectOf } from '../commits';
 import type { Declarations } from './declarations';
 import { linksNotIn } from './links';
 import { type Present, referringTo } from './present';
+import { oldDataOf } from './rewrite';
 import { idsOf, RECORDS_MAX, type Written, type WrittenCollection } from './written';
 
 /** The aliases of guards begin with this. */
@@ -59,7 +61,18 @@ export function undoMutationOf(declared: Declarations, written: Written, present
   // The deleted ones again, for their references and links to records that came back after them.
   for (const part of written.parts) {
     const ids = idsOf(part, 'updated', 'deleted');
-    if (ids.length > 0) restore(part.collection, ids);
+    if (ids.length > 0 && part.collection.history) restore(part.collection, ids);
+  }
+  const variables: Record<string, unknown> = {};
+  const parameters: string[] = [];
+  const removed = linksNotIn(written.links.before, written.links.after);
+  for (const { collection, records } of written.parts.filter(part => !part.collection.history)) {
+    for (const record of records.filter(one => effectOf(one) === 'updated')) {
+      const name = `data${parameters.length}`;
+      variables[name] = oldDataOf(declared, collection, record, removed);
+      parameters.push(`$${name}: ${collection.name}Update`);
+      add('rewrite', `${collection.writes.update}(by: { id: "${record.id}" }, data: $${name})`);
+    }
   }
   // A restore leaves newer links.
   const added = linksNotIn(written.links.after, written.links.before);
@@ -86,5 +99,6 @@ export function undoMutationOf(declared: Declarations, written: Written, present
     const where = literal({ id: { in: idsOf(part, 'created') } });
     add('delete', `${bulk('delete', part.collection)}(where: ${where}, maxAffected: ${RECORDS_MAX})`);
   }
-  return { query: `mutation UndoCommit {\n${fields.join('\n')}\n}` };
+  const head = parameters.length > 0 ? `UndoCommit(${parameters.join(', ')})` : 'UndoCommit';
+  return { query: `mutation ${head} {\n${fields.join('\n')}\n}`, variables: JSON.stringify(variables) };
 }

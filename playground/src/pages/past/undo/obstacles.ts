@@ -2,12 +2,12 @@
 //! the commit behind.
 
 import type { Collection } from '../../../collection';
-import { type Difference, differencesOf } from '../../../ui/FieldDiff';
 import { type Row, summary } from '../../../ui/Grid';
 import { recordName } from '../rows';
 import type { Declarations } from './declarations';
 import { linksNotIn } from './links';
 import type { Present } from './present';
+import { restoredDifferences, rewriteFault } from './rewrite';
 import { idsOf, type Written, type WrittenRecord } from './written';
 
 export interface Obstacle {
@@ -17,17 +17,6 @@ export interface Obstacle {
 }
 
 const NAMES_MAX = 5;
-
-/** The restored fields in which two versions of a record differ. */
-export function restoredDifferences(
-  declared: Declarations,
-  collection: Collection,
-  from?: Row,
-  to?: Row,
-): Difference[] {
-  const fields = new Map(declared.restoredFields(collection).map(field => [field.name, field]));
-  return differencesOf(from, to, name => fields.get(name)).filter(one => one.field);
-}
 
 /** Those that no later write can remove. */
 export function lastingObstacles(declared: Declarations, { parts, unknown }: Written): Obstacle[] {
@@ -39,10 +28,12 @@ export function lastingObstacles(declared: Declarations, { parts, unknown }: Wri
   for (const part of parts) {
     const { name, writes, history } = part.collection;
     const [created, updated, deleted] = [idsOf(part, 'created'), idsOf(part, 'updated'), idsOf(part, 'deleted')];
-    if (updated.length + deleted.length > 0 && !history)
-      texts.push(`${name} has no @history, so its records cannot be restored.`);
+    const fault = updated.length > 0 && !history && rewriteFault(declared, part);
+    if (deleted.length > 0 && !history)
+      texts.push(`${name} has no @history, so its deleted records cannot be restored. Copy them from before the commit.`);
+    else if (fault) texts.push(`${name} has no @history, and ${fault}. Change its records in Data.`);
     else if (
-      (updated.length > 0 && !(writes.restore && writes.update)) ||
+      (updated.length > 0 && !((writes.restore || !history) && writes.update)) ||
       (deleted.length > 0 && !(writes.restore && writes.create))
     )
       texts.push(`The API of ${name} does not allow restoring these records.`);
