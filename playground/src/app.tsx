@@ -12,6 +12,7 @@ import { route } from './router';
 import { useShellCommands } from './shell/commands';
 import { AnonymousBanner, Gate } from './shell/Gate';
 import { CallerButtons, DatabaseButton, IdentityDialogs } from './shell/Identity';
+import { PastBanner } from './shell/PastBanner';
 import { Rail } from './shell/Rail';
 import { ViewAsBanner } from './shell/ViewAs';
 import { isKey, isWriting, SHORTCUTS, shown } from './shortcuts';
@@ -109,6 +110,7 @@ export function App() {
       <main ref={main} id="main" tabIndex={-1}>
         <ViewAsBanner />
         <AnonymousBanner page={page} />
+        <PastBanner page={page} />
         <Shown key={page.id} page={page} />
       </main>
       <Toasts />

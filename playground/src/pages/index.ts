@@ -12,6 +12,8 @@ export interface Page {
   needs?: 'admin' | 'monitor' | 'admin or monitor' | 'cluster admin';
   /** It stays in the navigation of a phone. */
   isPrimary?: boolean;
+  /** What time travel does to it. By default nothing. */
+  inPast?: 'follows' | 'read-only';
   /** Other words that find it in the palette, separated by spaces. */
   keywords?: string;
   load(): Promise<{ default: ComponentType }>;
@@ -36,6 +38,7 @@ export const GROUPS: Page[][] = [
     {
       id: 'query',
       name: 'Query',
+      inPast: 'follows',
       icon: 'M5 5l5 5-5 5M11 15h5',
       keywords: 'graphql editor',
       isPrimary: true,
@@ -45,6 +48,7 @@ export const GROUPS: Page[][] = [
     {
       id: 'data',
       name: 'Data',
+      inPast: 'follows',
       icon: 'M3 4h14v12H3zM3 8h14M3 12h14M8 4v12',
       keywords: 'records grid tables export',
       isPrimary: true,
@@ -70,6 +74,7 @@ export const GROUPS: Page[][] = [
     {
       id: 'sql',
       name: 'SQL',
+      inPast: 'read-only',
       needs: 'admin',
       icon: 'M3 4h14v12H3zM6 8l2.5 2L6 12M10.5 12H14',
       keywords: 'console postgres postgresql psql select tables',
@@ -78,6 +83,7 @@ export const GROUPS: Page[][] = [
     {
       id: 'buckets',
       name: 'Buckets',
+      inPast: 'read-only',
       icon: 'M4 5.5c0-2 12-2 12 0s-12 2-12 0zM4 5.5L5.5 15c.3 2 8.7 2 9 0L16 5.5',
       keywords: 'key-value kv cache counter',
       load: () => import('./buckets/Buckets'),

@@ -149,6 +149,20 @@ describe('commits', () => {
     await page.locator('tr[data-mark]').waitFor({ state: 'detached' });
   });
 
+  test('other pages say that time travel is on, and end it', async () => {
+    await button(page, 'Time travel').click();
+    await page.getByLabel('As of').waitFor();
+    await page.getByRole('link', { name: 'Buckets' }).click();
+    await page.getByText('This page shows the present, and cannot write.').waitFor();
+    await page.getByText('No buckets yet').waitFor();
+    assert.equal(await button(page, 'New bucket').count(), 0);
+    await inspect('banner');
+    await button(page, 'Back to now').click();
+    await button(page, 'New bucket').first().waitFor();
+    await page.getByRole('link', { name: 'Data', exact: true }).click();
+    await button(page, 'Time travel').waitFor();
+  });
+
   test('an undo brings back cascades, cleared references and links, and removes what was created', async () => {
     await commit(
       'createTags(data: [{ name: "green" }, { name: "rare" }])',

@@ -49,7 +49,7 @@ export default function Buckets() {
   };
   const shown = open?.bucket === bucket ? open : undefined;
   const writes = !asOf.value && offers('putKv');
-  const openName = isAdmin.value ? 'New bucket' : 'Open a bucket';
+  const openName = isAdmin.value && writes ? 'New bucket' : 'Open a bucket';
   const listed = [...new Set([...(names.value ?? []), ...(bucket ? [bucket] : [])])].sort();
   const panes = [
     {
@@ -130,9 +130,6 @@ export default function Buckets() {
   ];
   return (
     <div class="page">
-      {asOf.value && (
-        <p class="note warn-note">Buckets keep no history: this is the present, read-only during time travel.</p>
-      )}
       <Split id="buckets" panes={panes} shown={pane === 'Entry' && !shown ? 'Entries' : pane} onShow={setPane} />
       {isAsking && (
         <FormDialog

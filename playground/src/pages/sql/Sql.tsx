@@ -7,7 +7,6 @@ import { type EditorView, type Fault, reveal } from '../../editor/create';
 import { closeCompletion, setTables, sqlLanguage } from '../../editor/sql';
 import { replace, route } from '../../router';
 import { isKey, SHORTCUTS, shown } from '../../shortcuts';
-import { asOf } from '../../state/past';
 import { schema } from '../../state/server';
 import { keepMeasure, measure } from '../../state/settings';
 import { Editor, useEditor } from '../../ui/Editor';
@@ -121,7 +120,6 @@ export default function Sql() {
               </button>
             )}
           </div>
-          {asOf.value && <p class="note warn-note">SQL reads the present. Time travel does not apply here.</p>}
           <div class="low" style={{ height: `min(${height}px, 60%)` }}>
             <Editor
               label="SQL"
