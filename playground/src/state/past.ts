@@ -9,4 +9,7 @@ export function travelTo(moment: string | undefined): void {
   asOf.value = moment;
 }
 
+/** Set when the user turns time travel on, until the slider has taken the focus. */
+export const isEntering = signal(false);
+
 export const READ_ONLY = 'The past is read-only. Choose "Back to now" first.';

@@ -115,7 +115,7 @@ describe('commits', () => {
     await chosen(deleted);
     const slider = page.getByRole('slider', { name: 'Moment' });
     assert.match(await slider.getAttribute('aria-valuetext'), /: 1 deleted$/);
-    await slider.press('ArrowLeft');
+    await page.keyboard.press('ArrowLeft');
     await chosen(changed);
     await page.getByText('Fern stock 0 → 7').waitFor();
     await slider.press('ArrowLeft');

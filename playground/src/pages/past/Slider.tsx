@@ -1,8 +1,9 @@
 //! A slider whose stops are evenly spaced, whatever time lies between them: commits come in bursts, and each must be easy
 //! to hit. A commit's mark is as high as the logarithm of its size, and has the colours and signs of its effects.
 
-import { useMemo } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { clockText } from '../../moment';
+import { isEntering } from '../../state/past';
 import { type Commit, tallyOf } from './commits';
 import { SIGNS, tallyText } from './Tally';
 
@@ -40,6 +41,13 @@ export function Slider({ stops, at, onMove }: Props) {
     ));
   }, [stops]);
   const current = stops[at];
+  const range = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    if (isEntering.peek()) range.current?.focus();
+    isEntering.value = false;
+  }, []);
+  // It has the focus while the commits are still being listed, so it is never `disabled`.
+  const isEmpty = stops.length < 2;
   return (
     <div class="past-slider" style={{ '--stops': last }}>
       <div class="past-track" aria-hidden="true">
@@ -48,12 +56,13 @@ export function Slider({ stops, at, onMove }: Props) {
         {marks}
       </div>
       <input
+        ref={range}
         type="range"
         aria-label="Moment"
         aria-valuetext={current && stopText(current)}
-        disabled={stops.length < 2}
+        aria-disabled={isEmpty}
         min={0}
-        max={last}
+        max={isEmpty ? 0 : last}
         value={at}
         onInput={event => onMove(event.currentTarget.valueAsNumber)}
         onPointerMove={({ currentTarget: input, offsetX }) => {

@@ -1,13 +1,21 @@
 //! The button that enters the past, and the bar, which loads when it is first shown.
 
 import { messageOf } from '../../api/errors';
-import { asOf, travelTo } from '../../state/past';
+import { asOf, isEntering, travelTo } from '../../state/past';
 import { useCommands } from '../../ui/commands';
 import { onDemand } from '../../ui/onDemand';
 import { toast } from '../../ui/Toast';
 import { serverNow } from './as-of';
 
-const enterPast = () => void serverNow().then(travelTo, error => toast(messageOf(error)));
+function enterPast(): void {
+  serverNow().then(
+    now => {
+      isEntering.value = true;
+      travelTo(now);
+    },
+    error => toast(messageOf(error)),
+  );
+}
 
 export function TimeTravelButton() {
   const command = asOf.value
