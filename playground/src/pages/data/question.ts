@@ -58,6 +58,20 @@ const CHOICES: Partial<Record<keyof ReadOptions, Choice[]>> = {
 /** The answers that a question has, where they can be listed. */
 export const choicesOf = ({ option }: Question): Choice[] => (option && CHOICES[option]) || [];
 
+/** Of the options whose answers are written. */
+export const NAMES: Partial<Record<keyof ReadOptions, string>> = {
+  encoding: 'Encoding',
+  timeZone: 'Time zone',
+  records: 'List of records',
+  skip: 'Number of lines to skip',
+};
+
+/** An answer that was given, in words. */
+export function answerText(option: keyof ReadOptions, options: ReadOptions): string {
+  const choice = CHOICES[option]?.find(one => one.options[option] === options[option]);
+  return choice?.name ?? `${NAMES[option] ?? option}: ${options[option]}`;
+}
+
 /** What somebody may write as an answer, with what is likely. */
 export function likely({ option, message }: Question): string {
   if (option === 'encoding') return /--encoding ([\w-]+)/.exec(message)?.[1] ?? 'windows-1252';

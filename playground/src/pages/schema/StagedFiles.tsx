@@ -1,6 +1,6 @@
 //! The files that wait for the draft to be applied, with what is open about each; and their import afterwards.
 
-import { useRef } from 'preact/hooks';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { ReadOptions } from '../../api/files';
 import { type Collection, sampleOf } from '../../collection';
 import { go } from '../../router';
@@ -11,7 +11,7 @@ import { toast } from '../../ui/Toast';
 import { counted, size } from '../../words';
 import { Import } from '../data/Import';
 import { Ask } from '../data/import/Ask';
-import { someOf } from '../data/question';
+import { answerText, someOf } from '../data/question';
 import { queued, queueForNamesake, read, retarget, type Staged, staged, unstage } from './files';
 import type { Hint } from './hints';
 import { collectionsIn, type Outline } from './outline';
@@ -29,12 +29,27 @@ export function StagedFiles({ draft }: { draft: Outline | undefined }) {
 
 function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined }) {
   const { id, file, rows, collection, namesake, question } = one;
-  const say = (more: ReadOptions) => read(id, { options: { ...one.options, ...more } });
+  const item = useRef<HTMLLIElement>(null);
+  const status = useRef<HTMLSpanElement>(null);
+  // The button that was pressed goes. The focus waits on the status, and then goes on to the next question.
+  const readAgain = (more: Parameters<typeof read>[1]) => {
+    status.current?.focus();
+    read(id, more);
+  };
+  useLayoutEffect(() => {
+    if (!one.isReading && document.activeElement === status.current)
+      item.current?.querySelector<HTMLElement>('.note :is(button, input)')?.focus();
+  }, [one.isReading]);
+  const say = (more: ReadOptions) => readAgain({ options: { ...one.options, ...more } });
+  const takeBack = (option: keyof ReadOptions) => {
+    const { [option]: _, ...options } = one.options;
+    readAgain({ options });
+  };
   const isLost = collection && draft && !draft.types.get(collection)?.isCollection && !one.isReading;
   return (
-    <li>
+    <li ref={item}>
       <div class="staged-head">
-        <span class="grow" role="status">
+        <span ref={status} class="grow" role="status" tabIndex={-1}>
           <b>{file.name}</b>{' '}
           <span class="muted">
             {one.isReading
@@ -56,7 +71,7 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
       {one.fault && (
         <p class="note bad-note" role="alert">
           <span class="grow">{one.fault}</span>
-          <button type="button" class="plain" onClick={() => read(id, {})}>
+          <button type="button" class="plain" onClick={() => readAgain({})}>
             Try again
           </button>
         </p>
@@ -69,7 +84,7 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
           <button type="button" class="plain" onClick={() => queueForNamesake(one)}>
             Import into {namesake}
           </button>
-          <button type="button" class="plain" onClick={() => read(id, { isNew: true })}>
+          <button type="button" class="plain" onClick={() => readAgain({ isNew: true })}>
             Make a new collection
           </button>
         </p>
@@ -89,6 +104,19 @@ function StagedFile({ one, draft }: { one: Staged; draft: Outline | undefined })
       )}
       {question && <Ask key={question.message} question={question} say={say} />}
       {!question && !one.isReading && one.hints?.map(hint => <HintView key={hint.option} hint={hint} say={say} />)}
+      {(Object.keys(one.options) as (keyof ReadOptions)[]).map(option => (
+        <p key={option} class="note">
+          <span class="grow">{answerText(option, one.options)}</span>
+          <button
+            type="button"
+            class="ghost"
+            aria-label={`Change ${answerText(option, one.options)}`}
+            onClick={() => takeBack(option)}
+          >
+            Change
+          </button>
+        </p>
+      ))}
     </li>
   );
 }

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks';
 import type { Question, ReadOptions } from '../../../api/files';
 import { count } from '../../../words';
-import { answered, type Choice, choicesOf, likely, plain } from '../question';
+import { answered, type Choice, choicesOf, likely, NAMES, plain } from '../question';
 
 interface Props {
   question: Question;
@@ -47,10 +47,3 @@ export function Ask({ question, choices = choicesOf(question), say }: Props) {
     </form>
   );
 }
-
-const NAMES: Partial<Record<keyof ReadOptions, string>> = {
-  encoding: 'Encoding',
-  timeZone: 'Time zone',
-  records: 'List of records',
-  skip: 'Number of lines to skip',
-};
