@@ -1,7 +1,7 @@
 //! The shell. It paints without the editor and without the schema; both arrive after it.
 
 import type { ComponentType } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { MAIN, urlOf } from './api/connection';
 import { isDataUnavailable } from './api/http';
 import { received } from './api/request';
@@ -62,6 +62,7 @@ export function App() {
   }, []);
   const main = useRef<HTMLElement>(null);
   useEffect(() => keepFocus(main.current as HTMLElement), []);
+  useFocusOnArrival(main, page);
   useShellCommands(() => setOver('help'));
 
   return (
@@ -119,6 +120,17 @@ export function App() {
       {over === 'help' && <Help onClose={() => setOver(undefined)} />}
     </div>
   );
+}
+
+/** Keys go on in a page that was just opened. So they do after a reload, which is how signing in and "View as" end. */
+function useFocusOnArrival(main: { current: HTMLElement | null }, page: Page): void {
+  const isFirst = useRef(true);
+  useLayoutEffect(() => {
+    const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
+    const hasArrived = !isFirst.current || navigation?.type === 'reload';
+    isFirst.current = false;
+    if (hasArrived && !main.current?.contains(document.activeElement)) main.current?.focus();
+  }, [page]);
 }
 
 /** Pages that were opened before stand there at once. */

@@ -101,6 +101,7 @@ describe('access', () => {
     await page.getByLabel('API key').fill(token);
     await page.keyboard.press('Enter');
     await row(page, 'admin (this tab)').waitFor();
+    await page.locator('main:focus').waitFor();
     await watched.clean('401');
   });
 

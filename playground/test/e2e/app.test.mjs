@@ -217,6 +217,7 @@ for (const { scheme, width } of LOOKS) {
     test('the tour goes on in the database with rules, and views it as a user', async () => {
       await go('#/query?tour=users');
       await shows(page, 'Operation', 'AddTwoUsers');
+      await page.locator('.tour :focus').waitFor();
       await button('Add Ada and Bob').click();
       await shows(page, 'Result', '"created": true');
       await button('Next →').click();

@@ -62,6 +62,7 @@ describe('a newcomer', () => {
     await page.getByText('✓ safe').first().waitFor();
     await page.getByRole('button', { name: /^Apply v2/ }).click();
     await page.getByText('Version 2 is live.').first().waitFor();
+    await page.locator(':focus', { hasText: /^Apply v3/ }).waitFor();
 
     await page.getByRole('link', { name: 'Data', exact: true }).click();
     for (const [name, rows] of Object.entries({ Album: ALBUMS, Track: TRACKS })) {

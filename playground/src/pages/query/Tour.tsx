@@ -102,6 +102,13 @@ export default function Tour({ run, showSnippets }: Props) {
     wantedStep.value = undefined;
   }, [steps.length, wantedStep.value]);
 
+  // A step in the other database, or as another user, loads the page again: the keys go on in the tour.
+  const actions = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (here === 'todos' && document.activeElement?.matches('body, main'))
+      (actions.current?.querySelector<HTMLElement>('[aria-pressed="true"]') ?? actions.current)?.focus();
+  }, [id, steps.length]);
+
   const at = steps.findIndex(one => one.id === id);
   const [step, next] = [steps[at], steps[at + 1]];
   if (!step) return null;
@@ -128,7 +135,7 @@ export default function Tour({ run, showSnippets }: Props) {
       </div>
       <div class="tour-body">
         <p aria-live="polite">{step.text}</p>
-        <div class="tour-actions">
+        <div ref={actions} class="tour-actions" role="group" aria-label="Actions of the step" tabIndex={-1}>
           <Actions step={step} run={run} show={variables => show(step, variables)} />
           <button type="button" class="plain tour-next" onClick={next ? () => show(next) : finish}>
             {next ? 'Next' : 'Finish'} →

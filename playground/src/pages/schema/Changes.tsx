@@ -85,6 +85,7 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
   const breaking = changes.value.filter(change => change.safety === 'BREAKING');
   const isBlank = text.value.trim() === '';
   const blocked = isBlocked() || (unaccepted().length > 0 && !force);
+  const mayDiscard = isChanged() && busy.value === '';
   const imports = staged.value.some(one => isReady(one, draft));
   const first = isFirst.value && !isChanged() ? collectionsIn(draft)[0] : undefined;
   const moved = applied.value !== undefined && base.value !== applied.value.version;
@@ -133,18 +134,19 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
             breaking changes too; data may be lost
           </label>
         )}
-        <button type="button" class="ghost" disabled={!isChanged() || busy.value !== ''} onClick={discardAndTell}>
+        {/* A button that becomes `disabled` by its own click would lose the focus. */}
+        <button type="button" class="ghost" aria-disabled={!mayDiscard} onClick={() => mayDiscard && discardAndTell()}>
           Discard
         </button>
-        <button type="button" class="plain" disabled={blocked} onClick={() => void apply({ dryRun: true, force })}>
+        <button type="button" class="plain" aria-disabled={blocked} onClick={() => blocked || void apply({ dryRun: true, force })}>
           Dry run
         </button>
         <button
           type="button"
           class={breaking.length > 0 ? 'run writes' : 'run'}
-          disabled={blocked}
+          aria-disabled={blocked}
           title={breaking.length === 0 ? shown(SHORTCUTS.apply.key) : undefined}
-          onClick={() => void applyAndTell(force)}
+          onClick={() => blocked || void applyAndTell(force)}
         >
           Apply v{(applied.value?.version ?? 0) + 1}
           {imports && ' and import'}
