@@ -22,6 +22,7 @@ import { theme, toggleTheme } from './state/settings';
 import { atOnce } from './ui/atOnce';
 import { Icon } from './ui/Icon';
 import { keepFocus } from './ui/keepFocus';
+import { SkipLink } from './ui/SkipLink';
 import { Toasts } from './ui/Toast';
 import { counted } from './words';
 
@@ -67,16 +68,7 @@ export function App() {
 
   return (
     <div class="shell">
-      <a
-        class="skip"
-        href="#main"
-        onClick={event => {
-          event.preventDefault();
-          document.getElementById('main')?.focus();
-        }}
-      >
-        Skip to the page
-      </a>
+      <SkipLink to="page" focus={() => main.current?.focus()} />
       <header class="top">
         <b class="brand">
           <span class="roomy">Vivarium</span>

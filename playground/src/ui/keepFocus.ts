@@ -21,7 +21,10 @@ function restore(): void {
   const near = around.find(one => one.isConnected);
   around = [];
   const next = near?.matches(FOCUSABLE) ? near : near?.querySelector(FOCUSABLE);
-  if (next instanceof HTMLElement) next.focus({ preventScroll: true });
+  if (!(next instanceof HTMLElement)) return;
+  // A skip link knows where the keys of its page go on.
+  if (next.matches('.skip')) next.click();
+  if (document.activeElement === document.body) next.focus({ preventScroll: true });
 }
 
 /** Watches over a part of the page. */

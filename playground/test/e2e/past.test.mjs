@@ -147,6 +147,7 @@ describe('commits', () => {
     assert.equal(await page.getByLabel('As of').inputValue(), 'yesterday');
     await button(page, 'Back to now').click();
     await page.locator('tr[data-mark]').waitFor({ state: 'detached' });
+    await page.locator('[role=grid] :focus').waitFor();
   });
 
   test('other pages say that time travel is on, and end it', async () => {

@@ -32,7 +32,7 @@ describe('shell', () => {
       return ariaLabel ?? (id || textContent.trim() || tagName);
     });
 
-  test('a dialog closes when the address leads to another place', async () => {
+  test('a dialog closes when the address leads to another place, and keys go on in the new page', async () => {
     const watched = await show();
     const { page } = watched;
     await page.locator('td button').first().click();
@@ -46,6 +46,14 @@ describe('shell', () => {
     await page.getByRole('dialog').waitFor();
     await page.goBack();
     await page.getByRole('dialog').waitFor({ state: 'detached' });
+
+    await page.getByRole('button', { name: /^Search or run/ }).press('Enter');
+    await page.getByRole('dialog').getByRole('combobox').fill('SQL');
+    await page.keyboard.press('Enter');
+    await shows(page, 'SQL', 'SELECT');
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    assert.equal(await focus(page), 'SQL', 'the editor is two keys from the palette');
     await watched.clean();
     await watched.context.close();
   });

@@ -13,6 +13,7 @@ import { collections, isEmpty, returned, schema, schemaTrouble } from '../../sta
 import { isAdmin } from '../../state/session';
 import { useCommands } from '../../ui/commands';
 import type { Row } from '../../ui/Grid';
+import { SkipLink } from '../../ui/SkipLink';
 import { Split } from '../../ui/Split';
 import { toast } from '../../ui/Toast';
 import { FirstSteps } from '../FirstSteps';
@@ -121,16 +122,7 @@ function Browser({ collection }: { collection: Collection }) {
   return (
     <div class="page data-page">
       <h1 class="unseen">Data</h1>
-      <a
-        class="skip"
-        href={location.hash}
-        onClick={event => {
-          event.preventDefault();
-          focusRecords();
-        }}
-      >
-        Skip to the grid
-      </a>
+      <SkipLink to="grid" focus={focusRecords} />
       {asOf.value && <TimeTravelBar moment={asOf.value} />}
       <Split id="data" panes={panes} shown={pane === 'Record' && !record ? 'Records' : pane} onShow={setPane} />
       {!asOf.value && <Pending open={openEdit} />}

@@ -9,8 +9,10 @@ import { replace, route } from '../../router';
 import { isKey, SHORTCUTS, shown } from '../../shortcuts';
 import { schema } from '../../state/server';
 import { keepMeasure, measure } from '../../state/settings';
+import { atOnce } from '../../ui/atOnce';
 import { Editor, useEditor } from '../../ui/Editor';
 import { FormDialog } from '../../ui/FormDialog';
+import { SkipLink } from '../../ui/SkipLink';
 import { Split, Splitter } from '../../ui/Split';
 import { named, Tabs } from '../../ui/Tabs';
 import { toast } from '../../ui/Toast';
@@ -51,6 +53,10 @@ export default function Sql() {
   const insert = (sql: string) => {
     if (editor.current) select(editor.current, sql);
     setPane('Console');
+  };
+  const focusEditor = () => {
+    atOnce(() => setPane('Console'));
+    editor.current?.focus();
   };
   useKeys(start);
   const linked = route.value.parameters.get('text');
@@ -141,6 +147,7 @@ export default function Sql() {
   ];
   return (
     <div class="page">
+      <SkipLink to="editor" focus={focusEditor} />
       <Split id="sql" panes={panes} shown={pane} onShow={setPane} />
       <Confirmation />
     </div>
