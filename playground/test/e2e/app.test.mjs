@@ -185,8 +185,16 @@ for (const { scheme, width } of LOOKS) {
       await button('Open').click();
       await button('Add an entry').click();
       await page.getByLabel('Key', { exact: true }).fill('ann');
+      await go('#/sql');
+      await page.getByRole('heading', { name: 'SQL' }).waitFor({ state: 'attached' });
+      await go('#/buckets');
+      await button('Continue it').click();
+      await page.getByText('This is what you typed earlier.').waitFor();
+      await page.getByLabel('Key', { exact: true }).and(page.locator(':focus')).waitFor();
+      await page.keyboard.type('ann');
+      await inspect('buckets-draft');
       await write(page, 'Value', 'seven');
-      await button('Save').click();
+      await page.keyboard.press('Control+Enter');
       await page.getByText('This is not JSON').waitFor();
       await write(page, 'Value', '{"n":9223372036854775807}');
       await page.getByLabel('Expires').selectOption('hours');

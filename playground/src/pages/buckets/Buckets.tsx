@@ -10,7 +10,7 @@ import { Split } from '../../ui/Split';
 import { useLoaded } from '../../ui/useLoaded';
 import { Entries } from './Entries';
 import { EntryForm } from './EntryForm';
-import { BUCKET_NAME, type Entry, loadBuckets } from './kv';
+import { BUCKET_NAME, draftedBuckets, type Entry, loadBuckets } from './kv';
 import './buckets.css';
 
 /** Whether the caller's API has a field of buckets: a rule may withhold it, and a collection may take its name. */
@@ -23,8 +23,9 @@ export default function Buckets() {
   const names = useLoaded(loadBuckets);
   const wanted = route.value.rest;
   const [first, setFirst] = useState<string>();
+  const drafted = draftedBuckets();
   // The first bucket stays open when the list changes.
-  useEffect(() => setFirst(first ?? names.value?.[0]), [names.value]);
+  useEffect(() => setFirst(first ?? drafted[0] ?? names.value?.[0]), [names.value]);
   const bucket = wanted || first;
   const [pane, setPane] = useState('Entries');
   const [isAsking, setAsking] = useState(false);
@@ -50,7 +51,7 @@ export default function Buckets() {
   const shown = open?.bucket === bucket ? open : undefined;
   const writes = !asOf.value && offers('putKv');
   const openName = isAdmin.value && writes ? 'New bucket' : 'Open a bucket';
-  const listed = [...new Set([...(names.value ?? []), ...(bucket ? [bucket] : [])])].sort();
+  const listed = [...new Set([...(names.value ?? []), ...drafted, ...(bucket ? [bucket] : [])])].sort();
   const panes = [
     {
       name: 'Buckets',
@@ -100,6 +101,7 @@ export default function Buckets() {
           bucket={bucket}
           chosen={shown?.entry?.key}
           onOpen={show}
+          hasDraft={!shown && drafted.includes(bucket)}
           onNew={writes ? () => show() : undefined}
         />
       ) : (

@@ -13,13 +13,15 @@ interface Props {
   bucket: string;
   /** The key of the entry that is open. */
   chosen?: string;
+  /** A new entry was begun, and its form is closed. */
+  hasDraft: boolean;
   onOpen(entry: Entry): void;
   onNew?(): void;
 }
 
 const NO_ENTRIES: Entry[] = [];
 
-export function Entries({ bucket, chosen, onOpen, onNew }: Props) {
+export function Entries({ bucket, chosen, hasDraft, onOpen, onNew }: Props) {
   const [prefix, setPrefix] = useState('');
   /** The last key of each page before this one. */
   const [ends, setEnds] = useState<string[]>([]);
@@ -81,6 +83,14 @@ export function Entries({ bucket, chosen, onOpen, onNew }: Props) {
       {error && (
         <p class="note bad-note" role="alert">
           {error}
+        </p>
+      )}
+      {hasDraft && onNew && (
+        <p class="note warn-note">
+          <span class="grow">A new entry is not saved yet.</span>
+          <button type="button" class="plain" onClick={onNew}>
+            Continue it
+          </button>
         </p>
       )}
       {interruption && <p class="note warn-note">Not live. {interruption}</p>}

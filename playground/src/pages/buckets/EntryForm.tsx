@@ -2,17 +2,17 @@
 //! what was typed stays until it is saved or discarded.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { scoped } from '../../api/connection';
 import { messageOf } from '../../api/errors';
 import { resultLanguage } from '../../editor/result';
 import { indent } from '../../json';
 import { millisOf, timeText } from '../../moment';
+import { isKey, SHORTCUTS, shown } from '../../shortcuts';
 import { Editor, useEditor } from '../../ui/Editor';
 import { FormDialog } from '../../ui/FormDialog';
 import { Time } from '../../ui/Time';
 import { toast } from '../../ui/Toast';
 import { serverNow } from '../past/as-of';
-import { Conflict, deleteEntry, type Entry, loadEntry, putEntry } from './kv';
+import { Conflict, deleteEntry, draftSlot, type Entry, loadEntry, putEntry } from './kv';
 
 interface Props {
   bucket: string;
@@ -70,7 +70,8 @@ async function ttlOf({ expiry, amount, expiresAt }: Draft): Promise<string | und
 }
 
 export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
-  const slot = scoped(`bucket-draft/${bucket}/${entry?.key ?? ''}`);
+  const slot = draftSlot(bucket, entry?.key);
+  const [isResumed] = useState(() => sessionStorage.getItem(slot) !== null);
   const [draft, setDraft] = useState<Draft>(() => JSON.parse(sessionStorage.getItem(slot) ?? 'null') ?? draftOf(entry));
   const [isChecked, setChecked] = useState(false);
   const [error, setError] = useState('');
@@ -83,17 +84,21 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
   useEffect(() => {
     const opener = document.activeElement;
     (entry ? editor.current : keyInput.current)?.focus();
+    keyInput.current?.select();
     return () => opener instanceof HTMLElement && opener.focus();
   }, []);
 
   const faults = isChecked ? faultsOf(draft) : {};
-  const isChanged = JSON.stringify(draft) !== JSON.stringify(draftOf(entry));
+  const differs = (one: Draft) => JSON.stringify(one) !== JSON.stringify(draftOf(entry));
+  const isChanged = differs(draft);
+  const maySave = mayPut && (!entry || isChanged);
   const change = (part: Partial<Draft>) => {
     const next = { ...draft, ...part };
     setDraft(next);
     setTheirs(undefined);
     try {
-      sessionStorage.setItem(slot, JSON.stringify(next));
+      if (differs(next)) sessionStorage.setItem(slot, JSON.stringify(next));
+      else sessionStorage.removeItem(slot);
     } catch {
       setError('This browser has no room to keep the text over a reload.');
     }
@@ -118,6 +123,13 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
     }
     isSaving.current = false;
   };
+  // In the capture phase, because the editor would insert a line.
+  const saveByKey = (event: KeyboardEvent) => {
+    if (!isKey(event, SHORTCUTS.run.key)) return;
+    event.preventDefault();
+    event.stopPropagation();
+    if (maySave) void save(draft.version);
+  };
   const remove = async (old: Entry) => {
     await deleteEntry(bucket, old).catch(failure => {
       throw failure instanceof Conflict
@@ -140,7 +152,12 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
           ×
         </button>
       </div>
-      <div class="grow scroll form pad">
+      {isResumed && isChanged && (
+        <p class="note warn-note" role="status">
+          This is what you typed earlier. It is not saved.
+        </p>
+      )}
+      <div class="grow scroll form pad" onKeyDownCapture={saveByKey}>
         {!entry && (
           <label class="column">
             Key
@@ -202,7 +219,7 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
           </button>
         )}
         {mayPut && (
-          <button type="button" class="run" disabled={entry && !isChanged} onClick={() => void save(draft.version)}>
+          <button type="button" class="run" title={shown(SHORTCUTS.run.key)} disabled={!maySave} onClick={() => void save(draft.version)}>
             Save
           </button>
         )}

@@ -36,6 +36,16 @@ export async function loadBuckets(): Promise<string[]> {
   return [...new Set([...buckets, ...ruled])].sort();
 }
 
+/** Where sessionStorage keeps what was typed for an entry, or without a key for a new one. */
+export const draftSlot = (bucket: string, key = ''): string => scoped(`bucket-draft/${bucket}/${key}`);
+
+/** The buckets with a new entry that is not saved. They may not exist yet. */
+export const draftedBuckets = (): string[] =>
+  Object.keys(sessionStorage).flatMap(slot => {
+    const bucket = slot.split('/')[1] ?? '';
+    return slot === draftSlot(bucket) ? bucket : [];
+  });
+
 export const rememberBucket = (name: string): void =>
   keepSetting(OPENED, [...new Set([name, ...opened()])].slice(0, OPENED_MAX).join(' '));
 
