@@ -349,6 +349,12 @@ describe('access', () => {
     await inspect(watched, 'audit');
     await page.setViewportSize({ width: 320, height: 640 });
     await shot(page, 'access-narrow');
+    const overflow = name =>
+      page.getByRole('region', { name, exact: true }).evaluate(box => box.scrollWidth - box.clientWidth);
+    assert.equal(await overflow('Audit log'), 0);
+    await tab(page, 'Rules');
+    await row(page, /Invoice\s*No rule/).waitFor();
+    assert.equal(await overflow('Rules'), 0);
     assert.equal(await page.locator('.top').evaluate(bar => bar.scrollWidth), 320);
     await watched.clean();
   });

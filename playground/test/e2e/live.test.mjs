@@ -87,6 +87,10 @@ describe('live data and the past', () => {
     await row(page, 'DELETED').waitFor();
     assert.deepEqual(await page.locator('tbody b').allTextContents(), ['DELETED', 'CREATED', 'UPDATED', 'CREATED']);
     await inspect(watched, 'log');
+    await page.setViewportSize({ width: 390, height: 844 });
+    const { x, width } = await row(page, 'stock 3 → 4').locator('ins').first().boundingBox();
+    assert.ok(x + width <= 390, 'a phone shows the new value');
+    await page.setViewportSize({ width: 1440, height: 900 });
 
     await create('Ivy', 1);
     await button(page, 'Live query').click();

@@ -44,6 +44,7 @@ function Entries({ log }: { log: AuditLog }) {
       <Listing
         label="Audit log"
         columns={COLUMNS}
+        stacks
         error={error}
         empty="No entries yet. Changes to keys, rules and users appear here."
       >
@@ -55,8 +56,7 @@ function Entries({ log }: { log: AuditLog }) {
             </td>
             <td>{row.actor}</td>
             <td class="mono">{row.action}</td>
-
-            <td class="wrap">{row.detail}</td>
+            <td class="wrap access-detail">{row.detail}</td>
           </tr>
         ))}
       </Listing>

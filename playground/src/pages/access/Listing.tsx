@@ -8,13 +8,15 @@ import { useLoaded } from '../../ui/useLoaded';
 interface Props {
   label: string;
   columns: readonly string[];
+  /** In a narrow window its cells stand below each other, without the heads. */
+  stacks?: boolean;
   error?: string;
   empty: ComponentChildren;
   /** The rows; undefined while they load. */
   children: ComponentChildren[] | undefined;
 }
 
-export function Listing({ label, columns, error, empty, children: rows }: Props) {
+export function Listing({ label, columns, stacks, error, empty, children: rows }: Props) {
   return (
     <div class="grow scroll" role="region" aria-label={label} tabIndex={0}>
       {error && (
@@ -24,7 +26,7 @@ export function Listing({ label, columns, error, empty, children: rows }: Props)
       )}
       {!error && !rows?.length && <p class="empty">{rows ? empty : 'Loading'}</p>}
       {rows && rows.length > 0 && (
-        <table class="grid" aria-label={label}>
+        <table class={stacks ? 'grid stacks' : 'grid'} aria-label={label}>
           <thead>
             <tr>
               {columns.map(name => (

@@ -36,6 +36,7 @@ export function Rules({ grants: { value: grants, error } }: { grants: Loaded<Gra
         <Listing
           label="Rules"
           columns={['collection', 'role', ...operations.map(name => name.toLowerCase())]}
+          stacks
           error={error}
           empty={search ? 'No matches' : 'No collections yet.'}
         >
@@ -55,7 +56,7 @@ export function Rules({ grants: { value: grants, error } }: { grants: Loaded<Gra
                   </td>
                 ) : (
                   <>
-                    <td class="mono wrap">{roles.join(', ')}</td>
+                    <td class="mono wrap access-roles">{roles.join(', ')}</td>
                     {permissions.map(one => (
                       <PermissionCell key={one.operations[0]} {...one} />
                     ))}
@@ -79,7 +80,7 @@ function PermissionCell({ operations, conditions }: Permission) {
       </td>
     );
   return (
-    <td class="wrap access-permission" colSpan={operations.length}>
+    <td class="wrap access-permission" colSpan={operations.length} data-operations={operations.join(', ').toLowerCase()}>
       {conditions === 'always' ? (
         <span class="access-always">✓ always</span>
       ) : (

@@ -60,7 +60,8 @@ export function ChangeLog({ log, filter, fields }: { log: readonly LogEntry[]; f
     },
     sample.commit?.time && {
       name: 'time',
-      class: 'mono',
+      head: <span class="log-time">time</span>,
+      class: 'mono log-time',
       cell: ({ change }: Row) => <Time short precision="millisecond" of={change.commit.time} />,
     },
     sample.kind && { name: 'kind', cell: ({ change }: Row) => <ChangeKind kind={change.kind} /> },
@@ -69,10 +70,10 @@ export function ChangeLog({ log, filter, fields }: { log: readonly LogEntry[]; f
       class: 'ellipsis',
       cell: ({ change }: Row) => summary({ id: change.id, ...(recordOf(change) ?? change.previous) }),
     },
-    { name: 'change', class: 'wide', cell: ({ change }) => <Fields change={change} fields={fields} /> },
+    { name: 'change', class: 'log-change', cell: ({ change }) => <Fields change={change} fields={fields} /> },
   ];
   return (
-    <>
+    <div class="grow column change-log">
       <Grid label="Changes" rows={rows} columns={columns.filter(one => !!one)} rowKey={entry => entry.sequence} />
       {opened && (
         <Dialog label={`Change ${opened.sequence}`} onClose={() => setOpened(undefined)}>
@@ -89,7 +90,7 @@ export function ChangeLog({ log, filter, fields }: { log: readonly LogEntry[]; f
           </form>
         </Dialog>
       )}
-    </>
+    </div>
   );
 }
 
