@@ -26,6 +26,11 @@ const drop = (id: number) => {
   toasts.value = toasts.value.filter(one => one.id !== id);
 };
 
+/** Takes away the message whose action does not apply any more. */
+export function withdraw(action: Toast['action']): void {
+  if (action) toasts.value = toasts.value.filter(one => one.action !== action);
+}
+
 export function Toasts() {
   return (
     <div class="toasts" role="status">

@@ -107,6 +107,10 @@ describe('a newcomer', () => {
     await page.getByText('Committed 1 change.').waitFor();
     const { track } = await server.data('{ track(by: { trackId: 7 }) { name album { albumId } } }');
     assert.deepEqual(track, { name: 'My song', album: { albumId: 1 } });
+    await page.getByRole('link', { name: 'Live' }).click();
+    await page.getByText('No subscription yet').waitFor();
+    // Sooner than the message goes by itself.
+    await button('Undo').waitFor({ state: 'detached', timeout: 5_000 });
     await watched.clean();
     await watched.context.close();
   });

@@ -22,7 +22,7 @@ import { TimeTravelBar } from '../past/TimeTravel';
 import { again, browse, found, loadDeclared, trouble } from './browse';
 import { Collections } from './Collections';
 import { ColumnsDialog } from './Columns';
-import { commitAndTell, focusRecords } from './commit';
+import { commitAndTell, focusRecords, withdrawUndo } from './commit';
 import { DeleteDialog } from './Delete';
 import { Export } from './Export';
 import { type Edit, editsById, walk } from './edits';
@@ -46,6 +46,7 @@ export default function Data() {
   useEffect(() => {
     if (schema.value) takeUp();
   }, [schema.value]);
+  useEffect(() => withdrawUndo, [asOf.value]);
   useKeys();
   if (isEmpty.value) return <FirstSteps />;
   if (!schema.value) return <p class="pad muted">{schemaTrouble.value || 'Loading'}</p>;

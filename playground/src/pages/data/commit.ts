@@ -1,8 +1,10 @@
 //! The commit of the pending changes as the user sees it: what is checked first, and what is said and offered afterwards.
 
 import { messageOf } from '../../api/errors';
+import { route } from '../../router';
 import { refreshCounts } from '../../state/counts';
-import { toast } from '../../ui/Toast';
+import { asOf } from '../../state/past';
+import { toast, withdraw } from '../../ui/Toast';
 import { count, counted } from '../../words';
 import { again, readByIds } from './browse';
 import { conflicts, forgetReread, merge } from './conflicts';
@@ -23,6 +25,11 @@ export function focusRecords(): void {
   document.querySelector<HTMLElement>('.records [role="grid"] [tabindex="0"]')?.focus({ preventScroll: true });
 }
 
+/** What undoes the last commit. It makes pending changes, so it is offered only while those are shown. */
+let offeredUndo: ReturnType<typeof undoOf>;
+
+export const withdrawUndo = (): void => withdraw(offeredUndo);
+
 /** Commits, and says what came of it. */
 export async function commitAndTell(): Promise<void> {
   if (!(await isAllTaken()) || edits.value.length === 0) return;
@@ -39,7 +46,9 @@ export async function commitAndTell(): Promise<void> {
   if (await commit({ merge, reread })) {
     forgetReread();
     if (wasInList && document.activeElement === document.body) focusRecords();
-    toast(`Committed ${counted(list.length, 'change')}.`, undoOf(list));
+    withdrawUndo();
+    offeredUndo = route.value.page === 'data' && !asOf.value ? undoOf(list) : undefined;
+    toast(`Committed ${counted(list.length, 'change')}.`, offeredUndo);
   } else if (isWritten) {
     const done = list.length - edits.value.length;
     toast(`Committed ${count(done)} of ${counted(list.length, 'change')}. The others are still pending.`);
@@ -61,6 +70,7 @@ function undoOf(list: readonly Edit[]) {
 /** Makes the old values pending changes, which show what they replace. */
 async function reverse(list: readonly Update[]): Promise<void> {
   const back: Typed[] = [];
+  focusRecords();
   try {
     for (const collection of new Set(list.map(edit => edit.collection))) {
       const own = list.filter(edit => edit.collection === collection);
