@@ -360,7 +360,9 @@ describe('data', () => {
     await rows(page).first().getByRole('button').first().click();
     await page.getByRole('button', { name: 'Delete', exact: true }).click();
     await page.getByRole('dialog').getByText('1 order prevents this').waitFor();
-    await page.getByRole('button', { name: 'Cancel' }).click();
+    await page.getByRole('link', { name: 'Show it' }).click();
+    await orders.getByRole('link', { name: 'Customer 003' }).click();
+    await rows(page).first().getByRole('button').first().click();
     await page.getByRole('tab', { name: 'Relations' }).click();
     await page.getByRole('button', { name: 'all 1' }).first().click();
     await orders.first().waitFor();

@@ -5,19 +5,23 @@ import { declaredSchema } from '../../api/admin';
 import { messageOf } from '../../api/errors';
 import { ask } from '../../api/http';
 import type { Collection } from '../../collection';
+import { href } from '../../router';
 import { collections } from '../../state/server';
 import { isAdmin, isUnrestricted } from '../../state/session';
 import { Dialog } from '../../ui/Dialog';
 import { type Row, summary } from '../../ui/Grid';
 import { countedRecords } from '../../words';
 import { edits, putAll } from './edits';
-import { ruleOf } from './rules';
+import { filterBack } from './read';
+import { inversesOf, ruleOf } from './rules';
 
 interface Consequence {
   field: string;
   type: string;
   count: number;
   rule: string;
+  /** The filter that finds these records. */
+  where?: string;
 }
 
 interface Props {
@@ -55,7 +59,12 @@ export function DeleteDialog({ collection, rows, onClose }: Props) {
         <ul>
           {related.map(one => (
             <li key={one.field}>
-              <Rule {...one} />
+              <Rule {...one} />{' '}
+              {one.where && (
+                <a href={href('data', one.type, { where: one.where })} onClick={onClose}>
+                  Show {one.count === 1 ? 'it' : 'them'}
+                </a>
+              )}
             </li>
           ))}
         </ul>
@@ -64,7 +73,7 @@ export function DeleteDialog({ collection, rows, onClose }: Props) {
         ) : (
           <p>The schema may delete related records too, including records that the rules hide.</p>
         )}
-        {kept.length > 0 && <p class="warn">⚠ Delete or change them first.</p>}
+        {kept.length > 0 && <p class="bad">✗ Delete or change them first.</p>}
       </div>
       <div class="buttons">
         <button type="button" class="ghost" onClick={onClose}>
@@ -85,10 +94,10 @@ function Rule({ field, type, count, rule }: Consequence) {
   const records = countedRecords(count, target);
   // The field says more than the records do where it is called otherwise.
   const by = field === target.plural ? '' : ` (${field})`;
-  if (rule === 'CASCADE') return <b class="bad">{`${records}${by} ${one ? 'is' : 'are'} deleted too`}</b>;
+  if (rule === 'CASCADE') return <b class="warn">{`${records}${by} ${one ? 'is' : 'are'} deleted too`}</b>;
   if (rule === 'SET_NULL') return <>{`${records}${by} ${one ? 'loses its' : 'lose their'} reference`}</>;
   if (rule === 'LINK') return <>{`${records}${by} ${one ? 'loses' : 'lose'} the link`}</>;
-  return <b class="warn">{`${records}${by} ${one ? 'prevents' : 'prevent'} this`}</b>;
+  return <b class="bad">{`${records}${by} ${one ? 'prevents' : 'prevent'} this`}</b>;
 }
 
 async function consequencesOf(collection: Collection, rows: readonly Row[]): Promise<Consequence[]> {
@@ -102,10 +111,17 @@ async function consequencesOf(collection: Collection, rows: readonly Row[]): Pro
   ]);
   const records: Row[] = data.records.nodes;
   if (records.length === 0) throw new Error('Already deleted.');
-  return many.map(field => ({
-    field: field.name,
-    type: field.type,
-    count: records.reduce((sum, record) => sum + record[field.name].totalCount, 0),
-    rule: ruleOf(sdl, collection.name, field.name),
-  }));
+  const inverses = inversesOf(sdl);
+  const ids: string[] = rows.map(row => row.id);
+  return many.map(field => {
+    const target = collections.value.find(one => one.name === field.type);
+    const inverse = inverses.get(`${collection.name}.${field.name}`);
+    return {
+      field: field.name,
+      type: field.type,
+      count: records.reduce((sum, record) => sum + record[field.name].totalCount, 0),
+      rule: ruleOf(sdl, collection.name, field.name),
+      where: target && filterBack(target, inverse, ids),
+    };
+  });
 }

@@ -107,11 +107,11 @@ export function pageQuery(
   return `query Browse($after: String) { ${collection.plural}(${args.join(', ')}) { nodes { ${selection} } pageInfo { hasNextPage endCursor } } }`;
 }
 
-/** A filter for the records that lead to one by a field: the other side of the relation that is looked at. */
-export function filterBack(target: Collection, inverse: string | undefined, id: string): string | undefined {
+/** A filter for the records that lead to one, or to some, by a field: the other side of the relation that is looked at. */
+export function filterBack(target: Collection, inverse: string | undefined, id: string | string[]): string | undefined {
   const back = target.fields.find(field => field.name === inverse);
   if (!back) return undefined;
-  const inner = `{ id: { eq: ${JSON.stringify(id)} } }`;
+  const inner = `{ id: { ${Array.isArray(id) ? 'in' : 'eq'}: ${JSON.stringify(id)} } }`;
   return back.kind === 'many' ? `{ ${back.name}: { some: ${inner} } }` : `{ ${back.name}: ${inner} }`;
 }
 
