@@ -7,6 +7,8 @@ import { clockText, timeText } from '../../moment';
 import { theme } from '../../state/settings';
 
 const HEIGHT = 168;
+/** Between two lines of the grid. uPlot would also take 0.25, which a label with one decimal rounds. */
+const STEPS = Array.from({ length: 12 }, (_, at) => [1, 2, 5].map(digit => Number(`${digit}e${at - 3}`))).flat();
 
 export interface Line {
   name: string;
@@ -90,7 +92,7 @@ function appearance(element: HTMLElement, lines: Line[], format: Props['format']
         grid: { show: false },
         values: (_, ticks) => ticks.map(tick => timeText(tick).slice(11)),
       },
-      { ...axis, size: 60, grid: { stroke: token('rule'), width: 1 }, values: (_, ticks) => ticks.map(format) },
+      { ...axis, size: 60, incrs: STEPS, grid: { stroke: token('rule'), width: 1 }, values: (_, ticks) => ticks.map(format) },
     ],
     series: [
       {},
