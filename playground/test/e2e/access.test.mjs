@@ -336,7 +336,7 @@ describe('access', () => {
     await confirm(page, 'Unblock');
     await page.getByText('Unblocked bob').waitFor();
     const { token } = await (await authenticate('sign-in', 'bob')).json();
-    await button(page, 'Sign out by login').click();
+    await button(page, 'Sign out a user…').click();
     await page.getByLabel('Login or id').fill('bob@example.com');
     await confirm(page, 'Sign out');
     await page.getByText('Signed out bob').waitFor();

@@ -94,6 +94,7 @@ describe('live data and the past', () => {
 
     await create('Ivy', 1);
     await button(page, 'Live query').click();
+    await page.getByRole('button', { name: 'Live query', pressed: true }).waitFor();
     await row(page.getByRole('table', { name: 'Live result' }), 'Ivy').waitFor();
     await page.evaluate(() => {
       window.flashed = [];

@@ -37,17 +37,17 @@ export function Users() {
   const button = (change: UserChange, user?: User) => (
     <button
       type="button"
-      class="ghost"
-      aria-label={`${CHANGES[change].verb} ${user ? nameOf(user) : 'by login'}`}
+      class={user ? 'ghost' : 'plain'}
+      aria-label={user && `${CHANGES[change].verb} ${nameOf(user)}`}
       onClick={() => setRequest({ change, user })}
     >
       {CHANGES[change].verb}
+      {!user && ' a user…'}
     </button>
   );
   return (
     <>
       <div class="bar wraps">
-        <span class="muted">By login or id:</span>
         {button('signOutUser')}
         {button('blockUser')}
         {button('unblockUser')}

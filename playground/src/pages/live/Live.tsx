@@ -32,6 +32,9 @@ export default function Live() {
 function Panes({ collection }: { collection: Collection }) {
   const editor = useEditor();
   const [pane, setPane] = useState(feed.value ? 'Messages' : 'Operation');
+  const [text, setText] = useState(
+    () => sessionStorage.getItem(TEXT_SLOT) ?? changeStreamOf(collection, collections.value) ?? liveQueryOf(collection),
+  );
   const start = (sample?: string) => {
     if (!editor.current) return;
     if (sample) replaceDocument(editor.current, sample);
@@ -48,17 +51,16 @@ function Panes({ collection }: { collection: Collection }) {
   };
   const operation = (
     <>
-      <Bar collection={collection} start={start} />
+      <Bar collection={collection} text={text} start={start} />
       <div class="grow">
         <Editor
           label="Subscription"
-          doc={
-            sessionStorage.getItem(TEXT_SLOT) ??
-            changeStreamOf(collection, collections.value) ??
-            liveQueryOf(collection)
-          }
+          doc={text}
           language={operationLanguage({ schema: schema.value })}
-          onChange={text => sessionStorage.setItem(TEXT_SLOT, text)}
+          onChange={next => {
+            setText(next);
+            sessionStorage.setItem(TEXT_SLOT, next);
+          }}
           view={editor}
         />
       </div>
@@ -98,7 +100,7 @@ function startFeed(query: string, cursor: number): boolean {
   return true;
 }
 
-function Bar({ collection, start }: { collection: Collection; start(sample?: string): void }) {
+function Bar({ collection, text, start }: { collection: Collection; text: string; start(sample?: string): void }) {
   const stream = changeStreamOf(collection, collections.value);
   const choose = (next: Collection) => {
     const showsTable = feed.value?.latest.value && !feed.value.log.value;
@@ -118,14 +120,15 @@ function Bar({ collection, start }: { collection: Collection; start(sample?: str
       </select>
       <button
         type="button"
-        class="ghost"
+        class="plain live-sample"
+        aria-pressed={text === stream}
         disabled={!stream}
         title={stream ? undefined : 'A change stream needs a rule that allows SUBSCRIBE.'}
         onClick={() => start(stream)}
       >
         Changes
       </button>
-      <button type="button" class="ghost" onClick={() => start(liveQueryOf(collection))}>
+      <button type="button" class="plain live-sample" aria-pressed={text === liveQueryOf(collection)} onClick={() => start(liveQueryOf(collection))}>
         Live query
       </button>
       <span class="grow" />

@@ -98,7 +98,7 @@ ${user('Bob', ['Order tulip bulbs'])}
     id: 'view',
     tour: 'todos',
     name: 'View as',
-    text: 'This query has no filter. A rule in the schema gives each user only their own to-dos.',
+    text: 'This query has no filter, so an admin gets all to-dos. Run it as Ada or Bob: a rule in the schema gives each user only their own.',
     query: `query MyTodos {
   todos {
     nodes {

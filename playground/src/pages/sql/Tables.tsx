@@ -62,7 +62,7 @@ export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
       <p class="status sql-port">
         {value.address
           ? `psql and drivers: ${value.address}`
-          : 'For psql and drivers, start the server with --sql-listen.'}
+          : <span>For psql and drivers, start the server with <code>--sql-listen</code>.</span>}
       </p>
     </>
   );
