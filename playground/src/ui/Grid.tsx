@@ -27,7 +27,7 @@ export interface Column {
 
 /** How a row or a cell differs from another state of it. `title` says so in words, for colour alone does not. */
 export interface Mark {
-  kind: 'changed' | 'added' | 'deleted' | 'invalid';
+  kind: 'changed' | 'added' | 'deleted' | 'invalid' | 'exclusive';
   title: string;
   /** A few characters that follow a cell's value. */
   note?: string;

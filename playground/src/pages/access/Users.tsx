@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { changeUser, loadUsers, type User, type UserChange } from '../../api/access';
 import { FormDialog, type FormValues, TextField } from '../../ui/FormDialog';
+import { ShortId } from '../../ui/ShortId';
 import { toast } from '../../ui/Toast';
 import { Listing, usePages } from './Listing';
 import { viewData } from './view-data';
@@ -61,7 +62,7 @@ export function Users() {
         {rows?.map(user => (
           <tr key={user.id}>
             <td>{user.login}</td>
-            <td class="mono">{user.id}</td>
+            <td><ShortId id={user.id} /></td>
             <td>
               {[user.hasPassword && 'password', user.subject && `JWT (${user.subject})`].filter(Boolean).join(', ') ||
                 '–'}

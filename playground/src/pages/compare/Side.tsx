@@ -6,6 +6,7 @@ import type { ViewAs } from '../../api/connection';
 import { type Collection, fieldNamed, isNumeric } from '../../collection';
 import { type Hidden, hiddenOf } from '../../hidden';
 import { type Column, Grid, type Row, Value } from '../../ui/Grid';
+import { ShortId } from '../../ui/ShortId';
 import { useLoaded } from '../../ui/useLoaded';
 import { count, counted } from '../../words';
 import { viewData } from '../access/view-data';
@@ -69,7 +70,7 @@ export function Side({ view, other, whole, collection, grants }: Props) {
             { name: '(may)', head: 'may', class: 'muted', cell: row => mayText(admitted.own, admissions.get(row.id)) },
             ...fieldColumns(collection, own, seen.hidden),
           ]}
-          rowMark={row => (exclusive.has(row.id) ? { kind: 'added', title: `Hidden from ${other.name}` } : undefined)}
+          rowMark={row => (exclusive.has(row.id) ? { kind: 'exclusive', title: `Hidden from ${other.name}` } : undefined)}
           rowClass={row => (Date.now() - (result?.changedAt.get(row.id) ?? 0) < FLASH_MS ? 'flash' : '')}
         />
       ) : (
@@ -93,7 +94,7 @@ export function Side({ view, other, whole, collection, grants }: Props) {
           <span>{result.hasMore ? `newest ${count(rows.length)}` : counted(rows.length, 'record')}</span>
         )}
         {exclusive.size > 0 && (
-          <span class="mark-sample ellipsis" data-kind="added">
+          <span class="mark-sample ellipsis" data-kind="exclusive">
             {count(exclusive.size)} hidden from {other.name}
           </span>
         )}
@@ -114,10 +115,11 @@ function fieldColumns(whole: Collection, own: Collection, hidden: Hidden): Colum
     return {
       name: field.name,
       number: isNumeric(field),
-      class: field.name === 'id' ? 'mono' : undefined,
       cell: (row: Row) =>
         masked && (row[field.name] ?? null) === null ? (
           <span class="muted">⊘ {masked}</span>
+        ) : field.name === 'id' ? (
+          <ShortId id={row.id} />
         ) : (
           <Value value={row[field.name]} field={field} />
         ),
