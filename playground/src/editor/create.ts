@@ -85,6 +85,16 @@ function letTabLeave(view: EditorView): boolean {
   return false;
 }
 
+/** Chromium and Firefox let the keyboard reach whatever scrolls. Safari needs to be told. */
+const scrollingCompletions = EditorView.updateListener.of(({ view }) => {
+  const list = view.dom.querySelector<HTMLElement>('.cm-tooltip-autocomplete > ul');
+  if (!list) return;
+  view.requestMeasure({
+    read: () => list.scrollHeight > list.clientHeight,
+    write: scrolls => scrolls && list.setAttribute('tabindex', '0'),
+  });
+});
+
 function extensions(options: EditorOptions): Extension {
   return [
     Prec.highest(keymap.of(options.keys ?? [])),
@@ -111,6 +121,7 @@ function extensions(options: EditorOptions): Extension {
           replacingSelection,
           asking,
           autocompletion({ icons: false, maxRenderedOptions: 100, activateOnTypingDelay: TYPED_MS }),
+          scrollingCompletions,
           options.oneLine ? [] : [highlightActiveLine(), highlightActiveLineGutter()],
         ],
     keymap.of([

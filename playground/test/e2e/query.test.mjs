@@ -53,6 +53,10 @@ describe('query', () => {
   test('fields are completed, hover tells them, and what does not fit the schema is underlined', async () => {
     const watched = await ready();
     const { page } = watched;
+    await write(page, 'Operation', '{ customers(first: 3) { nodes { ');
+    await page.keyboard.press('Control+Space');
+    await page.locator('.cm-tooltip-autocomplete ul[tabindex]').waitFor();
+    await watched.accessible('completions that scroll');
     await write(page, 'Operation', '{ customers(first: 3) { nodes { ema');
     await page.keyboard.press('Control+Space');
     await page.locator('.cm-tooltip-autocomplete li', { hasText: 'email' }).first().click();
