@@ -63,8 +63,14 @@ for (const [scheme, width] of IS_LONG
       assert.equal(await card(/^Artist/).count(), 0, 'the example gives way');
       await inspect('proposed');
       await page.getByRole('button', { name: /^Month first/ }).press('Enter');
-      await page.getByRole('button', { name: /^Change Month first/ }).and(page.locator(':focus')).press('Enter');
-      await page.getByRole('button', { name: /^Day first/ }).and(page.locator(':focus')).press('Enter');
+      await page
+        .getByRole('button', { name: /^Change Month first/ })
+        .and(page.locator(':focus'))
+        .press('Enter');
+      await page
+        .getByRole('button', { name: /^Day first/ })
+        .and(page.locator(':focus'))
+        .press('Enter');
       await card(/^Person/)
         .getByText('Date!')
         .waitFor();

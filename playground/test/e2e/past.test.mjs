@@ -223,7 +223,10 @@ describe('commits', () => {
       'createShed(data: { name: "old" })',
     );
     const earlier = await server.data(EVERYTHING);
-    const hidden = await commit('updateShed(by: { name: "old" }, data: { name: "new" })', 'createNote(data: { title: "Box" })');
+    const hidden = await commit(
+      'updateShed(by: { name: "old" }, data: { name: "new" })',
+      'createNote(data: { title: "Box" })',
+    );
     await beginUndo(hidden);
     await refused('Shed has no @history, and the old values of its hidden fields cannot be read.');
     await commit('deleteNote(by: { title: "Box" })');

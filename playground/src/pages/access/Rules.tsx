@@ -80,7 +80,11 @@ function PermissionCell({ operations, conditions }: Permission) {
       </td>
     );
   return (
-    <td class="wrap access-permission" colSpan={operations.length} data-operations={operations.join(', ').toLowerCase()}>
+    <td
+      class="wrap access-permission"
+      colSpan={operations.length}
+      data-operations={operations.join(', ').toLowerCase()}
+    >
       {conditions === 'always' ? (
         <span class="access-always">✓ always</span>
       ) : (

@@ -62,7 +62,9 @@ export function Users() {
         {rows?.map(user => (
           <tr key={user.id}>
             <td>{user.login}</td>
-            <td><ShortId id={user.id} /></td>
+            <td>
+              <ShortId id={user.id} />
+            </td>
             <td>
               {[user.hasPassword && 'password', user.subject && `JWT (${user.subject})`].filter(Boolean).join(', ') ||
                 '–'}

@@ -219,7 +219,13 @@ export function EntryForm({ bucket, entry, mayPut, mayDelete, onDone }: Props) {
           </button>
         )}
         {mayPut && (
-          <button type="button" class="run" title={shown(SHORTCUTS.run.key)} disabled={!maySave} onClick={() => void save(draft.version)}>
+          <button
+            type="button"
+            class="run"
+            title={shown(SHORTCUTS.run.key)}
+            disabled={!maySave}
+            onClick={() => void save(draft.version)}
+          >
             Save
           </button>
         )}

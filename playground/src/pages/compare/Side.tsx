@@ -70,7 +70,9 @@ export function Side({ view, other, whole, collection, grants }: Props) {
             { name: '(may)', head: 'may', class: 'muted', cell: row => mayText(admitted.own, admissions.get(row.id)) },
             ...fieldColumns(collection, own, seen.hidden),
           ]}
-          rowMark={row => (exclusive.has(row.id) ? { kind: 'exclusive', title: `Hidden from ${other.name}` } : undefined)}
+          rowMark={row =>
+            exclusive.has(row.id) ? { kind: 'exclusive', title: `Hidden from ${other.name}` } : undefined
+          }
           rowClass={row => (Date.now() - (result?.changedAt.get(row.id) ?? 0) < FLASH_MS ? 'flash' : '')}
         />
       ) : (

@@ -128,7 +128,12 @@ function Bar({ collection, text, start }: { collection: Collection; text: string
       >
         Changes
       </button>
-      <button type="button" class="plain live-sample" aria-pressed={text === liveQueryOf(collection)} onClick={() => start(liveQueryOf(collection))}>
+      <button
+        type="button"
+        class="plain live-sample"
+        aria-pressed={text === liveQueryOf(collection)}
+        onClick={() => start(liveQueryOf(collection))}
+      >
         Live query
       </button>
       <span class="grow" />

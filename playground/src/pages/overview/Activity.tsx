@@ -61,7 +61,9 @@ export function Activity() {
       </Card>
       <Card title="Slow operations" id="overview-slow" aside={<a href={href('indexes')}>Plans and indexes</a>}>
         {waiting || <Slow costs={found?.costliestOperations ?? []} />}
-        {found?.costliestOperations.length ? <p class="muted slowest-note">The playground's own operations count too.</p> : null}
+        {found?.costliestOperations.length ? (
+          <p class="muted slowest-note">The playground's own operations count too.</p>
+        ) : null}
       </Card>
       {asked && <CancelDialog operation={asked} onClose={() => ask(undefined)} />}
     </div>

@@ -92,7 +92,13 @@ function appearance(element: HTMLElement, lines: Line[], format: Props['format']
         grid: { show: false },
         values: (_, ticks) => ticks.map(tick => timeText(tick).slice(11)),
       },
-      { ...axis, size: 60, incrs: STEPS, grid: { stroke: token('rule'), width: 1 }, values: (_, ticks) => ticks.map(format) },
+      {
+        ...axis,
+        size: 60,
+        incrs: STEPS,
+        grid: { stroke: token('rule'), width: 1 },
+        values: (_, ticks) => ticks.map(format),
+      },
     ],
     series: [
       {},

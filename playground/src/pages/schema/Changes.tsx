@@ -138,7 +138,12 @@ export function Changes({ draft, onFault, onText }: ChangesProps) {
         <button type="button" class="ghost" aria-disabled={!mayDiscard} onClick={() => mayDiscard && discardAndTell()}>
           Discard
         </button>
-        <button type="button" class="plain" aria-disabled={blocked} onClick={() => blocked || void apply({ dryRun: true, force })}>
+        <button
+          type="button"
+          class="plain"
+          aria-disabled={blocked}
+          onClick={() => blocked || void apply({ dryRun: true, force })}
+        >
           Dry run
         </button>
         <button

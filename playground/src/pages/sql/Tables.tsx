@@ -60,9 +60,13 @@ export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
         )}
       </div>
       <p class="status sql-port">
-        {value.address
-          ? `psql and drivers: ${value.address}`
-          : <span>For psql and drivers, start the server with <code>--sql-listen</code>.</span>}
+        {value.address ? (
+          `psql and drivers: ${value.address}`
+        ) : (
+          <span>
+            For psql and drivers, start the server with <code>--sql-listen</code>.
+          </span>
+        )}
       </p>
     </>
   );

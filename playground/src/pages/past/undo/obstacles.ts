@@ -30,7 +30,9 @@ export function lastingObstacles(declared: Declarations, { parts, unknown }: Wri
     const [created, updated, deleted] = [idsOf(part, 'created'), idsOf(part, 'updated'), idsOf(part, 'deleted')];
     const fault = updated.length > 0 && !history && rewriteFault(declared, part);
     if (deleted.length > 0 && !history)
-      texts.push(`${name} has no @history, so its deleted records cannot be restored. Copy them from before the commit.`);
+      texts.push(
+        `${name} has no @history, so its deleted records cannot be restored. Copy them from before the commit.`,
+      );
     else if (fault) texts.push(`${name} has no @history, and ${fault}. Change its records in Data.`);
     else if (
       (updated.length > 0 && !((writes.restore || !history) && writes.update)) ||

@@ -51,6 +51,8 @@ export function oldDataOf(
   }
   const own = removed.filter(link => link.from === id);
   for (const relation of new Set(own.map(link => link.relation)))
-    data[relation.field.name] = { connect: own.filter(one => one.relation === relation).map(one => ({ id: one.to.id })) };
+    data[relation.field.name] = {
+      connect: own.filter(one => one.relation === relation).map(one => ({ id: one.to.id })),
+    };
   return data;
 }
