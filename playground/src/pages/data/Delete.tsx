@@ -59,7 +59,7 @@ export function DeleteDialog({ collection, rows, onClose }: Props) {
         <ul>
           {related.map(one => (
             <li key={one.field}>
-              <Rule {...one} />{' '}
+              <Rule {...one} />.{' '}
               {one.where && (
                 <a href={href('data', one.type, { where: one.where })} onClick={onClose}>
                   Show {one.count === 1 ? 'it' : 'them'}

@@ -77,7 +77,7 @@ function Panes({ collection }: { collection: Collection }) {
     </div>
   );
   const panes = [
-    { name: 'Operation', width: innerWidth < 1280 ? 340 : 460, content: operation },
+    { name: 'Operation', width: innerWidth < 1280 ? 400 : 460, content: operation },
     { name: 'Messages', content: messages },
   ];
   return (
