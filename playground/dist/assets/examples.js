@@ -1,4 +1,4 @@
-import{a as e,rt as t}from"./graphql.js";import{$t as n,g as r,jn as i,m as a,p as o,wt as s}from"./app.js";import{ut as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
+import{a as e,rt as t}from"./graphql.js";import{Bt as n,O as r,hn as i,j as a,k as o,qn as s}from"./app.js";import{ut as c}from"./Query.js";var l=`updateProduct(by: { sku: "ZZ-14" }, increment: { stock: -1 })`,u={Ada:`ada@example.com`,Bob:`bob@example.com`},d=(e,t)=>`  ${e.toLowerCase()}: upsertUser(
     by: { email: "${u[e]}" }
     create: {
       email: "${u[e]}"
@@ -42,7 +42,7 @@ import{a as e,rt as t}from"./graphql.js";import{$t as n,g as r,jn as i,m as a,p 
 ${d(`Ada`,[`Water the fern`,`Repot the ZZ plant`])}
 ${d(`Bob`,[`Order tulip bulbs`])}
 }
-`},{id:`view`,tour:`todos`,name:`View as`,text:`This query has no filter. A rule in the schema gives each user only their own to-dos.`,query:`query MyTodos {
+`},{id:`view`,tour:`todos`,name:`View as`,text:`This query has no filter, so an admin gets all to-dos. Run it as Ada or Bob: a rule in the schema gives each user only their own.`,query:`query MyTodos {
   todos {
     nodes {
       text
@@ -51,4 +51,4 @@ ${d(`Bob`,[`Order tulip bulbs`])}
     }
   }
 }
-`}];async function p(l,u){let d=c(u);if(!l||!d||!s.value?.clusterAdmin)return[];if(d===`todos`){let n=f.find(e=>e.id===`view`)?.query;return(e(l,t(n)).length===0?await a(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?f:[]}let p=f.filter(e=>e.tour===`shop`);if(p.some(n=>e(l,t(n.query)).length>0)||!(await n(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let m=(await r()).some(e=>e.name===`todos`&&o(e));return i===`main`&&m?f:p}export{p as i,f as n,u as r,l as t};
+`}];async function p(l,u){let d=c(u);if(!l||!d||!n.value?.clusterAdmin)return[];if(d===`todos`){let n=f.find(e=>e.id===`view`)?.query;return(e(l,t(n)).length===0?await o(`main`,{withSizes:!1}):[]).some(e=>e.name===`OrderLine`)?f:[]}let p=f.filter(e=>e.tour===`shop`);if(p.some(n=>e(l,t(n.query)).length>0)||!(await i(`{ product(by: { sku: "ZZ-14" }) { id } }`)).product)return[];let m=(await a()).some(e=>e.name===`todos`&&r(e));return s===`main`&&m?f:p}export{p as i,f as n,u as r,l as t};
