@@ -3,7 +3,7 @@
 
 use jiff::tz::TimeZone;
 
-use crate::{Error, NO_MODIFIER, Result, Row, SqlState, Type, Value};
+use crate::{Error, NO_MODIFIER, Result, Row, SqlState, TextStyle, Type, Value};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
@@ -12,6 +12,11 @@ pub trait Session {
 
     /// Returns when the transaction began, in microseconds since 1970.
     fn now(&self) -> i64;
+
+    /// Returns the settings `extra_float_digits`, `IntervalStyle` and `DateStyle`.
+    fn style(&self) -> TextStyle {
+        TextStyle::default()
+    }
 
     /// Returns the OID of `'name'::ty`, for a `reg*` type. The engine resolves its own types and numeric OIDs itself.
     ///

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, Error, Explained, Result, Row, Scan, Scanned, Session, Signature, SqlState, Table, TimeZone, Type,
-    Value,
+    DataSource, Error, Explained, Result, Row, Scan, Scanned, Session, Signature, SqlState, Table, TextStyle, TimeZone,
+    Type, Value,
 };
 
 /// A handle of an open transaction. Cheap to clone.
@@ -52,6 +52,16 @@ impl TableSource {
         self.context.system_catalog(&self.schema)
     }
 
+    /// `pg_dump` turns `row_security` off, so that it fails rather than write a part of a table.
+    fn check_row_security(&self, table: &tables::Table) -> Result<()> {
+        if self.context.settings().has_row_security() || !self.with(|open| Ok(open.may_hide(table.collection)))? {
+            return Ok(());
+        }
+        let message = format!("query would be affected by row-level security policy for table \"{}\"", table.name);
+        Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+            .with_hint("Use a key whose rules have no condition, or set row_security to on."))
+    }
+
     fn describe(&self, table: &tables::Table) -> Result<Table> {
         let firsts = table.indexes.iter().filter_map(|index| index.columns.first().copied()).chain(table.id_column);
         let mut indexed: Vec<usize> = firsts.filter(|at| table.columns[*at].is_queryable).collect();
@@ -74,6 +84,10 @@ impl TableSource {
 impl Session for TableSource {
     fn time_zone(&self) -> TimeZone {
         self.context.time_zone()
+    }
+
+    fn style(&self) -> TextStyle {
+        self.context.style()
     }
 
     fn now(&self) -> i64 {
@@ -107,7 +121,9 @@ impl DataSource for TableSource {
             let scanned = self.system().scan(table, scan, || self.context.settings().all());
             return Ok(scanned.expect("a table outside the schema of collections is one of the catalogs"));
         }
-        let scan = TableScan::new(self, self.schema.table(&[&table.name])?, scan)?;
+        let table = self.schema.table(&[&table.name])?;
+        self.check_row_security(table)?;
+        let scan = TableScan::new(self, table, scan)?;
         Ok(Scanned { ordered: scan.is_ordered, batches: Box::new(scan) })
     }
 

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 use std::time::Duration;
 use vivarium_schema::{Database, TransactionError};
-use vivarium_sql_engine::{Error, Result, Session, SqlState, TimeZone};
+use vivarium_sql_engine::{Error, Result, Session, SqlState, TextStyle, TimeZone};
 use vivarium_storage::runtime::{self, Instant};
 
 /// After this long a statement needs a long-query slot. These slots bound the total memory of all statements.
@@ -91,8 +91,12 @@ impl Context {
         lock(&self.turn).deadline
     }
 
+    pub(super) fn began(&self) -> Instant {
+        lock(&self.turn).began
+    }
+
     pub(super) fn elapsed(&self) -> Duration {
-        runtime::now() - lock(&self.turn).began
+        runtime::now() - self.began()
     }
 
     /// The system catalogs of a schema, as this session sees them.
@@ -223,6 +227,10 @@ impl Context {
 impl Session for Context {
     fn time_zone(&self) -> TimeZone {
         self.settings().zone()
+    }
+
+    fn style(&self) -> TextStyle {
+        self.settings().style()
     }
 
     fn now(&self) -> i64 {

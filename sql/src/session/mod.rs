@@ -12,6 +12,7 @@ mod portal;
 mod replay;
 mod schema_change;
 mod script;
+mod setting_kind;
 mod settings;
 pub(crate) mod sqlstate;
 mod statement;
@@ -241,9 +242,7 @@ impl<'w> Session<'w> {
             return Err(SessionError::Fatal(shutting_down()));
         }
         let (deadline, code, setting) = self.idle_limit();
-        let message = self.wire.read(deadline)?.ok_or_else(|| {
-            SessionError::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
-        })?;
+        let message = self.wire.read(deadline)?.ok_or_else(|| reached(code, setting))?;
         context.backend.is_idle.store(false, SeqCst);
         // A cancel request that arrived while the session was idle does not apply to later statements.
         context.backend.cancelled.store(false, SeqCst);
@@ -253,22 +252,23 @@ impl<'w> Session<'w> {
     /// The idle deadline, with the SQLSTATE and the setting to report when it passes.
     fn idle_limit(&self) -> (Instant, SqlState, &'static str) {
         let (options, now) = (&self.context.port.options, runtime::now());
-        let Some(began) = self.transaction.began else {
-            return (now + options.idle_max, SqlState::IDLE_SESSION_TIMEOUT, "sql.idle_ms_max");
+        let shorter = |own: &'static str, server: (Duration, &'static str)| {
+            self.context.settings().timeout(own).map_or(server, |limit| server.min((limit, own)))
         };
-        let own = self.context.settings().timeout("idle_in_transaction_session_timeout");
-        let limits = [
-            (began + options.transaction_max, SqlState::TRANSACTION_TIMEOUT, "sql.transaction_ms_max"),
-            (
-                now + options.idle_in_transaction_max,
-                SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
-                "sql.idle_in_transaction_ms_max",
-            ),
-        ];
-        let own = own.map(|own| {
-            (now + own, SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT, "idle_in_transaction_session_timeout")
-        });
-        limits.into_iter().chain(own).min().expect("there are two limits at least")
+        let Some(began) = self.transaction.began else {
+            let (limit, setting) = shorter("idle_session_timeout", (options.idle_max, "sql.idle_ms_max"));
+            return (now + limit, SqlState::IDLE_SESSION_TIMEOUT, setting);
+        };
+        let whole = shorter("transaction_timeout", (options.transaction_max, "sql.transaction_ms_max"));
+        let idle = shorter(
+            "idle_in_transaction_session_timeout",
+            (options.idle_in_transaction_max, "sql.idle_in_transaction_ms_max"),
+        );
+        (began + whole.0, SqlState::TRANSACTION_TIMEOUT, whole.1).min((
+            now + idle.0,
+            SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
+            idle.1,
+        ))
     }
 
     fn statement_max(&self) -> Duration {
@@ -277,9 +277,10 @@ impl<'w> Session<'w> {
     }
 
     fn begin_turn(&mut self) {
-        let (port, deadline) = (&self.context.port, runtime::now() + self.statement_max());
-        let deadline =
-            self.transaction.began.map_or(deadline, |began| deadline.min(began + port.options.transaction_max));
+        let (port, now) = (&self.context.port, runtime::now());
+        let own = self.context.settings().timeout("transaction_timeout");
+        let transaction_max = port.options.transaction_max.min(own.unwrap_or(Duration::MAX));
+        let deadline = (now + self.statement_max()).min(self.transaction.began.unwrap_or(now) + transaction_max);
         lock(&self.context.turn).restart(port, deadline);
     }
 
@@ -287,6 +288,11 @@ impl<'w> Session<'w> {
     fn fail(&mut self, error: Error) -> Result<(), SessionError> {
         if error.code == SqlState::INVALID_AUTHORIZATION_SPECIFICATION {
             return Err(SessionError::Fatal(error));
+        }
+        let own = self.context.settings().timeout("transaction_timeout");
+        let ends = self.transaction.began.zip(own).map(|(began, own)| began.min(self.context.began()) + own);
+        if error.code == SqlState::QUERY_CANCELED && ends.is_some_and(|ends| runtime::now() >= ends) {
+            return Err(reached(SqlState::TRANSACTION_TIMEOUT, "transaction_timeout"));
         }
         self.context.guard.failed(error.code);
         self.abort();
@@ -345,4 +351,9 @@ impl<'w> Session<'w> {
         let bytes_max = if may_conflict { self.context.held_bytes_max() } else { SENT_BYTES_MIN };
         if self.wire.output.len() >= bytes_max { self.send() } else { Ok(()) }
     }
+}
+
+/// Ends a session at a time limit.
+fn reached(code: SqlState, setting: &str) -> SessionError {
+    SessionError::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
 }

@@ -2,10 +2,11 @@
 //!
 //! Invariant: a value that would change how values are parsed or formatted is honoured or rejected, never ignored.
 
+use super::setting_kind::{Kind, millis};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use vivarium_sql_engine::{Error, Result, SqlState, TimeZone, time_zone};
+use vivarium_sql_engine::{DateOrder, Error, Result, SqlState, TextStyle, TimeZone, time_zone};
 
 /// The release of PostgreSQL whose protocol and catalogs clients may assume.
 pub(crate) const SERVER_VERSION: &str = concat!("15.0 (Vivarium ", env!("CARGO_PKG_VERSION"), ")");
@@ -30,24 +31,6 @@ const VALUES_MAX: usize = 200;
 /// Bytes of a setting's name and value.
 const BYTES_MAX: usize = 8 << 10;
 
-/// The values that a setting accepts.
-#[derive(Clone, Copy)]
-enum Kind {
-    /// None: the server sets it.
-    Fixed,
-    /// Any value. It has no effect that a client could observe.
-    Free,
-    /// These spellings of its default.
-    Only(&'static [&'static str]),
-    /// Any isolation level. The strictest is always used.
-    Isolation,
-    Boolean,
-    Millis,
-    Encoding,
-    DateStyle,
-    TimeZone,
-}
-
 const KNOWN: &[(&str, &str, Kind)] = &[
     ("application_name", "", Kind::Free),
     ("bytea_output", "hex", Kind::Only(&["hex"])),
@@ -60,11 +43,13 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("default_transaction_deferrable", "off", Kind::Boolean),
     ("default_transaction_isolation", "serializable", Kind::Isolation),
     ("default_transaction_read_only", "off", Kind::Boolean),
-    ("extra_float_digits", "1", Kind::Free),
+    ("escape_string_warning", "on", Kind::Boolean),
+    ("extra_float_digits", "1", Kind::FloatDigits),
     ("idle_in_transaction_session_timeout", "0", Kind::Millis),
+    ("idle_session_timeout", "0", Kind::Millis),
     ("in_hot_standby", "off", Kind::Fixed),
     ("integer_datetimes", "on", Kind::Fixed),
-    ("IntervalStyle", "postgres", Kind::Only(&["postgres"])),
+    ("IntervalStyle", "postgres", Kind::IntervalStyle),
     ("is_superuser", "off", Kind::Fixed),
     ("jit", "off", Kind::Boolean),
     ("lc_collate", "C", Kind::Fixed),
@@ -73,6 +58,8 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("lock_timeout", "0", Kind::Millis),
     ("max_identifier_length", "63", Kind::Fixed),
     ("max_index_keys", "32", Kind::Fixed),
+    ("quote_all_identifiers", "off", Kind::Only(&["off", "false", "0"])),
+    ("restrict_nonsystem_relation_kind", "", Kind::Words(&["view", "foreign-table"])),
     ("row_security", "on", Kind::Boolean),
     ("search_path", "\"$user\", public", Kind::Free),
     ("server_encoding", "UTF8", Kind::Fixed),
@@ -81,10 +68,12 @@ const KNOWN: &[(&str, &str, Kind)] = &[
     ("session_authorization", "", Kind::Fixed),
     ("standard_conforming_strings", "on", Kind::Only(&["on", "true", "1"])),
     ("statement_timeout", "0", Kind::Millis),
+    ("synchronize_seqscans", "on", Kind::Boolean),
     ("synchronous_commit", "on", Kind::Free),
     ("TimeZone", "UTC", Kind::TimeZone),
     ("transaction_isolation", "serializable", Kind::Isolation),
     ("transaction_read_only", "off", Kind::Boolean),
+    ("transaction_timeout", "0", Kind::Millis),
     ("work_mem", "256MB", Kind::Free),
     ("xmloption", "content", Kind::Free),
 ];
@@ -107,14 +96,20 @@ pub(crate) struct Settings {
     session: Values,
     local: Values,
     zone: TimeZone,
+    style: TextStyle,
 }
 
 impl Settings {
     /// The defaults, overridden by the startup message.
     pub(super) fn new(user: &str, is_admin: bool, given: &[(String, String)]) -> Result<Settings> {
         let empty = Values::default();
-        let mut settings =
-            Settings { initial: empty.clone(), session: empty.clone(), local: empty, zone: TimeZone::UTC };
+        let mut settings = Settings {
+            initial: empty.clone(),
+            session: empty.clone(),
+            local: empty,
+            zone: TimeZone::UTC,
+            style: TextStyle::default(),
+        };
         for (name, value) in given {
             settings.set(name, Some(value), Scope::Session)?;
         }
@@ -157,31 +152,40 @@ impl Settings {
             None => return Err(unrecognized(name)),
         };
         let value = value.or(self.initial.get(&name).map(String::as_str)).unwrap_or(default);
-        let value = kind.normalize(&name, value, default)?;
+        let value = kind.normalize(&name, value, self.given(&name).unwrap_or(default))?;
         let scope = if name == "transaction_read_only" { Scope::Local } else { scope };
         if scope == Scope::Session && self.local.contains_key(&name) {
             Arc::make_mut(&mut self.local).remove(&name);
         }
         Arc::make_mut(if scope == Scope::Local { &mut self.local } else { &mut self.session }).insert(name, value);
-        self.load_zone();
+        self.load_formats();
         Ok(())
     }
 
     pub(super) fn reset_all(&mut self) {
         self.session = self.initial.clone();
-        self.load_zone();
+        self.load_formats();
     }
 
     /// Forgets the local values.
     pub(super) fn end_transaction(&mut self) {
         if !self.local.is_empty() {
             self.local = Values::default();
-            self.load_zone();
+            self.load_formats();
         }
     }
 
     pub(crate) fn zone(&self) -> TimeZone {
         self.zone.clone()
+    }
+
+    pub(crate) fn style(&self) -> TextStyle {
+        self.style
+    }
+
+    /// Whether a scan may leave out the rows that the caller's rules hide. Otherwise it fails.
+    pub(crate) fn has_row_security(&self) -> bool {
+        self.given("row_security") != Some("off")
     }
 
     /// A timeout, if it is set.
@@ -204,84 +208,23 @@ impl Settings {
         given.or_else(|| self.given(Some("default_transaction_read_only").filter(|_| name == "transaction_read_only")?))
     }
 
-    fn load_zone(&mut self) {
+    fn load_formats(&mut self) {
         self.zone = self.given("TimeZone").and_then(|name| time_zone(name).ok()).unwrap_or(TimeZone::UTC);
-    }
-}
-
-impl Kind {
-    fn normalize(self, name: &str, value: &str, default: &str) -> Result<String> {
-        let invalid = || {
-            Error::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("invalid value for parameter \"{name}\": \"{value}\""),
-            )
+        let extra_digits = self.given("extra_float_digits").and_then(|digits| digits.parse::<i8>().ok());
+        self.style = TextStyle {
+            fewer_float_digits: extra_digits.and_then(|digits| u8::try_from(-digits).ok()),
+            has_iso_intervals: self.given("IntervalStyle") == Some("iso_8601"),
+            date_order: match self.given("DateStyle") {
+                Some("ISO, DMY") => DateOrder::DayFirst,
+                Some("ISO, YMD") => DateOrder::YearFirst,
+                _ => DateOrder::MonthFirst,
+            },
         };
-        let only =
-            || Error::unsupported(format_args!("{name} \"{value}\"")).with_hint(format!("It is always {default}."));
-        let lower = value.trim().to_ascii_lowercase();
-        Ok(match (self, lower.as_str()) {
-            (Kind::Fixed, _) => {
-                return Err(Error::new(
-                    SqlState::CANT_CHANGE_RUNTIME_PARAM,
-                    format!("parameter \"{name}\" cannot be changed"),
-                ));
-            }
-            (Kind::Free, _) => value.to_owned(),
-            (Kind::Only(spellings), value) if spellings.contains(&value) => default.to_owned(),
-            (Kind::Only(_), _) => return Err(only()),
-            (Kind::Isolation, "serializable" | "repeatable read" | "read committed" | "read uncommitted") => {
-                default.to_owned()
-            }
-            (Kind::Boolean, "on" | "true" | "yes" | "1") => "on".to_owned(),
-            (Kind::Boolean, "off" | "false" | "no" | "0") => "off".to_owned(),
-            (Kind::Isolation | Kind::Boolean, _) => return Err(invalid()),
-            (Kind::Millis, value) => match millis(value).ok_or_else(invalid)? {
-                0 => "0".to_owned(),
-                millis if millis % 1_000 == 0 => format!("{}s", millis / 1_000),
-                millis => format!("{millis}ms"),
-            },
-            (Kind::Encoding, value) => match value.replace(|letter: char| !letter.is_ascii_alphanumeric(), "").as_str()
-            {
-                "utf8" | "unicode" => default.to_owned(),
-                // psql requests this in the C locale: no conversion.
-                "sqlascii" => "SQL_ASCII".to_owned(),
-                _ => return Err(only()),
-            },
-            (Kind::DateStyle, value) if value.split(',').all(|part| ["iso", "mdy", "us"].contains(&part.trim())) => {
-                default.to_owned()
-            }
-            (Kind::DateStyle, _) => return Err(only()),
-            (Kind::TimeZone, lower) => {
-                let name = match lower.parse::<f64>() {
-                    Ok(hours) if hours.abs() < 16.0 => zone_east((hours * 60.0).round() as i64),
-                    Ok(_) => return Err(invalid()),
-                    Err(_) => value.to_owned(),
-                };
-                time_zone(&name)?.iana_name().unwrap_or(&name).to_owned()
-            }
-        })
-    }
-}
-
-/// The POSIX name of a fixed offset. A number or an interval is positive east of Greenwich, a POSIX name west.
-fn zone_east(minutes: i64) -> String {
-    let (east, west) = if minutes < 0 { ('-', '+') } else { ('+', '-') };
-    match (minutes.abs() / 60, minutes.abs() % 60) {
-        (hours, 0) => format!("<{east}{hours:02}>{west}{hours:02}"),
-        (hours, minutes) => format!("<{east}{hours:02}{minutes:02}>{west}{hours:02}:{minutes:02}"),
     }
 }
 
 fn known(name: &str) -> Option<&'static (&'static str, &'static str, Kind)> {
     KNOWN.iter().find(|(known, ..)| known.eq_ignore_ascii_case(name))
-}
-
-fn millis(text: &str) -> Option<u64> {
-    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len()));
-    let units = [("", 1), ("ms", 1), ("s", 1_000), ("min", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
-    let (_, factor) = units.into_iter().find(|(name, _)| *name == unit.trim())?;
-    Some(u64::from(number.parse::<u32>().ok()?) * factor)
 }
 
 fn on_off(is_on: bool) -> &'static str {

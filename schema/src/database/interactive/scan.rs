@@ -89,6 +89,11 @@ impl Interactive {
         Ok(scan)
     }
 
+    /// Whether the caller's rules may hide records of a collection, or fields of some records.
+    pub fn may_hide(&self, collection: CollectionId) -> bool {
+        self.caller.policy().is_some_and(|policy| policy.read_conditions(collection).next().is_some())
+    }
+
     /// The estimated record count of a collection, hidden ones included. For planning; it must not be shown.
     pub fn estimate(&self, collection: CollectionId) -> u64 {
         let (statistics, database) = (Statistics::of(self.database.node()), self.database.id());

@@ -7,6 +7,7 @@ pub mod fixture;
 mod migrations;
 mod protocol;
 mod reads;
+mod settings;
 mod sign_in;
 mod transactions;
 mod writes;

@@ -7,7 +7,7 @@ use jiff::{
     tz::{AmbiguousOffset, Offset, TimeZone},
 };
 
-use crate::{Error, Interval, Result, Session, SqlState, Type, Value, error::excerpt};
+use crate::{DateOrder, Error, Interval, Result, Session, SqlState, Type, Value, error::excerpt};
 
 pub(crate) const SECOND: i64 = 1_000_000;
 pub(crate) const MINUTE: i64 = 60 * SECOND;
@@ -216,7 +216,7 @@ pub(crate) fn parse(text: &str, ty: Type, session: &dyn Session) -> Result<Value
         "tomorrow" => day(1),
         "yesterday" => day(-1),
         lower if lower.ends_with(" bc") => return Err(Error::unsupported("a date before the year 1")),
-        lower => fields(lower).ok_or_else(invalid)??,
+        lower => fields(lower, session.style().date_order).ok_or_else(invalid)??,
     };
     if ty == Type::Time {
         return clock.map(Value::Time).ok_or_else(invalid);
@@ -234,8 +234,8 @@ pub(crate) fn parse(text: &str, ty: Type, session: &dyn Session) -> Result<Value
 type Fields = (Option<i64>, Option<i64>, Option<TimeZone>);
 
 /// Splits a text into a date, a time and a zone, each optional. Returns `None` for any other format.
-fn fields(text: &str) -> Option<Result<Fields>> {
-    let (date, rest) = match split_date(text) {
+fn fields(text: &str, order: DateOrder) -> Option<Result<Fields>> {
+    let (date, rest) = match split_date(text, order) {
         Some(([year, month, day], rest)) => match from_parts(year, month, day) {
             Ok(date) => (Some(date), rest.strip_prefix('t').unwrap_or(rest).trim_start()),
             Err(error) => return Some(Err(error)),
@@ -264,7 +264,7 @@ fn fields(text: &str) -> Option<Result<Fields>> {
 }
 
 /// Reads `2024-01-31`, `20240131`, `1/31/2024`, `Jan 31, 2024` or `31 January 2024` from the start of a text.
-fn split_date(text: &str) -> Option<([i64; 3], &str)> {
+fn split_date(text: &str, order: DateOrder) -> Option<([i64; 3], &str)> {
     fn word(text: &str) -> (&str, &str) {
         let text = text.trim_start_matches(['-', '/', '.', ',', ' ']);
         let digits = text.starts_with(|c: char| c.is_ascii_digit());
@@ -282,7 +282,9 @@ fn split_date(text: &str) -> Option<([i64; 3], &str)> {
         4.. if named(first).is_none() => (first, second, third),
         _ if third.len() < 4 => return None,
         _ if named(second).is_some() => (third, second, first),
-        _ => (third, first, second),
+        _ if named(first).is_some() || order == DateOrder::MonthFirst => (third, first, second),
+        _ if order == DateOrder::DayFirst => (third, second, first),
+        _ => (first, second, third),
     };
     let month = month.parse().ok().or_else(|| Some(named(month)? as i64 + 1))?;
     Some(([year.parse().ok()?, month, day.parse().ok()?], rest))

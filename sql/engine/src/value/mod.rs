@@ -7,6 +7,7 @@ pub(crate) mod datetime;
 pub(crate) mod interval;
 pub(crate) mod json;
 mod numeric;
+mod style;
 pub(crate) mod text;
 
 use std::{
@@ -17,6 +18,7 @@ use std::{
 
 pub use interval::Interval;
 pub use numeric::Numeric;
+pub use style::{DateOrder, TextStyle};
 
 use crate::{Column, Error, Result, SqlState};
 

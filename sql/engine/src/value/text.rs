@@ -2,7 +2,7 @@
 
 use std::{num::IntErrorKind, sync::Arc};
 
-use super::{Array, cast::checked_int, check_size, datetime, json};
+use super::{Array, cast::checked_int, check_size, datetime, json, style};
 use crate::{Error, Result, Session, SqlState, Type, Value, error::excerpt, parse::parse_type};
 
 impl Value {
@@ -70,7 +70,10 @@ impl Value {
                 _ => session.object_name(ty, *oid as u32).unwrap_or_else(|| oid.to_string()),
             },
             Value::Int(int) => int.to_string(),
-            Value::Float(float) => float_text(*float, ty),
+            Value::Float(float) => match session.style().fewer_float_digits {
+                Some(fewer) if float.is_finite() => style::rounded_float_text(*float, ty, fewer),
+                _ => float_text(*float, ty),
+            },
             Value::Numeric(number) => number.to_string(),
             Value::Text(text) => text.to_string(),
             Value::Bytes(bytes) => format!("\\x{}", to_hex(bytes)),
@@ -80,6 +83,7 @@ impl Value {
             Value::Timestamp(micros) => {
                 datetime::timestamp_text(*micros, (ty == Type::TimestampTz).then(|| session.time_zone()).as_ref())?
             }
+            Value::Interval(interval) if session.style().has_iso_intervals => style::iso_interval_text(*interval),
             Value::Interval(interval) => interval.to_string(),
             Value::Jsonb(value) => json::text(value),
             Value::Array(array) => array_text(array, ty, session)?,
