@@ -1,5 +1,6 @@
 // Prisma on its WebAssembly engines: migrate diff and deploy, the client, and db push.
 // `migrate dev` is left out: the adapter of 6.19 cannot drop its shadow database, in PostgreSQL either.
+// `migrate resolve` needs the native engine.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -59,6 +60,7 @@ await step("writes and reads", async () => {
 await step("a second migration, over rows", async () => {
   await db.$disconnect();
   db = migrate(2, "--from-schema-datamodel=work/previous.prisma");
+  assert.match(prisma("migrate", "deploy"), /No pending migrations/);
   await db.publisher.create({ data: { name: "Acme", books: { connect: await db.book.findMany({ select: { id: true } }) } } });
   assert.equal((await db.author.update({ where: { email: "bob@example.com" }, data: { role: "EDITOR" } })).role, "EDITOR");
 });
@@ -66,7 +68,6 @@ await step("a second migration, over rows", async () => {
 await step("a migration that fails is rolled back", async () => {
   addMigration("3_fails", `BEGIN; ALTER TABLE "Book" DROP COLUMN "details"; CREATE UNIQUE INDEX "one_each" ON "Book"("authorId"); COMMIT;`);
   assert.match(failingCommand("prisma", ["migrate", "deploy"], OFFLINE), /Unique constraint failed: \("authorId"\)/);
-  prisma("migrate", "resolve", "--rolled-back", "3_fails");
   assert.deepEqual((await db.book.findFirst({ where: { title: "Ants" } })).details, { pages: 10 });
 });
 
