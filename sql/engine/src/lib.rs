@@ -21,7 +21,10 @@ pub use bind::{Binder, is_default};
 pub use error::{Error, Object, Result};
 pub use function::quote_identifier;
 pub use jiff::tz::TimeZone;
-pub use parse::{TEXT_BYTES_MAX, identifier, object_name, parse, parse_type};
+pub use parse::{
+    Block, BlockStep, Command, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse, parse_type,
+    sequence_name,
+};
 pub use source::{
     Column, Comparison, DataSource, Explained, Filter, Order, Returns, Scan, Scanned, Session, Signature, Table, Utc,
 };

@@ -5,12 +5,14 @@
 use std::{any::TypeId, cell::Cell};
 
 use sqlparser::{
-    ast::{Expr, UnaryOperator},
+    ast::{ColumnOption, Expr, Statement, UnaryOperator},
     dialect::{Dialect, PostgreSqlDialect, Precedence},
     keywords::Keyword,
     parser::{Parser, ParserError},
     tokenizer::Token,
 };
+
+use super::{command, sequence};
 
 /// The stack size needed to clone the deepest tree.
 const CLONE_BYTES_MAX: usize = 128 << 20;
@@ -33,6 +35,17 @@ macro_rules! forward {
 }
 
 impl Dialect for BoundedDialect {
+    fn parse_statement(&self, parser: &mut Parser) -> Option<Result<Statement, ParserError>> {
+        command::statement(parser).transpose().or_else(|| sequence::statement(parser).transpose())
+    }
+
+    fn parse_column_option(
+        &self,
+        parser: &mut Parser,
+    ) -> Result<Option<Result<Option<ColumnOption>, ParserError>>, ParserError> {
+        Ok(sequence::column_option(parser)?.map(|option| Ok(Some(option))))
+    }
+
     fn parse_prefix(&self, parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
         self.operands.set(self.operands.get().saturating_sub(1));
         // The parser's own precedence of these operators is not PostgreSQL's.

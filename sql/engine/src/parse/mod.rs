@@ -1,8 +1,16 @@
 //! Parses text into `sqlparser` syntax trees, with resource limits, and folds the case of names.
 //! A tree may be a thousand levels deep, and `Clone` recurses unguarded: share a tree, do not clone it.
 
+mod block;
+mod command;
 mod dialect;
+mod lacking;
+mod sequence;
 mod token_rewrite;
+
+pub use block::{Block, BlockStep};
+pub use command::Command;
+pub use sequence::{SequenceChange, sequence_name};
 
 use sqlparser::{
     ast::{Ident, ObjectName, Statement},
@@ -34,13 +42,13 @@ const CHAIN_MAX: usize = 2000;
 /// Parses statements in PostgreSQL's dialect. A text that defines tables may be in MySQL's instead.
 ///
 /// # Errors
-/// 42601 for bad syntax, 54000 for a text that is too long, 54001 for one that nests too deep.
+/// 42601 for bad syntax, 0A000 for syntax that only PostgreSQL reads, 54000 for a text that is too long, 54001 for one that nests too deep.
 pub fn parse(text: &str) -> Result<Vec<Statement>> {
-    read(text, |parser| parser.parse_statements()).or_else(|error| {
+    read(text, statements).or_else(|error| {
         let dialects: [&dyn Dialect; 2] = [&GenericDialect {}, &MySqlDialect {}];
         dialects
             .into_iter()
-            .filter(|_| error.code == SqlState::SYNTAX_ERROR)
+            .filter(|_| [SqlState::SYNTAX_ERROR, SqlState::FEATURE_NOT_SUPPORTED].contains(&error.code))
             .find_map(|dialect| definitions(dialect, text))
             .ok_or(error)
     })
@@ -79,9 +87,13 @@ fn read<T>(text: &str, read: impl FnOnce(&mut Parser) -> Result<T, ParserError>)
         return Err(Error::syntax("syntax error in a definition with AUTO_INCREMENT"));
     }
     dialect.operands.set((tokens.len() + 1000) * READINGS_MAX);
-    let lacking = token_rewrite::lacking(&tokens);
     run(&dialect, tokens, RECURSION_MAX, read)
-        .map_err(|error| lacking.filter(|_| error.code == SqlState::SYNTAX_ERROR).unwrap_or(error))
+}
+
+/// The parser would stop at an `END` after a statement, and ignore the rest.
+fn statements(parser: &mut Parser) -> Result<Vec<Statement>, ParserError> {
+    let statements = parser.parse_statements()?;
+    parser.expect_token(&Token::EOF).map(|_| statements)
 }
 
 /// Reads a text in another dialect, if it defines tables.
@@ -90,9 +102,7 @@ fn definitions(dialect: &dyn Dialect, text: &str) -> Option<Vec<Statement>> {
     let tokens = tokenize(dialect, text).ok().filter(|tokens| mentions(tokens, &[Keyword::TABLE, Keyword::INDEX]))?;
     let defines =
         |statement: &Statement| matches!(statement, CreateTable(_) | CreateIndex(_) | AlterTable(_) | Drop { .. });
-    run(dialect, tokens, FOREIGN_RECURSION_MAX, |parser| parser.parse_statements())
-        .ok()
-        .filter(|read| read.iter().any(defines))
+    run(dialect, tokens, FOREIGN_RECURSION_MAX, statements).ok().filter(|read| read.iter().any(defines))
 }
 
 fn run<T>(
@@ -103,7 +113,13 @@ fn run<T>(
 ) -> Result<T> {
     let bytes = (tokens.len().min(depth) + 2) * LEVEL_BYTES_MAX;
     let mut parser = Parser::new(dialect).with_recursion_limit(depth).with_tokens_with_locations(tokens);
-    stacker::maybe_grow(bytes, bytes, || read(&mut parser)).map_err(from_parser)
+    let error = match stacker::maybe_grow(bytes, bytes, || read(&mut parser)) {
+        Ok(read) => return Ok(read),
+        Err(error @ ParserError::RecursionLimitExceeded) => return Err(from_parser(error)),
+        Err(error) => error,
+    };
+    let at = parser.index();
+    Err(lacking::refusal(&parser.into_tokens(), at).unwrap_or_else(|| from_parser(error)))
 }
 
 fn mentions(tokens: &[TokenWithSpan], keywords: &[Keyword]) -> bool {

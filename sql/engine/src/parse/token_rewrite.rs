@@ -6,24 +6,9 @@ use sqlparser::{
     tokenizer::{Token, TokenWithSpan, Tokenizer},
 };
 
-use crate::{Error, hint};
-
 /// Keywords of other dialects, which are plain names in PostgreSQL.
 const FOREIGN: &str =
-    "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member";
-/// Pairs of tokens that start a clause the parser does not support, with a hint at an alternative.
-const LACKING: [(&str, &str, Option<&str>); 10] = [
-    ("between", "symmetric", None),
-    ("rows", "from", None),
-    ("exclude", "current group ties no", None),
-    ("search", "depth breadth", None),
-    ("variadic", "array", None),
-    ("create alter", "user", Some(hint::USERS)),
-    ("grant revoke", "all select insert update delete", Some(hint::RIGHTS)),
-    ("attach detach", "partition", Some(hint::PLACEMENT)),
-    ("by", "hash", Some(hint::PLACEMENT)),
-    ("less", "than", Some(hint::PLACEMENT)),
-];
+    "top sort qualify prewhere minus sample pivot unpivot settings semi anti asof distribute xor member overwrite";
 
 /// `LIKE`, `ILIKE`, `NOT LIKE` and `NOT ILIKE` as operators.
 const LIKES: [Token; 4] = [
@@ -37,6 +22,7 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let (mut out, mut rest) = (Vec::<TokenWithSpan>::with_capacity(tokens.len()), tokens.into_iter());
     // For each inserted parenthesis, the number of remaining tokens at which it must be closed.
     let (mut closings, mut statement) = (Vec::new(), 0);
+    let mut insert = None;
     while let Some(mut token) = rest.next() {
         let is_foreign = is(Some(&token), FOREIGN);
         match (&mut token.token, out.last_mut()) {
@@ -54,14 +40,26 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         if token.token == Token::SemiColon {
             statement = out.len() + 1;
         }
+        if is(Some(&token), "into") && is(out.last(), "insert") {
+            insert = Some(out.len() - 1);
+        }
         let (previous, this, next, word) = (out.last(), Some(&token), rest.as_slice().first(), Token::make_keyword);
         let follows = |tokens: &[Token]| previous.is_some_and(|previous| tokens.contains(&previous.token));
         let replacement = if let Some(replacement) = option(out.get(statement..).unwrap_or_default(), &token, next) {
             replacement
         } else if let Some(operators) = without_signs(&token.token) {
             operators
-        } else if is(this, "table") && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen])) {
+        } else if is(this, "table") && begins_query(out.get(statement..).unwrap_or_default()) {
             vec![word("SELECT"), Token::Mul, word("FROM")]
+        } else if is(this, "overriding")
+            && is(next, "system")
+            && is(rest.as_slice().get(1), "value")
+            && let Some(insert) = insert.take().filter(|insert| *insert >= statement)
+        {
+            // The tree has no place for the clause but the flag of another dialect's `INSERT OVERWRITE`.
+            out.insert(insert + 1, TokenWithSpan::new(word("OVERWRITE"), token.span));
+            rest.nth(1);
+            Vec::new()
         } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
             vec![word("IS"), word("NULL")]
         } else if (is(this, "only") && is(previous, "from join update"))
@@ -86,6 +84,19 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
     }
     out
+}
+
+/// Whether `TABLE` begins a query after these tokens of its statement.
+fn begins_query(before: &[TokenWithSpan]) -> bool {
+    let [earlier @ .., previous] = before else { return true };
+    let has_queries =
+        before[0].token == Token::LParen || is(before.first(), "select with values insert prepare explain declare");
+    if is(Some(previous), "as") {
+        // After any other `AS` it is the name of a column.
+        return is(before.first(), "prepare") && !earlier.iter().any(|token| is(Some(token), "as"));
+    }
+    let is_other = previous.token == Token::Period || is(Some(previous), "into create temp temporary unlogged");
+    previous.token == Token::LParen || has_queries && !is_other
 }
 
 /// Rewrites an option of a non-query statement, given the statement's tokens so far.
@@ -122,19 +133,8 @@ fn without_signs(token: &Token) -> Option<Vec<Token>> {
     Some(tokens)
 }
 
-/// Returns the error for an unsupported clause that would explain a syntax error.
-pub(super) fn lacking(tokens: &[TokenWithSpan]) -> Option<Error> {
-    let refusal = |pair: &[TokenWithSpan]| {
-        let begins = |(first, second, _): &&(&str, &str, _)| is(pair.first(), first) && is(pair.last(), second);
-        let (.., hint) = LACKING.iter().find(begins)?;
-        let error = Error::unsupported(format!("{} {}", pair[0], pair[1]).to_uppercase());
-        Some(hint.iter().fold(error, |error, hint| error.with_hint(*hint)))
-    };
-    tokens.windows(2).find_map(refusal)
-}
-
 /// Whether a token is one of `words`, unquoted.
-fn is(token: Option<&TokenWithSpan>, words: &str) -> bool {
+pub(super) fn is(token: Option<&TokenWithSpan>, words: &str) -> bool {
     let Some(Token::Word(word)) = token.map(|token| &token.token) else { return false };
     word.quote_style.is_none() && words.split(' ').any(|known| word.value.eq_ignore_ascii_case(known))
 }

@@ -102,6 +102,9 @@ fn options_that_the_parser_lacks_are_read() {
         ("SET TRANSACTION READ ONLY, DEFERRABLE", "SET TRANSACTION READ ONLY"),
         ("COPY t TO STDOUT (HEADER off, FREEZE 1)", "COPY t TO STDOUT (HEADER false, FREEZE true)"),
         ("VACUUM ANALYZE t", "VACUUM t"),
+        ("PREPARE x (int) AS TABLE t", "PREPARE x (int) AS SELECT * FROM t"),
+        ("INSERT INTO t TABLE u UNION TABLE v", "INSERT INTO t SELECT * FROM u UNION SELECT * FROM v"),
+        ("CREATE SEQUENCE s START 2 INCREMENT 1 AS int", "CREATE SEQUENCE s AS int START WITH 2 INCREMENT BY 1"),
     ];
     for (written, meant) in same {
         assert_eq!(parse(written).unwrap(), parse(meant).unwrap());
