@@ -1,6 +1,7 @@
 //! Exact decimal numbers, with PostgreSQL's rules for the scale of a result. There is no NaN and no infinity.
 
 use std::{
+    borrow::Cow,
     cmp::Ordering,
     fmt::{self, Display},
     hash::{Hash, Hasher},
@@ -22,8 +23,15 @@ const INEXACT_SCALE_MAX: i64 = 1000;
 /// A `numeric`. `Display` and `FromStr` keep its places: 1.50 stays 1.50, and equals 1.5.
 #[derive(Clone, Debug)]
 pub struct Numeric {
-    unscaled: Arc<BigInt>,
+    unscaled: Unscaled,
     scale: u32,
+}
+
+/// The digits of a number. Those that fit in 64 bits are always `Small`, and need no allocation.
+#[derive(Clone, Debug, Hash)]
+enum Unscaled {
+    Small(i64),
+    Large(Arc<BigInt>),
 }
 
 impl Numeric {
@@ -34,12 +42,16 @@ impl Numeric {
 
     /// Returns the same number without trailing fractional zeros.
     pub fn trimmed(&self) -> Self {
-        if self.is_zero() {
-            return Self::from(0);
+        if let Some(mut small) = self.small() {
+            let mut scale = self.scale;
+            while scale > 0 && small % 10 == 0 {
+                (small, scale) = (small / 10, if small == 0 { 0 } else { scale - 1 });
+            }
+            return Self::scaled(small, scale);
         }
-        let zeros = self.unscaled.magnitude().to_radix_le(10).iter().take_while(|digit| **digit == 0).count();
+        let zeros = self.big().magnitude().to_radix_le(10).iter().take_while(|digit| **digit == 0).count();
         let zeros = self.scale.min(zeros as u32);
-        Self::raw(&*self.unscaled / power_of_ten(zeros), self.scale - zeros)
+        Self::raw(&*self.big() / power_of_ten(zeros), self.scale - zeros)
     }
 
     /// Returns the nearest float, which may be infinite.
@@ -49,12 +61,13 @@ impl Numeric {
 
     /// Returns the nearest integer, if it fits in 64 bits.
     pub fn to_i64(&self) -> Option<i64> {
-        divide_rounding(&self.unscaled, &power_of_ten(self.scale)).try_into().ok()
+        divide_rounding(&self.big(), &power_of_ten(self.scale)).try_into().ok()
     }
 
     /// Returns `unscaled` divided by ten to the power of `scale`.
-    pub(crate) fn scaled(unscaled: i128, scale: u32) -> Self {
-        Self::raw(unscaled.into(), scale)
+    pub fn scaled(unscaled: i128, scale: u32) -> Self {
+        let large = |_| Unscaled::Large(Arc::new(unscaled.into()));
+        Self { unscaled: i64::try_from(unscaled).map_or_else(large, Unscaled::Small), scale }
     }
 
     /// Returns a float's first 15 digits.
@@ -63,7 +76,7 @@ impl Numeric {
     }
 
     pub(crate) fn size(&self) -> usize {
-        56 + self.unscaled.bits() as usize / 8
+        if let Unscaled::Large(large) = &self.unscaled { 56 + large.bits() as usize / 8 } else { 0 }
     }
 
     pub(crate) fn is_zero(&self) -> bool {
@@ -71,15 +84,15 @@ impl Numeric {
     }
 
     pub(crate) fn signum(&self) -> i64 {
-        match self.unscaled.sign() {
-            Sign::Minus => -1,
-            Sign::NoSign => 0,
-            Sign::Plus => 1,
+        match &self.unscaled {
+            Unscaled::Small(small) => small.signum(),
+            Unscaled::Large(large) if large.sign() == Sign::Minus => -1,
+            Unscaled::Large(_) => 1,
         }
     }
 
     pub(crate) fn negated(&self) -> Self {
-        Self::raw(-&*self.unscaled, self.scale)
+        self.small().map_or_else(|| Self::raw(-&*self.big(), self.scale), |small| Self::scaled(-small, self.scale))
     }
 
     pub(crate) fn abs(&self) -> Self {
@@ -87,10 +100,10 @@ impl Numeric {
     }
 
     pub(crate) fn plus(&self, other: &Self) -> Result<Self> {
-        if self.scale == other.scale {
-            return Self::checked(&*self.unscaled + &*other.unscaled, self.scale);
-        }
         let scale = self.scale.max(other.scale);
+        if let Some((left, right)) = self.aligned(other) {
+            return Ok(Self::scaled(left + right, scale));
+        }
         Self::checked(self.widened(scale) + other.widened(scale), scale)
     }
 
@@ -99,7 +112,10 @@ impl Numeric {
     }
 
     pub(crate) fn times(&self, other: &Self) -> Result<Self> {
-        let product = Self::checked(&*self.unscaled * &*other.unscaled, self.scale + other.scale)?;
+        let product = match self.small().zip(other.small()) {
+            Some((left, right)) => Self::scaled(left * right, self.scale + other.scale),
+            None => Self::checked(&*self.big() * &*other.big(), self.scale + other.scale)?,
+        };
         Ok(if product.scale > SCALE_MAX { product.round(SCALE_MAX.into()) } else { product })
     }
 
@@ -131,11 +147,11 @@ impl Numeric {
 
     pub(crate) fn power(&self, exponent: i32) -> Result<Self> {
         let times = exponent.unsigned_abs();
-        let digits = (self.unscaled.bits() / 3).max(self.scale.into()) * u64::from(times);
+        let digits = (self.big().bits() / 3).max(self.scale.into()) * u64::from(times);
         if digits > 2 * u64::from(WHOLE_DIGITS_MAX) {
             return Err(overflow());
         }
-        let exact = Self::raw(self.unscaled.pow(times), self.scale * times);
+        let exact = Self::raw(self.big().pow(times), self.scale * times);
         let (scale, one) = (self.scale.max(SIGNIFICANT_MIN as u32), Self::from(1));
         if exponent < 0 { one.divide_to(&exact, scale) } else { exact.divide_to(&one, scale) }
     }
@@ -151,13 +167,17 @@ impl Numeric {
 
     pub(crate) fn floor(&self) -> Self {
         let whole = self.truncate(0);
-        if whole > *self { Self::raw(&*whole.unscaled - 1, 0) } else { whole }
+        if whole > *self { Self::raw(&*whole.big() - 1, 0) } else { whole }
     }
 
     /// Rounds to `numeric(precision, scale)`.
     pub(crate) fn fit(&self, precision: u32, scale: u32) -> Result<Self> {
+        let limit = 10i128.checked_pow(precision).filter(|_| scale == self.scale);
+        if self.small().zip(limit).is_some_and(|(small, limit)| small.abs() < limit) {
+            return Ok(self.clone());
+        }
         let rounded = self.round(scale.into());
-        if rounded.unscaled.magnitude() >= power_of_ten(precision).magnitude() {
+        if rounded.big().magnitude() >= power_of_ten(precision).magnitude() {
             let detail = format!("The number does not fit numeric({precision},{scale}).");
             return Err(Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "numeric field overflow").with_detail(detail));
         }
@@ -183,8 +203,8 @@ impl Numeric {
     }
 
     fn divide_to(&self, other: &Self, scale: u32) -> Result<Self> {
-        let dividend = &*self.unscaled * power_of_ten(scale + other.scale);
-        Self::checked(divide_rounding(&dividend, &(&*other.divisor()?.unscaled * power_of_ten(self.scale))), scale)
+        let dividend = &*self.big() * power_of_ten(scale + other.scale);
+        Self::checked(divide_rounding(&dividend, &(&*other.divisor()?.big() * power_of_ten(self.scale))), scale)
     }
 
     fn divisor(&self) -> Result<&Self> {
@@ -196,16 +216,35 @@ impl Numeric {
         if places >= self.scale.into() {
             return Self::raw(self.widened(places as u32), places as u32);
         }
-        let kept = divide(&self.unscaled, &power_of_ten((i64::from(self.scale) - places) as u32));
+        let kept = divide(&self.big(), &power_of_ten((i64::from(self.scale) - places) as u32));
         Self::raw(kept * power_of_ten((-places).max(0) as u32), places.max(0) as u32)
     }
 
     fn widened(&self, scale: u32) -> BigInt {
-        &*self.unscaled * power_of_ten(scale - self.scale)
+        &*self.big() * power_of_ten(scale - self.scale)
+    }
+
+    fn small(&self) -> Option<i128> {
+        if let Unscaled::Small(small) = self.unscaled { Some(small.into()) } else { None }
+    }
+
+    fn big(&self) -> Cow<'_, BigInt> {
+        match &self.unscaled {
+            Unscaled::Small(small) => Cow::Owned((*small).into()),
+            Unscaled::Large(large) => Cow::Borrowed(large),
+        }
+    }
+
+    /// Returns the digits of two small numbers at their common scale, unless their scales are far apart.
+    fn aligned(&self, other: &Self) -> Option<(i128, i128)> {
+        let (left, right) = (self.small()?, other.small()?);
+        let factor = i128::from(10i64.checked_pow(self.scale.abs_diff(other.scale))?);
+        Some(if self.scale < other.scale { (left * factor, right) } else { (left, right * factor) })
     }
 
     fn raw(unscaled: BigInt, scale: u32) -> Self {
-        Self { unscaled: Arc::new(unscaled), scale }
+        let small = i64::try_from(&unscaled).ok();
+        Self { unscaled: small.map_or_else(|| Unscaled::Large(Arc::new(unscaled)), Unscaled::Small), scale }
     }
 
     fn checked(unscaled: BigInt, scale: u32) -> Result<Self> {
@@ -216,7 +255,7 @@ impl Numeric {
 
 impl From<i64> for Numeric {
     fn from(int: i64) -> Self {
-        Self::raw(int.into(), 0)
+        Self { unscaled: Unscaled::Small(int), scale: 0 }
     }
 }
 
@@ -253,7 +292,7 @@ impl FromStr for Numeric {
 impl Display for Numeric {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scale = self.scale as usize;
-        let digits = format!("{:0>1$}", self.unscaled.magnitude().to_string(), scale + 1);
+        let digits = format!("{:0>1$}", self.big().magnitude().to_string(), scale + 1);
         let (whole, fraction) = digits.split_at(digits.len() - scale);
         let (sign, point) = (if self.signum() < 0 { "-" } else { "" }, if scale > 0 { "." } else { "" });
         write!(formatter, "{sign}{whole}{point}{fraction}")
@@ -262,10 +301,10 @@ impl Display for Numeric {
 
 impl Ord for Numeric {
     fn cmp(&self, other: &Self) -> Ordering {
-        match self.scale.cmp(&other.scale) {
-            Ordering::Equal => self.unscaled.cmp(&other.unscaled),
-            Ordering::Less => self.widened(other.scale).cmp(&other.unscaled),
-            Ordering::Greater => (*self.unscaled).cmp(&other.widened(self.scale)),
+        match (self.aligned(other), self.scale.max(other.scale)) {
+            (Some((left, right)), _) => left.cmp(&right),
+            (None, _) if self.scale == other.scale => self.big().cmp(&other.big()),
+            (None, scale) => self.widened(scale).cmp(&other.widened(scale)),
         }
     }
 }
