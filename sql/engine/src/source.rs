@@ -56,6 +56,11 @@ pub trait DataSource: Session + Send + Sync {
         None
     }
 
+    /// Returns about how many rows a table without [`Table::rows`] has. Called only if a plan depends on it.
+    fn estimate(&self, _table: &Table) -> Option<u64> {
+        None
+    }
+
     /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
 

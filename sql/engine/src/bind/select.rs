@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     Error, Order, Result, SqlState, Type, identifier,
-    plan::{Expr, From, Node, Op, plan_joins},
+    plan::{Expr, From, Node, Op, Planner},
 };
 
 /// The clauses of a `SELECT`, bound.
@@ -28,7 +28,13 @@ struct Clauses {
     distinct: Option<Vec<usize>>,
 }
 
-impl Binder<'_> {
+impl<'a> Binder<'a> {
+    /// Returns the planner of a scope whose clauses have all been bound.
+    pub(super) fn planner(&self, scope: &Scope) -> Planner<'a> {
+        let sizes = Some(self.source).filter(|_| scope.relations > 1 || self.frames.len() > 1);
+        Planner { sizes, fields: scope.field_slots(), first: None, is_volatile: self.volatile_calls > 0 }
+    }
+
     pub(super) fn select(&mut self, select: &ast::Select, tail: Tail) -> Result<Bound> {
         refuse([
             (select.into.is_some(), "SELECT INTO"),
@@ -45,7 +51,8 @@ impl Binder<'_> {
             (select.select_modifiers.is_some() || select.value_table_mode.is_some(), "a modifier of SELECT"),
         ])?;
         let (clauses, scope) = self.scoped(Clause::plain("FROM"), |binder| binder.clauses(select, tail.order))?;
-        stack(clauses, scope, tail)
+        let planner = self.planner(&scope);
+        stack(clauses, scope, tail, planner)
     }
 
     pub(super) fn select_list(&mut self, items: &[SelectItem]) -> Result<Vec<(String, Typed)>> {
@@ -137,7 +144,7 @@ impl Binder<'_> {
     }
 }
 
-fn stack(clauses: Clauses, mut scope: Scope, tail: Tail) -> Result<Bound> {
+fn stack(clauses: Clauses, mut scope: Scope, tail: Tail, planner: Planner) -> Result<Bound> {
     let Clauses { from, conditions, grouping, mut having, outputs, visible, order, distinct } = clauses;
     let columns = outputs[..visible].iter().map(|(name, typed)| typed.column(name)).collect();
     let untyped =
@@ -146,7 +153,7 @@ fn stack(clauses: Clauses, mut scope: Scope, tail: Tail) -> Result<Bound> {
     let is_grouped = grouping.is_some() || having.is_some() || !scope.aggregates.is_empty();
     let first =
         order.first().filter(|_| tail.limit.is_some() && !is_grouped).and_then(|key| outputs[key.column].as_slot());
-    let mut plan = plan_joins(from, conditions, &scope.field_slots(), first);
+    let mut plan = Planner { first, ..planner }.plan(from, conditions);
     if is_grouped || outputs.iter().flat_map(Expr::ops).any(|op| *op == Op::Grouping) {
         plan =
             scope.group(plan, grouping, outputs.iter_mut().chain(&mut having))?.filtered(having.into_iter().collect());

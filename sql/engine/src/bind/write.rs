@@ -3,10 +3,7 @@
 use sqlparser::ast;
 
 use super::{Binder, Typed, scope::Clause};
-use crate::{
-    Column, Error, Expression, Query, Relation, Result, identifier,
-    plan::{Node, plan_joins},
-};
+use crate::{Column, Error, Expression, Query, Relation, Result, identifier, plan::Node};
 
 impl Binder<'_> {
     /// Binds a query.
@@ -49,8 +46,7 @@ impl Binder<'_> {
             }
             Ok((from, binder.where_clause(condition)?))
         })?;
-        let plan =
-            Node::Project(plan_joins(from, conditions, &scope.field_slots(), None), scope.width, outputs.into()).plan();
+        let plan = Node::Project(self.planner(&scope).plan(from, conditions), scope.width, outputs.into()).plan();
         Ok((
             Query { columns: relations.iter().flat_map(|relation| relation.columns.clone()).collect(), plan },
             relations,

@@ -2,12 +2,15 @@
 
 use std::collections::HashMap;
 
-use super::{Env, Stream, sort::compare_rows};
+use super::{Env, Pushdown, Reservation, Stream, sort::compare_rows};
 use crate::{
-    Result, Row, Value,
-    function::Accumulator,
-    plan::{Aggregate, Aggregation},
+    Filter, Order, Result, Row, Value,
+    function::{Accumulator, Body, Fold},
+    plan::{Aggregate, Aggregation, Expr, Node, Plan},
 };
+
+/// The most scans with which `min` and `max` replace one.
+const EXTREMES_MAX: usize = 8;
 
 struct Group {
     row: Row,
@@ -24,31 +27,32 @@ struct AggregateState {
 }
 
 impl Env {
-    pub(super) fn aggregate(&self, input: Stream, plan: &Aggregation, seed: &[Value]) -> Result<Stream> {
-        let (mut groups, mut memory) = (Vec::new(), self.context.reserve());
+    pub(super) fn aggregate(&self, input: &Plan, plan: &Aggregation, seed: &[Value]) -> Result<Stream> {
+        let (mut groups, mut memory) = (Vec::<Group>::new(), self.context.reserve());
         let mut positions = vec![HashMap::<Row, usize>::new(); plan.sets.len()];
-        for row in input {
+        let (mut keys, mut key, mut operands, mut own) = (Row::new(), Row::new(), Row::new(), Vec::new());
+        let mut rows = self.aggregated_rows(input, plan, seed)?;
+        rows = plan.aggregates.iter().fold(rows, |rows, aggregate| self.prefetching(rows, &aggregate.call.args));
+        for row in rows {
             let row = row?;
-            let keys = self.evaluate_all(&plan.keys, &row)?;
-            let operands =
-                plan.aggregates.iter().map(|aggregate| self.operands(aggregate, &row)).collect::<Result<Vec<_>>>()?;
+            self.evaluate_into(&plan.keys, &row, &mut keys)?;
+            own.clear();
             for (number, (set, positions)) in plan.sets.iter().zip(&mut positions).enumerate() {
-                let key: Row = set.iter().map(|at| keys[*at].clone()).collect();
+                key.clear();
+                key.extend(set.iter().map(|at| keys[*at].clone()));
                 let at = positions.get(&key).copied().unwrap_or(groups.len());
                 if at == groups.len() {
                     memory.grow(size_of::<Group>() + plan.aggregates.len() * size_of::<AggregateState>())?;
                     memory.hold(&key).and_then(|()| memory.hold(&row))?;
                     groups.push(Group::new(plan, number, &key, row.clone()));
-                    positions.insert(key, at);
+                    positions.insert(key.clone(), at);
                 }
-                for ((aggregate, state), operands) in plan.aggregates.iter().zip(&mut groups[at].states).zip(&operands)
-                {
-                    let Some(operands) = operands else { continue };
-                    if aggregate.distinct || !aggregate.order.is_empty() {
-                        state.defer(aggregate, operands, &mut memory)?;
-                    } else {
-                        state.accumulator.add(&aggregate.call.callee, operands, &mut memory)?;
-                    }
+                own.push(at);
+            }
+            for (number, aggregate) in plan.aggregates.iter().enumerate() {
+                if self.holds(&aggregate.filter, &row)? {
+                    self.evaluate_into(&aggregate.call.args, &row, &mut operands)?;
+                    own.iter().try_for_each(|at| groups[*at].states[number].add(aggregate, &operands, &mut memory))?;
                 }
             }
         }
@@ -70,10 +74,57 @@ impl Env {
         Ok(Stream::new(rows.collect::<Result<Vec<Row>>>()?.into_iter().map(Ok)).holding(memory))
     }
 
+    /// Returns all rows of `input`, or only those with the least and greatest values if nothing else is asked for.
+    fn aggregated_rows(&self, input: &Plan, plan: &Aggregation, seed: &[Value]) -> Result<Stream> {
+        let Some(ends) = extremes(input, plan) else { return self.open(input, seed, Pushdown::default()) };
+        let mut rows = Stream::new(std::iter::empty());
+        for pushdown in ends {
+            let slot = pushdown.order[0].column;
+            let found = self.open(input, seed, pushdown)?;
+            let count = if found.ordered { 1 } else { usize::MAX };
+            let values = found.filter(move |row| !row.as_ref().is_ok_and(|row| row[slot].is_null()));
+            rows = Stream::new(rows.chain(values.take(count)));
+        }
+        Ok(rows)
+    }
+
     /// Returns an aggregate's operands for a row, unless its `FILTER` excludes the row.
     pub(super) fn operands(&self, aggregate: &Aggregate, row: &[Value]) -> Result<Option<Row>> {
         self.holds(&aggregate.filter, row)?.then(|| self.evaluate_all(&aggregate.call.args, row)).transpose()
     }
+}
+
+/// If all aggregates are `min` or `max` of columns of one table, returns the request for the first row of each.
+pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>> {
+    let mut node = input;
+    let (table, columns, places) = loop {
+        node = match &**node {
+            Node::Filter(input, conditions) if !conditions.iter().any(Expr::is_volatile) => input,
+            Node::Search(search) => &search.input,
+            Node::Place(input, places, _) => match &**input {
+                Node::Scan(table, columns) => break (table, columns, places),
+                _ => return None,
+            },
+            _ => return None,
+        };
+    };
+    let request = |aggregate: &Aggregate| {
+        let descending = match aggregate.call.callee.body {
+            Body::Aggregate(Fold::Least) => false,
+            Body::Aggregate(Fold::Greatest) => true,
+            _ => return None,
+        };
+        let slot = aggregate.call.args[0].as_slot().filter(|_| aggregate.filter.is_none())?;
+        let column = columns[places.iter().find(|place| place.1 == slot)?.0];
+        // Without an index, each request reads the whole table.
+        (plan.aggregates.len() == 1 || table.indexed.contains(&column)).then(|| Pushdown {
+            filters: vec![Filter::IsNotNull(slot)],
+            order: vec![Order { column: slot, descending, nulls_first: descending }],
+            limit: Some(1),
+        })
+    };
+    let is_whole = plan.keys.is_empty() && (1..=EXTREMES_MAX).contains(&plan.aggregates.len());
+    is_whole.then(|| plan.aggregates.iter().map(request).collect()).flatten()
 }
 
 impl Group {
@@ -85,8 +136,16 @@ impl Group {
 }
 
 impl AggregateState {
+    fn add(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut Reservation) -> Result<()> {
+        if aggregate.distinct || !aggregate.order.is_empty() {
+            self.defer(aggregate, operands, memory)
+        } else {
+            self.accumulator.add(&aggregate.call.callee, operands, memory)
+        }
+    }
+
     /// Buffers operands. For `DISTINCT`, those already in the sorted part use no extra memory.
-    fn defer(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut super::Reservation) -> Result<()> {
+    fn defer(&mut self, aggregate: &Aggregate, operands: &Row, memory: &mut Reservation) -> Result<()> {
         if self.pending[..self.distinct].binary_search(operands).is_ok() {
             return Ok(());
         }

@@ -10,7 +10,7 @@ use std::{
 
 use vivarium_pattern::Pattern;
 
-use super::{common::Spool, scan::Searches, subquery::SubqueryResult};
+use super::{common::Spool, search::Searches, subquery::Answers};
 use crate::{DataSource, Error, Result, Row, SqlState, Value, value::row_size};
 
 /// The number of steps between cancellation checks.
@@ -21,9 +21,9 @@ pub(crate) struct Context {
     pub parameters: Row,
     /// `EXPLAIN` computes the values of filters, but runs no subquery for them.
     pub explaining: bool,
-    pub(super) answers: Mutex<BTreeMap<usize, Arc<SubqueryResult>>>,
+    pub(super) answers: Mutex<BTreeMap<usize, Answers>>,
     pub(super) spools: Mutex<BTreeMap<usize, Arc<Spool>>>,
-    pub(super) searches: Mutex<BTreeMap<(usize, usize), Searches>>,
+    pub(super) searches: Mutex<BTreeMap<usize, Arc<Searches>>>,
     pub patterns: Mutex<BTreeMap<String, Arc<Pattern>>>,
     memory: Arc<Memory>,
     steps: AtomicUsize,
@@ -105,6 +105,10 @@ impl Reservation {
                 .with_hint("Sort, group or join fewer rows or columns, or add a LIMIT."));
         }
         Ok(())
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 
     pub fn hold(&mut self, row: &[Value]) -> Result<()> {

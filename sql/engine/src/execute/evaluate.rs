@@ -15,7 +15,14 @@ impl Env {
     }
 
     pub fn evaluate_all(&self, exprs: &[Expr], row: &[Value]) -> Result<Row> {
-        let (mut values, mut bytes) = (Row::with_capacity(exprs.len()), 0);
+        let mut values = Row::with_capacity(exprs.len());
+        self.evaluate_into(exprs, row, &mut values).map(|()| values)
+    }
+
+    /// Replaces the contents of `values`, which saves an allocation for each row.
+    pub(super) fn evaluate_into(&self, exprs: &[Expr], row: &[Value], values: &mut Row) -> Result<()> {
+        let mut bytes = 0;
+        values.clear();
         for expr in exprs {
             let value = self.borrow(expr, row)?;
             if let Cow::Owned(computed) = &value {
@@ -24,13 +31,22 @@ impl Env {
             }
             values.push(value.into_owned());
         }
-        Ok(values)
+        Ok(())
     }
 
     /// Whether all conditions are true.
     pub fn holds<'a>(&self, conditions: impl IntoIterator<Item = &'a Expr>, row: &[Value]) -> Result<bool> {
         for condition in conditions {
-            if !self.borrow(condition, row)?.is_true() {
+            let holds = match (&condition.op, &condition.args[..]) {
+                (Op::Compare(comparison), [left, right]) => {
+                    self.compare_pair(*comparison, left, right, row)? == Some(true)
+                }
+                (Op::Subquery(subquery), args) if subquery.is_set() => {
+                    self.is_member(subquery, &self.evaluate_all(args, row)?)?
+                }
+                _ => self.borrow(condition, row)?.is_true(),
+            };
+            if !holds {
                 return Ok(false);
             }
         }
@@ -54,6 +70,12 @@ impl Env {
         decide(results, &Value::Bool(!all))
     }
 
+    fn compare_pair(&self, comparison: Comparison, left: &Expr, right: &Expr, row: &[Value]) -> Result<Option<bool>> {
+        let (left, right) = (self.borrow(left, row)?, self.borrow(right, row)?);
+        Ok((!left.is_null() && !right.is_null()).then(|| comparison.holds(&left, &right)))
+    }
+
+    #[inline]
     fn borrow<'a>(&'a self, expr: &'a Expr, row: &'a [Value]) -> Result<Cow<'a, Value>> {
         let found = match &expr.op {
             Op::Constant(Constant(value)) => Some(value),
@@ -79,8 +101,7 @@ impl Env {
             Op::IsNotNull => (!fields(&*arg(0)?).iter().any(Value::is_null)).into(),
             Op::IsDistinct => (arg(0)? != arg(1)?).into(),
             Op::Compare(comparison) if args.len() == 2 => {
-                let (left, right) = (arg(0)?, arg(1)?);
-                (!left.is_null() && !right.is_null()).then(|| comparison.holds(&left, &right)).into()
+                self.compare_pair(*comparison, &args[0], &args[1], row)?.into()
             }
             Op::Compare(comparison) => {
                 let values = self.evaluate_all(args, row)?;
@@ -102,6 +123,9 @@ impl Env {
             Op::Record(columns) if !self.holds(&args[columns.len()..], row)? => Value::Null,
             Op::Record(columns) => Value::record(columns.clone(), self.evaluate_all(&args[..columns.len()], row)?)?,
             Op::Field(at) => fields(&*arg(0)?).get(*at).cloned().into(),
+            Op::Call(callee) if args.len() == 2 => {
+                callee.call(&[arg(0)?.into_owned(), arg(1)?.into_owned()], &self.context)?
+            }
             Op::Call(callee) => callee.call(&self.evaluate_all(args, row)?, &self.context)?,
             Op::Subquery(subquery) => self.subquery(subquery, &self.evaluate_all(args, row)?)?,
             Op::Grouping => return Err(Error::new(SqlState::GROUPING_ERROR, "GROUPING is not allowed here")),
@@ -120,7 +144,7 @@ impl Env {
 }
 
 /// `IN` over sorted values; a null sorts last.
-pub(super) fn is_in(value: &Value, sorted: &[Value]) -> Value {
+fn is_in(value: &Value, sorted: &[Value]) -> Value {
     let found = !value.is_null() && sorted.binary_search(value).is_ok();
     let unknown = sorted.last().is_some_and(|last| last.is_null() || value.is_null());
     (found || !unknown).then_some(found).into()

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::atomic::Ordering::Relaxed};
 
-use super::{Env, Pushdown};
+use super::{Env, Pushdown, aggregate::extremes};
 use crate::{
     Filter, Result, Table, Value, deeper,
     error::excerpt,
@@ -51,6 +51,16 @@ impl Explainer<'_> {
                 self.subqueries(conditions, depth + 1).map(|()| ordered)
             }
             Node::Join(join) => self.join(join, &pushdown, depth),
+            Node::Search(search) => {
+                self.line(depth, if search.is_indexed() { "Index Search" } else { "Sorted Search" });
+                self.node(&search.input, pushdown, depth + 1)
+            }
+            Node::Aggregate(input, aggregation) => {
+                self.line(depth, "Aggregate");
+                let mut requests =
+                    extremes(input, aggregation).unwrap_or_else(|| vec![Pushdown::default()]).into_iter();
+                requests.try_for_each(|request| self.node(input, request, depth + 1).map(drop)).map(|()| false)
+            }
             Node::Sort(input, order) => {
                 let at = self.lines.len();
                 self.line(depth, "Sort");
@@ -84,6 +94,7 @@ impl Explainer<'_> {
     fn join(&mut self, join: &Join, pushdown: &Pushdown, depth: usize) -> Result<bool> {
         let (left, mut right) = pushdown.through_join(join);
         let method = match join.method {
+            JoinMethod::Lateral if matches!(&*join.right, Node::Search(_)) => "Nested Loop",
             JoinMethod::Lateral => "Lateral",
             JoinMethod::Hash if join.left_keys.is_empty() => "Nested Loop",
             JoinMethod::Hash => "Hash",
@@ -183,7 +194,6 @@ fn describe(node: &Node) -> (&'static str, Vec<&Plan>) {
         Node::Values(_) => ("Values Scan", vec![]),
         Node::Functions(_) => ("Function Scan", vec![]),
         Node::Working(_) => ("WorkTable Scan", vec![]),
-        Node::Aggregate(input, _) => ("Aggregate", vec![input]),
         Node::Window(input, _) => ("Window", vec![input]),
         Node::Expand(input, _) => ("ProjectSet", vec![input]),
         Node::Distinct(input, _) => ("Unique", vec![input]),

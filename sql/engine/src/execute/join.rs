@@ -5,17 +5,21 @@ use std::{
     sync::Arc,
 };
 
-use super::{Env, Pushdown, Reservation, Stream, pushdown::one_of};
+use super::{Env, Pushdown, Reservation, Stream, optional, pushdown::one_of};
 use crate::{
     Filter, Result, Row, Value,
-    plan::{Join, JoinKind, JoinMethod},
+    plan::{FETCH_COST, Join, JoinKind, JoinMethod, KEY_COST},
     value::row_size,
 };
 
 /// An index join starts with a small batch of keys, because a `LIMIT` may need no more, then increases the batch size.
-const BATCH_ROWS_MIN: usize = 32;
-const BATCH_ROWS_MAX: usize = 1000;
-const BATCH_BYTES_MAX: usize = 4 << 20;
+pub(super) const BATCH_ROWS_MIN: usize = 32;
+pub(super) const BATCH_ROWS_MAX: usize = 1000;
+pub(super) const BATCH_BYTES_MAX: usize = 4 << 20;
+/// Up to this many keys are always looked up: a prepared query may have been planned when the table was empty.
+pub(super) const LOOKUPS_MIN: u64 = 200;
+/// An index join changes to a hash join only if that takes at most this part of the memory that is left.
+const MEMORY_SHARE: usize = 2;
 
 impl Env {
     pub(super) fn join(&self, join: &Arc<Join>, seed: &[Value], pushdown: &Pushdown) -> Result<Stream> {
@@ -34,6 +38,8 @@ impl Env {
             waiting: VecDeque::new(),
             batch_rows: BATCH_ROWS_MIN,
             keys_sent: 0,
+            rows_fetched: 0,
+            may_hash: true,
             right: Vec::new(),
             chains: HashMap::new(),
             complete: false,
@@ -71,6 +77,9 @@ struct HashJoin {
     waiting: VecDeque<(Row, Row)>,
     batch_rows: usize,
     keys_sent: u64,
+    rows_fetched: u64,
+    /// False once an index join has failed to hash its right side.
+    may_hash: bool,
     right: Vec<Entry>,
     /// The first and the last entry of each key.
     chains: HashMap<Row, (usize, usize)>,
@@ -138,25 +147,37 @@ impl HashJoin {
         if self.waiting.is_empty() || self.complete {
             return Ok(());
         }
-        let Some(JoinMethod::Index { key, slot, keys_max }) = index else { return self.read_right(None) };
+        let Some(JoinMethod::Index { key, slot, cost_max }) = index else { return self.read_right(None, usize::MAX) };
         self.batch_rows = (self.batch_rows * 4).min(BATCH_ROWS_MAX);
         let keys: Row = self.waiting.iter().map(|waiting| waiting.1[key].clone()).collect();
         let Some(Filter::In(slot, keys)) = one_of(slot, &keys) else { return Ok(()) };
         self.keys_sent += keys.len() as u64;
-        self.read_right((self.keys_sent <= keys_max).then_some((slot, keys)))
+        let cost = self.keys_sent * KEY_COST + self.rows_fetched * FETCH_COST;
+        if self.may_hash && self.keys_sent > LOOKUPS_MIN && cost > cost_max {
+            self.may_hash = false;
+            self.memory.release();
+            optional(self.read_right(None, self.env.context.bytes_left() / MEMORY_SHARE))?;
+        }
+        if self.complete { Ok(()) } else { self.read_right(Some((key, slot, keys)), usize::MAX) }
     }
 
-    /// Hashes the right side: all of it, or only the rows whose slot has one of the `wanted` values.
-    fn read_right(&mut self, wanted: Option<(usize, Row)>) -> Result<()> {
+    /// Hashes the right side: all of it, or only the rows in which a key, which reads a slot, has one of the `wanted`
+    /// values. Beyond `bytes_max` it stops, and the right side is not complete.
+    fn read_right(&mut self, wanted: Option<(usize, usize, Row)>, bytes_max: usize) -> Result<()> {
         self.right.clear();
         self.chains.clear();
         self.memory.release();
-        self.complete = wanted.is_none();
         let mut pushdown = self.pushdown.clone();
-        pushdown.filters.extend(wanted.clone().map(|(slot, keys)| Filter::In(slot, keys)));
+        pushdown.filters.extend(wanted.clone().map(|(_, slot, keys)| Filter::In(slot, keys)));
         for row in self.env.open(&self.join.right, &self.seed, pushdown)? {
             let mut row = row?;
-            if wanted.as_ref().is_some_and(|(slot, keys)| keys.binary_search(&row[*slot]).is_err()) {
+            self.rows_fetched += 1;
+            if self.memory.bytes() > bytes_max {
+                return Ok(());
+            }
+            if let Some((key, _, keys)) = &wanted
+                && keys.binary_search(&self.env.evaluate(&self.join.right_keys[*key], &row)?).is_err()
+            {
                 continue;
             }
             let key = self.env.evaluate_all(&self.join.right_keys, &row)?;
@@ -171,6 +192,7 @@ impl HashJoin {
             }
             self.right.push(Entry { values, next: None, matched: false });
         }
+        self.complete = wanted.is_none();
         Ok(())
     }
 
@@ -179,7 +201,7 @@ impl HashJoin {
             return Ok(None);
         }
         if !self.complete {
-            self.read_right(None)?;
+            self.read_right(None, usize::MAX)?;
         }
         Ok(std::iter::from_fn(|| self.right.pop()).find(|entry| !entry.matched).map(|entry| {
             let mut row = self.seed.clone();

@@ -5,9 +5,12 @@ mod common;
 mod context;
 mod evaluate;
 mod explain;
+mod filter;
+mod frame;
 mod join;
 mod pushdown;
 mod scan;
+mod search;
 mod sort;
 mod subquery;
 mod window;
@@ -23,7 +26,7 @@ pub(crate) use pushdown::Pushdown;
 
 use crate::{
     Result, Row, Rows, Value, deeper,
-    plan::{Expr, Invocation, Node, Plan},
+    plan::{Invocation, Node, Plan},
 };
 
 /// The rows of an operator.
@@ -41,7 +44,7 @@ impl Env {
         let plain = |input: &Plan| self.open(input, seed, Pushdown::default());
         let mut stream = deeper(|| match &**plan {
             Node::Unit => Ok(Stream::new(iter::once(Ok(seed.to_vec())))),
-            Node::Scan(table, columns) => self.scan(table, columns, &pushdown),
+            Node::Scan(table, columns) => self.scan(table, &pushdown.scan(table, columns)),
             Node::Values(rows) => {
                 let rows = rows.clone();
                 Ok(Stream::new((0..rows.len()).map(move |at| env.evaluate_all(&rows[at], &[]))))
@@ -58,16 +61,17 @@ impl Env {
                 Ok(self.place(self.open(input, seed, pushdown.through_place(places))?, places.clone(), filled))
             }
             Node::Join(join) => self.join(join, seed, &pushdown),
+            Node::Search(search) => self.search(search, seed, pushdown),
             Node::Filter(input, conditions) => self.filter(input, conditions, seed, pushdown),
-            Node::Aggregate(input, aggregation) => self.aggregate(plain(input)?, aggregation, seed),
+            Node::Aggregate(input, aggregation) => self.aggregate(input, aggregation, seed),
             Node::Window(input, windows) => self.windows(plain(input)?, windows),
             Node::Expand(input, calls) => {
                 let calls = calls.clone();
                 Ok(plain(input)?.expand(move |row| env.expand(&calls, row)))
             }
             Node::Project(input, width, outputs) => {
-                let (rows, outputs) =
-                    (self.open(input, &vec![Value::Null; *width], pushdown.through_project(outputs))?, outputs.clone());
+                let rows = self.open(input, &vec![Value::Null; *width], pushdown.through_project(outputs))?;
+                let (rows, outputs) = (self.prefetching(rows, outputs), outputs.clone());
                 Ok(rows.select(move |row| env.evaluate_all(&outputs, &row).map(Some)))
             }
             Node::Sort(input, order) => self.sort(input, order, &pushdown),
@@ -95,16 +99,6 @@ impl Env {
             places.iter().for_each(|(column, slot)| placed[*slot] = std::mem::take(&mut row[*column]));
             context.step().map(|()| Some(placed))
         })
-    }
-
-    fn filter(&self, input: &Plan, conditions: &Arc<[Expr]>, seed: &[Value], pushdown: Pushdown) -> Result<Stream> {
-        let none = || Ok(Stream::new(iter::empty()));
-        if conditions.iter().all(Expr::is_fixed) {
-            return if self.holds(conditions.iter(), seed)? { self.open(input, seed, pushdown) } else { none() };
-        }
-        let Some(pushdown) = pushdown.through_filter(conditions, self) else { return none() };
-        let (env, conditions) = (self.clone(), conditions.clone());
-        Ok(self.open(input, seed, pushdown)?.select(move |row| Ok(env.holds(conditions.iter(), &row)?.then_some(row))))
     }
 
     /// Zips the rows of set-returning functions. An exhausted function contributes nulls.
@@ -178,6 +172,15 @@ impl Env {
             let paired = counts.get_mut(&row).filter(|count| **count > 0).map(|count| *count -= 1).is_some();
             Ok(keep(paired).then_some(row))
         }))
+    }
+}
+
+/// Returns the result of work that only makes a statement quicker, or `None` if a value or a limit has stopped it.
+fn optional<T>(result: Result<T>) -> Result<Option<T>> {
+    const CODES: [&str; 7] = ["0A", "21", "22", "3F", "42", "53200", "54"];
+    match result {
+        Err(error) if CODES.iter().any(|prefix| error.code.as_str().starts_with(prefix)) => Ok(None),
+        result => result.map(Some),
     }
 }
 

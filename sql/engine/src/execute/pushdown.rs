@@ -1,12 +1,15 @@
 //! Pushdown: an operator passes its filter, order and limit to its input, and scans pass them to the source. Pushdown
 //! is a hint. The operator still applies its filter and limit, and sorts unless the input is ordered.
 
-use super::{Env, subquery::is_set};
+use super::Env;
 use crate::{
-    Comparison, Filter, Order, Scan, Table, Type, Value,
+    Comparison, Filter, NO_MODIFIER, Order, Row, Scan, Table, Type, Value,
     function::like_prefix,
-    plan::{Expr, Join, JoinKind, Op, Quantified},
-    value::cast::checked_int,
+    plan::{Expr, Join, JoinKind, Op, Probe, Quantified},
+    value::{
+        cast::{Coercion, checked_int, fit},
+        datetime::{date_of, midnight},
+    },
 };
 
 /// The most values that one `In` holds.
@@ -100,7 +103,7 @@ struct Translator<'a> {
 impl Translator<'_> {
     /// Returns a filter that matches every row for which `expr` evaluates to `truth`.
     fn filter(&mut self, expr: &Expr, truth: bool, depth: usize) -> Option<Filter> {
-        let column = expr.args.first().and_then(Expr::as_slot);
+        let column = expr.args.first().and_then(Expr::as_column);
         match (&expr.op, &expr.args[..]) {
             _ if depth > DEPTH_MAX => None,
             (Op::Slot(slot), _) => Some(Filter::Compare(*slot, Comparison::Equal, truth.into())),
@@ -123,34 +126,95 @@ impl Translator<'_> {
             (Op::IsNotNull, _) if truth => Some(Filter::IsNotNull(column?)),
             (Op::Compare(comparison), [left, right]) => {
                 let comparison = if truth { *comparison } else { comparison.negated() };
-                let (column, comparison, value) = match column {
-                    Some(column) => (column, comparison, self.value(right)?),
-                    None => (right.as_slot()?, comparison.mirrored(), self.value(left)?),
-                };
-                Some(if value.is_null() { NEVER } else { Filter::Compare(column, comparison, value) })
+                match left.is_fixed() {
+                    true => compared(right, comparison.mirrored(), || self.value(left)),
+                    false => compared(left, comparison, || self.value(right)),
+                }
+            }
+            (Op::Compare(comparison), operands) => {
+                self.rows(if truth { *comparison } else { comparison.negated() }, operands)
             }
             _ if !truth => None,
             (Op::In(values), _) => one_of(column?, values),
             (Op::Quantified(quantified), [_, array]) if *quantified == Quantified::IN => {
                 one_of(column?, &self.value(array)?.as_array().ok()?.items)
             }
-            (Op::Subquery(subquery), [_, captured @ ..]) if is_set(subquery) && !subquery.volatile => {
-                let (column, captured) =
-                    (column?, captured.iter().map(|expr| self.value(expr)).collect::<Option<Vec<_>>>()?);
-                one_of(column, &self.env.answer(subquery, &captured).ok()?.values)
+            (Op::Subquery(subquery), args) if subquery.is_set() && !subquery.volatile => {
+                let (column, captured) = (column?, args[subquery.tested..].iter().map(|expr| self.value(expr)));
+                let answer = self.env.answer(subquery, &captured.collect::<Option<Vec<_>>>()?).ok()?;
+                let firsts = answer.values.iter().step_by(subquery.tested).take(VALUES_MAX + 1);
+                self.exact &= subquery.tested == 1;
+                one_of(column, &Vec::from_iter(firsts.cloned()))
             }
             (Op::Call(callee), [_, pattern]) if callee.name == "~~" => {
                 let (prefix, exact) = like_prefix(self.value(pattern)?.as_text().ok()?)?;
                 self.exact &= exact;
-                Some(Filter::Prefix(column?, prefix))
+                Some(Filter::Prefix(expr.args[0].as_slot()?, prefix))
             }
             _ => None,
         }
     }
 
+    /// Translates a comparison of two rows. `(a, b) > (1, 2)` is `a >= 1 AND (a > 1 OR b > 2)`, which bounds an index.
+    fn rows(&self, comparison: Comparison, operands: &[Expr]) -> Option<Filter> {
+        use Comparison::*;
+        let (mut columns, mut values) = operands.split_at(operands.len() / 2);
+        let mut comparison = comparison;
+        if columns.first()?.is_fixed() {
+            (columns, values, comparison) = (values, columns, comparison.mirrored());
+        }
+        let pair = |at: usize, comparison| compared(&columns[at], comparison, || self.value(&values[at]));
+        let (strict, loose) = match comparison {
+            _ if columns.len() > DEPTH_MAX / 2 => return None,
+            Equal | NotEqual => return None,
+            Less | LessOrEqual => (Less, LessOrEqual),
+            Greater | GreaterOrEqual => (Greater, GreaterOrEqual),
+        };
+        (0..columns.len() - 1).rev().try_fold(pair(columns.len() - 1, comparison)?, |later, at| {
+            Some(match (pair(at, loose)?, pair(at, strict)?) {
+                (_, decides) if later == NEVER || decides == NEVER => decides,
+                (bound, decides) => Filter::And(vec![bound, Filter::Or(vec![decides, later])]),
+            })
+        })
+    }
+
     /// Ignores an evaluation error: it is raised later, only if a row reaches the expression.
     fn value(&self, expr: &Expr) -> Option<Value> {
         expr.is_fixed().then(|| self.env.evaluate(expr, &[]).ok()).flatten()
+    }
+}
+
+/// Returns the filter for a comparison of `operand`, if that is a column, with a value.
+fn compared(operand: &Expr, comparison: Comparison, value: impl FnOnce() -> Option<Value>) -> Option<Filter> {
+    let is_date = operand.op == Op::Cast(Type::Date, Type::Timestamp);
+    let column = if is_date { operand.args[0].as_slot()? } else { operand.as_column()? };
+    Some(match value()? {
+        Value::Null => NEVER,
+        Value::Timestamp(micros) if is_date => {
+            let comparison = match comparison {
+                _ if midnight(date_of(micros)) == micros => comparison,
+                Comparison::Less | Comparison::LessOrEqual => Comparison::LessOrEqual,
+                Comparison::Greater | Comparison::GreaterOrEqual => Comparison::Greater,
+                Comparison::Equal | Comparison::NotEqual => return None,
+            };
+            Filter::Compare(column, comparison, Value::Date(date_of(micros)))
+        }
+        value => Filter::Compare(column, comparison, value),
+    })
+}
+
+/// Returns filters that match the rows which probes find with these values, or `None` if there can be no such row.
+pub(super) fn probe_filters(probes: &[Probe], values: &[Row]) -> Option<Vec<Filter>> {
+    let terms = |(probe, values): (&Probe, &Row)| -> Vec<Filter> {
+        let terms = probe.terms.iter().zip(values);
+        terms.filter_map(|(term, value)| compared(&term.key, term.comparison, || Some(value.clone()))).collect()
+    };
+    let possible = probes.iter().zip(values).filter(|(_, values)| !values.iter().any(Value::is_null));
+    let mut arms: Vec<Vec<Filter>> = possible.map(terms).collect();
+    match arms.len() {
+        0 | 1 => arms.pop(),
+        _ if arms.iter().any(Vec::is_empty) => Some(Vec::new()),
+        _ => Some(vec![Filter::Or(arms.into_iter().map(|arm| combine(arm, Filter::And)).collect())]),
     }
 }
 
@@ -190,7 +254,17 @@ fn fits(filter: &mut Filter, table: &Table) -> bool {
         (Value::Array(_), _) => false,
         _ => true,
     };
+    let is_padded = |column: usize| table.columns[column].ty == Type::Bpchar;
     match filter {
+        Filter::Compare(column, comparison, value) if is_padded(*column) => {
+            matches!(comparison, Comparison::Equal | Comparison::NotEqual)
+                && pad(value, table.columns[*column].modifier)
+        }
+        Filter::In(column, values) if is_padded(*column) => {
+            values.retain_mut(|value| pad(value, table.columns[*column].modifier));
+            values.sort_unstable();
+            !values.is_empty()
+        }
         Filter::Compare(column, _, value) => is_of(*column, value),
         Filter::In(column, values) => {
             values.retain(|value| matches!(value, Value::Array(_)) || is_of(*column, value));
@@ -199,4 +273,11 @@ fn fits(filter: &mut Filter, table: &Table) -> bool {
         Filter::And(filters) | Filter::Or(filters) => filters.iter_mut().all(|filter| fits(filter, table)),
         _ => true,
     }
+}
+
+/// Pads a text that a `character(n)` is compared with, and returns whether any value of the column can equal it.
+fn pad(value: &mut Value, modifier: i32) -> bool {
+    let is_unpadded = value.as_text().is_ok_and(|text| !text.ends_with(' '));
+    let padded = fit(value.clone(), Type::Bpchar, modifier, Coercion::Assignment).ok();
+    padded.filter(|_| is_unpadded && modifier != NO_MODIFIER).map(|padded| *value = padded).is_some()
 }

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use super::{Env, Reservation, Stream, sort::compare_rows};
+use super::{Env, Reservation, Stream, frame::MovingAggregate, sort::compare_rows};
 use crate::{
     Error, Result, Row, SqlState, Value,
-    function::{Accumulator, Body, WindowFunction},
+    function::{Body, WindowFunction},
     plan::{FrameBound, FrameUnit, Window},
 };
 
@@ -45,9 +45,6 @@ struct Partition<'a> {
     operands: Vec<Option<Row>>,
     /// The start of each peer group, followed by the end of the last.
     groups: Vec<usize>,
-    /// The aggregate of the last frame, which the next one often only extends.
-    running: (Range<usize>, Accumulator, Option<Value>),
-    running_memory: Reservation,
     _memory: Reservation,
 }
 
@@ -66,19 +63,18 @@ impl<'a> Partition<'a> {
             groups: (0..=rows.len())
                 .filter(|at| *at == 0 || *at == rows.len() || rows[at - 1].0 != rows[*at].0)
                 .collect(),
-            running: Default::default(),
-            running_memory: env.context.reserve(),
             _memory: memory,
         })
     }
 
-    fn values(mut self, memory: &mut Reservation) -> Result<Row> {
-        let count = self.rows.len();
+    fn values(self, memory: &mut Reservation) -> Result<Row> {
+        let (count, callee) = (self.rows.len(), &*self.window.function.call.callee);
+        let mut moving = MovingAggregate::new(&self.env.context, callee);
         let value = |at| {
             self.env.context.step()?;
-            let value = match self.window.function.call.callee.body {
+            let value = match callee.body {
                 Body::Window(function) => self.position(function, at)?,
-                _ => self.aggregate(self.frame(at)?)?,
+                _ => moving.over(self.frame(at)?, &self.operands)?,
             };
             memory.grow(value.size()).map(|()| value)
         };
@@ -117,22 +113,6 @@ impl<'a> Partition<'a> {
                 None => Value::Null,
             },
         })
-    }
-
-    fn aggregate(&mut self, frame: Range<usize>) -> Result<Value> {
-        let (callee, (covered, accumulator, result)) = (&self.window.function.call.callee, &mut self.running);
-        if frame.start != covered.start || frame.end < covered.end {
-            (*covered, *accumulator, *result) = (frame.start..frame.start, Accumulator::default(), None);
-            self.running_memory.release();
-        }
-        for operands in self.operands[covered.end..frame.end].iter().flatten() {
-            self.env.context.step()?;
-            accumulator.add(callee, operands, &mut self.running_memory)?;
-            *result = None;
-        }
-        *covered = frame;
-        let value = result.take().map_or_else(|| accumulator.finish(callee, &self.env.context), Ok)?;
-        Ok(result.insert(value).clone())
     }
 
     fn group(&self, at: usize) -> usize {

@@ -1,6 +1,6 @@
 //! Aggregates, and the signatures of window functions.
 
-use super::{Body, Body::*, Call, Callee, Definition, WindowFunction as W, float, numeric};
+use super::{Body, Body::*, Call, Callee, Definition, WindowFunction as W, float, numeric, spread::Spread};
 use crate::{
     Error, Numeric, Result, Row, SqlState, Type, Value,
     execute::{Context, Reservation},
@@ -19,17 +19,17 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("avg(T) T for float8 interval", Aggregate(Fold::Average)),
     ("min(E) E; min(text) text; bool_and every(bool) bool", Aggregate(Fold::Least)),
     ("max(E) E; max(text) text; bool_or(bool) bool", Aggregate(Fold::Greatest)),
-    ("bit_and bit_or(T) T for int2 int4 int8", Aggregate(Fold::Rows(bits))),
+    ("bit_and bit_or(T) T for int2 int4 int8", Aggregate(Fold::Bits)),
     ("array_agg(E) _E", Aggregate(Fold::Rows(|_, rows| Ok(Value::array(rows.iter().map(|row| row[0].clone())))))),
     ("string_agg(text, text) text", Aggregate(Fold::Rows(string_agg))),
     ("json_agg(any) json; jsonb_agg(any) jsonb", Aggregate(Fold::Rows(json_agg))),
     ("json_object_agg(any, any) json; jsonb_object_agg(any, any) jsonb", Aggregate(Fold::Rows(json_agg))),
     (
         "variance var_samp var_pop stddev stddev_samp stddev_pop(T) numeric for int2 int4 int8 numeric",
-        Aggregate(Fold::Rows(exact_spread)),
+        Aggregate(Fold::Spread),
     ),
-    ("variance var_samp var_pop stddev stddev_samp stddev_pop(float8) float8", Aggregate(Fold::Rows(spread))),
-    ("corr covar_samp covar_pop regr_slope regr_intercept(float8, float8) float8", Aggregate(Fold::Rows(spread))),
+    ("variance var_samp var_pop stddev stddev_samp stddev_pop(float8) float8", Aggregate(Fold::Spread)),
+    ("corr covar_samp covar_pop regr_slope regr_intercept(float8, float8) float8", Aggregate(Fold::Spread)),
     (
         "percentile_cont(float8, T) T; percentile_cont(_float8, T) _T for float8 interval",
         Aggregate(Fold::Rows(percentile)),
@@ -56,6 +56,8 @@ pub(crate) enum Fold {
     Average,
     Least,
     Greatest,
+    Bits,
+    Spread,
     /// Buffers the operands of all rows, including nulls. With no rows it is not called and the result is null.
     Rows(fn(&Call, &[Row]) -> Result<Value>),
 }
@@ -68,6 +70,7 @@ pub(crate) struct Accumulator {
     integers: i128,
     value: Value,
     rows: Vec<Row>,
+    spread: Option<Box<Spread>>,
 }
 
 impl Accumulator {
@@ -77,11 +80,16 @@ impl Accumulator {
                 memory.hold(operands)?;
                 self.rows.push(operands.to_vec());
             }
-            (_, Some(Value::Null)) => return Ok(()),
+            _ if operands.iter().any(Value::is_null) => return Ok(()),
+            (Fold::Spread, _) => {
+                memory.grow(if self.spread.is_none() { size_of::<Spread>() } else { 0 })?;
+                self.spread.get_or_insert_with(|| Box::new(Spread::new(callee))).add(operands)?;
+            }
             (Fold::Count, _) | (_, None) => {}
             (Fold::Sum | Fold::Average, Some(Value::Int(int))) => self.integers += i128::from(*int),
             (_, Some(value)) if self.count == 0 => self.keep(value, memory)?,
             (Fold::Sum | Fold::Average, Some(value)) => self.value = sum(&self.value, value, callee.result)?,
+            (Fold::Bits, Some(value)) => self.value = bits(&self.value, value, callee)?,
             (Fold::Least, Some(value)) if *value <= self.value => self.keep(value, memory)?,
             (Fold::Greatest, Some(value)) if *value >= self.value => self.keep(value, memory)?,
             _ => {}
@@ -90,11 +98,41 @@ impl Accumulator {
         Ok(())
     }
 
+    /// Whether [`Accumulator::merged`] gives what adding the rows one by one does. Sums of floats depend on their order.
+    pub fn can_merge(callee: &Callee) -> bool {
+        match fold(callee) {
+            Ok(Fold::Count | Fold::Least | Fold::Greatest | Fold::Bits) => true,
+            Ok(Fold::Sum | Fold::Average | Fold::Spread) => !matches!(callee.result, Type::Float4 | Type::Float8),
+            _ => false,
+        }
+    }
+
+    /// Returns the state after its own rows and then those of `later`.
+    pub fn merged(&self, later: &Self, callee: &Callee) -> Result<Self> {
+        let value = match (fold(callee)?, &self.value, &later.value) {
+            (_, value, Value::Null) | (_, Value::Null, value) => value.clone(),
+            (Fold::Sum | Fold::Average, first, second) => sum(first, second, callee.result)?,
+            (Fold::Bits, first, second) => bits(first, second, callee)?,
+            (Fold::Least, first, second) if first < second => first.clone(),
+            (Fold::Greatest, first, second) if first > second => first.clone(),
+            (.., second) => second.clone(),
+        };
+        let spread = match (&self.spread, &later.spread) {
+            (Some(first), Some(second)) => Some(Box::new(first.merged(second)?)),
+            (spread, None) | (None, spread) => spread.clone(),
+        };
+        let (count, integers) = (self.count + later.count, self.integers + later.integers);
+        Ok(Self { count, integers, value, rows: Vec::new(), spread })
+    }
+
     pub fn finish(&self, callee: &Callee, context: &Context) -> Result<Value> {
         let total = || if self.value.is_null() { Ok(Numeric::scaled(self.integers, 0)) } else { numeric(&self.value) };
         Ok(match (fold(callee)?, &self.value) {
             (Fold::Count, _) => Value::Int(self.count),
             _ if self.count == 0 => Value::Null,
+            (Fold::Spread, _) => {
+                self.spread.as_ref().map_or(Ok(Value::Null), |spread| spread.finish(self.count, callee))?
+            }
             (Fold::Rows(body), _) => {
                 let value = body(&Call { args: &self.rows[0], callee, context }, &self.rows)?;
                 check_size(value.size()).map(|()| value)?
@@ -129,7 +167,8 @@ fn sum(left: &Value, right: &Value, ty: Type) -> Result<Value> {
         }
         (Value::Float(left), Value::Float(right)) => convert(Value::Float(left + right), Type::Float8, ty, &crate::Utc),
         (Value::Interval(left), Value::Interval(right)) => left.plus(*right).map(Value::Interval),
-        _ => numeric(left)?.plus(&numeric(right)?).map(Value::Numeric),
+        (Value::Numeric(left), Value::Numeric(right)) => left.plus(right).map(Value::Numeric),
+        _ => Err(Error::mistyped(ty)),
     }
 }
 
@@ -138,9 +177,9 @@ fn values(rows: &[Row]) -> impl Iterator<Item = &Value> {
     rows.iter().filter_map(|row| row.last().filter(|value| !value.is_null()))
 }
 
-fn bits(call: &Call, rows: &[Row]) -> Result<Value> {
-    let ints = values(rows).filter_map(|value| value.as_int().ok());
-    Ok(ints.reduce(|left, right| if call.name() == "bit_and" { left & right } else { left | right }).into())
+fn bits(left: &Value, right: &Value, callee: &Callee) -> Result<Value> {
+    let (left, right) = (left.as_int()?, right.as_int()?);
+    Ok(Value::Int(if callee.name == "bit_and" { left & right } else { left | right }))
 }
 
 fn string_agg(_: &Call, rows: &[Row]) -> Result<Value> {
@@ -160,43 +199,6 @@ fn json_agg(call: &Call, rows: &[Row]) -> Result<Value> {
         _ => json::Json::Object(calls.map(|call| super::json::member(&call, 0)).collect::<Result<_>>()?),
     };
     json::to_value(json, call.callee.result)
-}
-
-fn exact_spread(call: &Call, rows: &[Row]) -> Result<Value> {
-    let (mut count, mut sum, mut squares) = (0, Numeric::from(0), Numeric::from(0));
-    for value in values(rows) {
-        let value = numeric(value)?;
-        (count, sum, squares) = (count + 1, sum.plus(&value)?, squares.plus(&value.times(&value)?)?);
-    }
-    let freedom = count - i64::from(!call.name().ends_with("_pop"));
-    let spread = squares.times(&count.into())?.minus(&sum.times(&sum)?)?;
-    if freedom <= 0 || spread.is_zero() {
-        return Ok((freedom > 0).then(|| Numeric::from(0)).into());
-    }
-    let variance = spread.divide(&(count * freedom).into())?;
-    Ok(if call.name().starts_with("var") { variance } else { variance.sqrt(Some(variance.scale())) }.into())
-}
-
-/// Statistics of one or two floats, by the updating formulas of Youngs and Cramer.
-fn spread(call: &Call, rows: &[Row]) -> Result<Value> {
-    let [mut n, mut sx, mut sy, mut sxx, mut syy, mut sxy] = [0.0; 6];
-    for row in rows.iter().filter(|row| !row.iter().any(Value::is_null)) {
-        let (y, x) = (float(&row[0])?, float(&row[row.len() - 1])?);
-        (n, sx, sy) = (n + 1.0, sx + x, sy + y);
-        if n > 1.0 {
-            let (dx, dy, pairs) = (x * n - sx, y * n - sy, n * (n - 1.0));
-            (sxx, syy, sxy) = (sxx + dx * dx / pairs, syy + dy * dy / pairs, sxy + dx * dy / pairs);
-        }
-    }
-    let freedom = if call.name().ends_with("_pop") { n } else { n - 1.0 };
-    let ratio = |dividend: f64, divisor: f64| (divisor > 0.0 || divisor.is_nan()).then(|| dividend / divisor);
-    Ok(Value::from(match call.name() {
-        "corr" => ratio(sxy, (sxx * syy).sqrt()),
-        "regr_slope" => ratio(sxy, sxx),
-        "regr_intercept" => ratio(sy * sxx - sx * sxy, sxx * n),
-        name if name.starts_with("stddev") => ratio(sxx, freedom).map(f64::sqrt),
-        _ => ratio(sxy, freedom),
-    }))
 }
 
 /// The rows come sorted by `WITHIN GROUP`.

@@ -9,11 +9,12 @@ mod json;
 mod number;
 mod overload;
 mod pattern;
+mod spread;
 mod string;
 
 use std::sync::Arc;
 
-pub(crate) use aggregate::Accumulator;
+pub(crate) use aggregate::{Accumulator, Fold};
 pub(crate) use overload::resolve;
 pub(crate) use pattern::like_prefix;
 pub use string::quote_identifier;
@@ -47,7 +48,7 @@ pub(crate) enum Body {
     Volatile(fn(&Call) -> Result<Value>),
     /// Not called if an argument is null; there are then no rows.
     Set(fn(&Call) -> Result<Rows>),
-    Aggregate(aggregate::Fold),
+    Aggregate(Fold),
     Window(WindowFunction),
     Host {
         volatile: bool,

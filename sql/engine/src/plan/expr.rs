@@ -104,12 +104,21 @@ impl Expr {
         Self::new(Op::Not, [self])
     }
 
+    pub fn equals(self, other: Expr) -> Self {
+        Self::new(Op::Compare(Comparison::Equal), [self, other])
+    }
+
     pub fn as_constant(&self) -> Option<&Value> {
         if let Op::Constant(Constant(value)) = &self.op { Some(value) } else { None }
     }
 
     pub fn as_slot(&self) -> Option<usize> {
         if let Op::Slot(slot) = self.op { Some(slot) } else { None }
+    }
+
+    /// Returns the slot that it compares like: the slot itself, or a `character(n)` without its padding.
+    pub fn as_column(&self) -> Option<usize> {
+        if self.op == Op::Cast(Type::Bpchar, Type::Text) { self.args[0].as_slot() } else { self.as_slot() }
     }
 
     /// Returns its operations, itself first.
@@ -139,6 +148,38 @@ impl Expr {
         !self.ops().any(|op| matches!(op, Op::Slot(_))) && !self.is_volatile()
     }
 
+    /// Whether it reads a value of a query around this one.
+    pub fn is_correlated(&self) -> bool {
+        self.ops().any(|op| matches!(op, Op::Outer(_)))
+    }
+
+    /// Returns each subquery in it that reads the current row, with the operands that it captures.
+    pub fn subqueries_per_row(&self) -> Vec<(&Arc<Subquery>, &[Expr])> {
+        let (mut pending, mut found) = (Vec::from_iter(self.args.first().map(|_| self)), Vec::new());
+        while let Some(expr) = pending.pop() {
+            pending.extend(&expr.args);
+            if let Op::Subquery(subquery) = &expr.op
+                && expr.args[subquery.tested..].iter().any(|captured| !captured.is_fixed())
+            {
+                found.push((subquery, &expr.args[subquery.tested..]));
+            }
+        }
+        found
+    }
+
+    pub fn runs_subquery_per_row(&self) -> bool {
+        !self.subqueries_per_row().is_empty()
+    }
+
+    /// As [`Expr::conjuncts`], borrowed.
+    pub fn terms(&self) -> Vec<&Expr> {
+        let (mut pending, mut terms) = (vec![self], Vec::new());
+        while let Some(expr) = pending.pop() {
+            if expr.op == Op::And { pending.extend(expr.args.iter().rev()) } else { terms.push(expr) }
+        }
+        terms
+    }
+
     /// Returns the conditions that `AND` joins.
     pub fn conjuncts(self) -> Vec<Expr> {
         let (mut pending, mut conjuncts) = (vec![self], Vec::new());
@@ -164,6 +205,13 @@ impl PartialEq for Constant {
 impl PartialEq for Subquery {
     fn eq(&self, other: &Self) -> bool {
         self.id == other.id
+    }
+}
+
+impl Subquery {
+    /// Whether it is the right side of `IN`.
+    pub fn is_set(&self) -> bool {
+        self.kind == SubqueryKind::Quantified(Quantified::IN)
     }
 }
 

@@ -2,22 +2,41 @@
 //! Within one `SELECT`, below its `Project`, all rows have the same slots: one for each column that the query mentions
 //! and for each value that an operator computes. An operator fills its own, so joins can be taken in any order.
 
+mod condition;
 mod expr;
 mod joins;
+mod order;
+mod part;
+mod search;
 
 use std::{
+    collections::BTreeSet,
     ops::Deref,
     sync::{Arc, atomic::AtomicUsize},
 };
 
 pub(crate) use expr::{Constant, Expr, Op, Quantified, Subquery, SubqueryKind, Test};
-pub(crate) use joins::{From, Leaf, plan_joins};
+pub(crate) use joins::{From, Leaf, Planner};
+pub(crate) use order::{FETCH_COST, KEY_COST};
+pub(crate) use search::{Probe, Search, Term};
 
 use crate::{Order, Table, deeper, function::Callee};
 
+/// The assumed rows of a function or a recursion, and of a group.
+const COMPUTED_ROWS: f64 = 1000.0;
+const GROUP_ROWS: f64 = 10.0;
+/// The greatest estimate, which keeps products of estimates finite.
+const ROWS_MAX: f64 = 1e30;
+
+type Slots = BTreeSet<usize>;
+
 /// A shared operator.
 #[derive(Clone, Debug)]
-pub(crate) struct Plan(Option<Arc<Node>>);
+pub(crate) struct Plan {
+    node: Option<Arc<Node>>,
+    /// About how many rows it returns; at least 1.
+    rows: f64,
+}
 
 #[derive(Debug)]
 pub(crate) enum Node {
@@ -36,6 +55,7 @@ pub(crate) enum Node {
     /// Moves columns of its input to slots, and may set one more slot to true.
     Place(Plan, Arc<[(usize, usize)]>, Option<usize>),
     Join(Arc<Join>),
+    Search(Arc<Search>),
     Filter(Plan, Arc<[Expr]>),
     Aggregate(Plan, Aggregation),
     Window(Plan, Vec<Window>),
@@ -91,8 +111,8 @@ pub(crate) enum JoinKind {
 pub(crate) enum JoinMethod {
     /// Reads the right side once, into a hash table.
     Hash,
-    /// Looks up values of one key in the right side, in batches. Beyond `keys_max` values a hash join is cheaper.
-    Index { key: usize, slot: usize, keys_max: u64 },
+    /// Looks up values of one key in the right side, in batches. Beyond `cost_max` it changes to a hash join.
+    Index { key: usize, slot: usize, cost_max: u64 },
     /// Runs the right side for each left row.
     Lateral,
 }
@@ -172,7 +192,47 @@ pub(crate) struct Recursive {
 
 impl Node {
     pub fn plan(self) -> Plan {
-        Plan(Some(Arc::new(self)))
+        let rows = self.rows();
+        Plan { node: Some(Arc::new(self)), rows: 1.0 }.estimated(rows)
+    }
+
+    /// Estimates its rows from those of its inputs. The planner knows better for scans, filters and joins.
+    fn rows(&self) -> f64 {
+        match self {
+            Node::Unit | Node::Scan(..) => 1.0,
+            Node::Values(rows) => rows.len() as f64,
+            Node::Functions(_) | Node::Recursive(_) => COMPUTED_ROWS,
+            Node::Working(_) => GROUP_ROWS,
+            Node::Common(common) => common.plan.rows,
+            Node::Join(join) => join.left.rows,
+            Node::Search(search) => search.input.rows,
+            Node::Filter(input, conditions) => input.rows * conditions.iter().map(condition::share).product::<f64>(),
+            Node::Aggregate(_, aggregation) if aggregation.keys.is_empty() => 1.0,
+            Node::Aggregate(input, _) => input.rows / GROUP_ROWS,
+            Node::Expand(input, _) => input.rows * GROUP_ROWS,
+            Node::Limit(input, limit) => {
+                let count = limit.count.as_ref().and_then(|count| count.as_constant()?.as_int().ok());
+                count.map_or(input.rows, |count| input.rows.min(count as f64))
+            }
+            Node::Append(first, second) => first.rows + second.rows,
+            Node::Nested(input, _)
+            | Node::Place(input, ..)
+            | Node::Window(input, _)
+            | Node::Project(input, ..)
+            | Node::Sort(input, _)
+            | Node::Distinct(input, _)
+            | Node::Intersect(input, _)
+            | Node::Except(input, _) => input.rows,
+        }
+    }
+
+    /// Whether a relation in `FROM` may read values of a query around it.
+    fn is_correlated(&self) -> bool {
+        match self {
+            Node::Nested(_, captured) => captured.iter().any(Expr::is_correlated),
+            Node::Functions(calls) => calls.iter().flat_map(|call| &call.args).any(Expr::is_correlated),
+            _ => true,
+        }
     }
 }
 
@@ -180,19 +240,24 @@ impl Plan {
     pub fn filtered(self, conditions: Vec<Expr>) -> Plan {
         if conditions.is_empty() { self } else { Node::Filter(self, conditions.into()).plan() }
     }
+
+    fn estimated(mut self, rows: f64) -> Plan {
+        self.rows = rows.clamp(1.0, ROWS_MAX);
+        self
+    }
 }
 
 impl Deref for Plan {
     type Target = Node;
 
     fn deref(&self) -> &Node {
-        self.0.as_ref().expect("only dropping empties a plan")
+        self.node.as_ref().expect("only dropping empties a plan")
     }
 }
 
 impl Drop for Plan {
     /// A long `WITH` or `UNION` makes a tree that is deeper than a thread's stack.
     fn drop(&mut self) {
-        deeper(|| drop(self.0.take()));
+        deeper(|| drop(self.node.take()));
     }
 }

@@ -1,0 +1,101 @@
+//! Rewrites the conditions of `WHERE` and `ON` into forms that the planner can use, and estimates their selectivity.
+//! A rewritten list is true for the same rows; it may be false where the original is null.
+
+use super::{Expr, Op, Slots};
+use crate::{Comparison, Type};
+
+/// The most conditions of an `OR`'s first arm that are looked for in its other arms.
+const FACTORS_MAX: usize = 32;
+/// The assumed share of rows that satisfy an equality, one bound of a range, and anything else.
+const EQUAL_SHARE: f64 = 0.05;
+pub(super) const BOUND_SHARE: f64 = 0.3;
+pub(super) const OTHER_SHARE: f64 = 0.5;
+/// The assumed share of rows with one value of an indexed column.
+const INDEXED_SHARE: f64 = 0.001;
+/// The assumed length of an array that is not a constant.
+const ARRAY_ITEMS: f64 = 10.0;
+
+/// Splits equalities of rows, and moves the conditions that all arms of an `OR` share out of it.
+pub(super) fn normalize(conditions: Vec<Expr>) -> Vec<Expr> {
+    conditions.into_iter().flat_map(factor).flat_map(split_row).collect()
+}
+
+/// Returns a condition on `slots` alone that follows from an `OR`, each of whose arms restricts them.
+pub(super) fn implied(condition: &Expr, slots: &Slots) -> Option<Expr> {
+    let own = |arm: &Expr| {
+        let is_own = |term: &&Expr| !term.is_fixed() && term.slots().is_subset(slots) && cannot_fail(term);
+        let terms: Vec<Expr> = arm.terms().into_iter().filter(is_own).cloned().collect();
+        (!terms.is_empty()).then(|| Expr::new(Op::And, terms))
+    };
+    let arms = (condition.op == Op::Or).then_some(&condition.args)?;
+    Some(Expr::new(Op::Or, arms.iter().map(own).collect::<Option<Vec<_>>>()?))
+}
+
+/// Estimates the share of a relation's rows that satisfy a condition.
+pub(super) fn share(condition: &Expr) -> f64 {
+    crate::deeper(|| match &condition.op {
+        Op::And => condition.args.iter().map(share).product(),
+        Op::Or => condition.args.iter().map(share).sum::<f64>().min(1.0),
+        Op::Not => (1.0 - share(&condition.args[0])).max(OTHER_SHARE),
+        Op::Compare(Comparison::Equal) | Op::IsNull => EQUAL_SHARE,
+        Op::Compare(Comparison::NotEqual) | Op::IsNotNull => 1.0 - EQUAL_SHARE,
+        Op::Compare(_) => BOUND_SHARE,
+        Op::In(values) => (values.len() as f64 * EQUAL_SHARE).min(OTHER_SHARE),
+        Op::Call(callee) if callee.name == "~~" => EQUAL_SHARE,
+        _ => OTHER_SHARE,
+    })
+}
+
+/// If a condition lists the values of a slot, returns the slot and about how many they are.
+pub(super) fn listed(condition: &Expr) -> Option<(usize, f64)> {
+    let (first, rest) = condition.args.split_first()?;
+    let count = match &condition.op {
+        Op::Compare(Comparison::Equal) if first.is_fixed() => return Some((rest.first()?.as_column()?, 1.0)),
+        Op::Compare(Comparison::Equal) => 1.0,
+        Op::In(values) => values.len() as f64,
+        Op::Quantified(quantified) if *quantified == super::Quantified::IN => ARRAY_ITEMS,
+        Op::Subquery(subquery) if subquery.is_set() => subquery.plan.rows,
+        _ => return None,
+    };
+    rest.iter().all(Expr::is_fixed).then_some((first.as_column()?, count))
+}
+
+/// Estimates the rows with one value of an indexed column that is not a key.
+pub(super) fn rows_per_value(rows: f64) -> f64 {
+    (rows * INDEXED_SHARE).max(1.0)
+}
+
+fn factor(condition: Expr) -> Vec<Expr> {
+    let (Op::Or, [first, others @ ..]) = (&condition.op, &condition.args[..]) else { return vec![condition] };
+    let others: Vec<Vec<&Expr>> = others.iter().map(Expr::terms).collect();
+    let is_shared = |term: &&Expr| others.iter().all(|terms| terms.contains(term));
+    let mut shared: Vec<Expr> = first.terms().into_iter().take(FACTORS_MAX).filter(is_shared).cloned().collect();
+    if shared.is_empty() || condition.is_volatile() {
+        return vec![condition];
+    }
+    let rest = |arm: Expr| {
+        let terms: Vec<Expr> = arm.conjuncts().into_iter().filter(|term| !shared.contains(term)).collect();
+        (!terms.is_empty()).then(|| Expr::new(Op::And, terms))
+    };
+    // An arm with nothing left is true wherever the shared conditions are.
+    let arms: Option<Vec<Expr>> = condition.args.into_iter().map(rest).collect();
+    shared.extend(arms.map(|arms| Expr::new(Op::Or, arms)));
+    shared
+}
+
+fn split_row(mut condition: Expr) -> Vec<Expr> {
+    if condition.op != Op::Compare(Comparison::Equal) || condition.args.len() == 2 {
+        return vec![condition];
+    }
+    let rights = condition.args.split_off(condition.args.len() / 2);
+    condition.args.into_iter().zip(rights).map(|(left, right)| left.equals(right)).collect()
+}
+
+/// Whether a condition may be evaluated for rows that other conditions would have removed first.
+fn cannot_fail(condition: &Expr) -> bool {
+    condition.ops().all(|op| {
+        matches!(op, Op::Constant(_) | Op::Slot(_) | Op::Outer(_) | Op::Parameter(_))
+            || matches!(op, Op::And | Op::Or | Op::Not | Op::IsNull | Op::IsNotNull | Op::Compare(_) | Op::In(_))
+            || matches!(op, Op::Cast(Type::Bpchar, Type::Text))
+    })
+}

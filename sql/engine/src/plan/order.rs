@@ -1,0 +1,236 @@
+//! Chooses the order of inner joins, by a beam search over estimated costs. A cost of 1 is that of one scanned row.
+//! Nothing is known about values but the sizes of tables and their keys, so a join is taken to follow a foreign key.
+
+use std::collections::BTreeMap;
+
+use super::{
+    Expr, Op, Slots,
+    condition::{BOUND_SHARE, OTHER_SHARE},
+    part::Part,
+    search::{Probe, Term},
+};
+use crate::Comparison;
+
+/// The cost of looking up one key in an index, and of fetching one row that it finds.
+pub(crate) const KEY_COST: u64 = 4;
+pub(crate) const FETCH_COST: u64 = 3;
+/// The cost of putting a row into a hash table, and of passing one on.
+const HASH_COST: f64 = 1.5;
+const PASS_COST: f64 = 0.3;
+/// More rows may not fit in a statement's memory, so hashing them counts as this many times as dear.
+const HASHED_ROWS_MAX: f64 = 500_000.0;
+const OVERFLOW_FACTOR: f64 = 10.0;
+/// The partial orders that are kept at each step, times the number of relations. Up to 8 relations, that is all.
+const BEAM_RELATIONS_MAX: usize = 560;
+
+/// A set of parts, by their positions.
+type Mask = u128;
+
+/// The parts of a join, and how its conditions connect them.
+pub(super) struct Graph<'a> {
+    parts: &'a [Part],
+    classes: Vec<Class>,
+    /// For each part, the conditions that read it and are in no class.
+    links: Vec<Vec<Link>>,
+    /// For each part, those that it reads laterally.
+    needs: Vec<Mask>,
+}
+
+/// Slots that conditions equate.
+struct Class {
+    /// Each slot, with its part.
+    members: Vec<(usize, usize)>,
+    /// The pairs of parts that a written condition equates.
+    written: Vec<Mask>,
+    parts: Mask,
+    /// About how many different values there are.
+    values: f64,
+}
+
+struct Link {
+    others: Mask,
+    reach: Reach,
+}
+
+/// How a condition finds the rows of a part.
+#[derive(Clone, Copy, PartialEq)]
+enum Reach {
+    Equal,
+    Lower,
+    Upper,
+    None,
+}
+
+/// One more part in an order.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    pub part: usize,
+    /// The rows and the cost of all steps up to this one.
+    pub rows: f64,
+    pub cost: f64,
+    /// The slot in which to look up keys, and whether that is likely to be cheaper than reading the whole part.
+    pub lookup: Option<(usize, bool)>,
+    /// 2 if the matches of a left row are found without trying all rows, 1 if any condition applies, else 0.
+    linkage: u8,
+}
+
+impl<'a> Graph<'a> {
+    pub fn new(parts: &'a [Part], conditions: &[Expr]) -> Self {
+        let owners: BTreeMap<usize, usize> =
+            parts.iter().enumerate().flat_map(|(at, part)| part.slots.iter().map(move |slot| (*slot, at))).collect();
+        let mask = |slots: &Slots| -> Mask {
+            slots.iter().filter_map(|slot| owners.get(slot)).fold(0, |mask, at| mask | bit(*at))
+        };
+        let needs = parts.iter().map(|part| mask(&part.needs)).collect();
+        let mut graph = Graph { parts, classes: Vec::new(), links: parts.iter().map(|_| Vec::new()).collect(), needs };
+        for condition in conditions {
+            let member = |expr: &Expr| expr.as_slot().and_then(|slot| Some((*owners.get(&slot)?, slot)));
+            if let (Op::Compare(Comparison::Equal), [left, right]) = (&condition.op, &condition.args[..])
+                && let (Some(left), Some(right)) = (member(left), member(right))
+            {
+                graph.equate([left, right]);
+                continue;
+            }
+            let read = mask(&condition.slots());
+            for at in (0..parts.len()).filter(|at| read & bit(*at) != 0 && read != bit(*at)) {
+                graph.links[at].push(Link { others: read & !bit(at), reach: Reach::of(condition, &parts[at]) });
+            }
+        }
+        for class in &mut graph.classes {
+            let sizes = || class.members.iter().map(|(at, slot)| (parts[*at].size, parts[*at].key == Some(*slot)));
+            let of_keys = sizes().filter(|size| size.1).map(|size| size.0).reduce(f64::max);
+            class.values = of_keys.unwrap_or_else(|| sizes().map(|size| size.0).fold(f64::MAX, f64::min));
+        }
+        graph
+    }
+
+    /// Returns the cheapest order that was found. `first` is as in [`Planner`](super::Planner).
+    pub fn order(&self, first: Option<usize>) -> Vec<Step> {
+        let count = self.parts.len();
+        let rank = |at: &usize| match &self.parts[*at] {
+            part if part.is_narrowed => 0,
+            part if first.is_some_and(|slot| part.indexed.contains(&slot)) => 1,
+            _ => 2,
+        };
+        let mut starts: Vec<usize> = (0..count).filter(|at| self.needs[*at] == 0).collect();
+        let best = starts.iter().map(rank).min();
+        starts.retain(|at| Some(rank(at)) == best);
+        if self.classes.is_empty() && self.links.iter().all(Vec::is_empty) {
+            starts.truncate(1);
+        }
+        let mut beam: Vec<(Mask, Vec<Step>)> = starts.into_iter().map(|at| (bit(at), vec![self.start(at)])).collect();
+        for length in 1..count {
+            let mut cheapest: BTreeMap<Mask, (usize, Step)> = BTreeMap::new();
+            for (from, (joined, steps)) in beam.iter().enumerate() {
+                for step in self.choices(*joined, &steps[length - 1]) {
+                    let known = cheapest.entry(joined | bit(step.part)).or_insert((from, step));
+                    if step.cost < known.1.cost {
+                        *known = (from, step);
+                    }
+                }
+            }
+            let mut kept = Vec::from_iter(cheapest);
+            kept.sort_by(|(_, (_, left)), (_, (_, right))| left.cost.total_cmp(&right.cost));
+            kept.truncate(BEAM_RELATIONS_MAX / count);
+            let longer =
+                |(joined, (from, step)): (Mask, (usize, Step))| (joined, [&beam[from].1[..], &[step]].concat());
+            beam = kept.into_iter().map(longer).collect();
+        }
+        beam.pop().map(|order| order.1).unwrap_or_default()
+    }
+
+    pub fn start(&self, at: usize) -> Step {
+        Step { part: at, rows: self.parts[at].plan.rows, cost: self.parts[at].cost, lookup: None, linkage: 0 }
+    }
+
+    /// Estimates the join of the parts in `joined`, which ended with `last`, with one more.
+    pub fn step(&self, joined: Mask, last: &Step, next: usize) -> Step {
+        let part = &self.parts[next];
+        let (mut values, mut best) = (1.0, None::<(usize, f64)>);
+        let mut is_direct = !part.needs.is_empty();
+        for class in self.classes.iter().filter(|class| class.parts & joined != 0 && class.parts & bit(next) != 0) {
+            (values, is_direct) = (values * class.values, true);
+            for (_, slot) in class.members.iter().filter(|member| part.indexed.contains(&member.1)) {
+                let found = if part.key == Some(*slot) { 1.0 } else { (part.size / class.values).max(1.0) };
+                best = best.filter(|best| best.1 <= found).or(Some((*slot, found)));
+            }
+        }
+        let applied: Vec<Reach> =
+            self.links[next].iter().filter(|link| link.others & !joined == 0).map(|link| link.reach).collect();
+        let ends = [Reach::Lower, Reach::Upper].iter().filter(|end| applied.contains(end)).count();
+        if applied.contains(&Reach::Equal) {
+            (values, is_direct) = (values * part.size, true);
+        } else if ends == 2 {
+            (values, is_direct) = (values * part.size.sqrt(), true);
+        } else if ends == 1 {
+            values /= BOUND_SHARE;
+        }
+        let pairs = last.rows * part.plan.rows / values.min(part.size);
+        let hashed = part.plan.rows * HASH_COST * if part.plan.rows > HASHED_ROWS_MAX { OVERFLOW_FACTOR } else { 1.0 };
+        let read = if part.needs.is_empty() { part.cost + hashed } else { last.rows * part.cost };
+        let lookup = best.map(|(slot, found)| (slot, last.rows * (KEY_COST as f64 + found * FETCH_COST as f64)));
+        let found = lookup.map_or(read, |lookup| lookup.1.min(read));
+        Step {
+            part: next,
+            rows: (pairs * if applied.contains(&Reach::None) { OTHER_SHARE } else { 1.0 }).clamp(1.0, super::ROWS_MAX),
+            cost: last.cost + found + (last.rows + pairs) * PASS_COST,
+            lookup: lookup.map(|(slot, cost)| (slot, cost < read)),
+            linkage: if is_direct { 2 } else { u8::from(!applied.is_empty()) },
+        }
+    }
+
+    /// Returns the equalities between the steps' last part and the earlier ones that follow from those written.
+    pub fn implied(&self, steps: &[Step]) -> Vec<Expr> {
+        let Some((last, earlier)) = steps.split_last() else { return Vec::new() };
+        let (next, joined) = (bit(last.part), earlier.iter().fold(0, |mask, step| mask | bit(step.part)));
+        let equality = |class: &Class| {
+            let member = |parts: Mask| class.members.iter().find(|member| bit(member.0) & parts != 0);
+            let is_written = class.written.iter().any(|pair| pair & next != 0 && pair & joined != 0);
+            let (left, right) = (member(joined)?, member(next).filter(|_| !is_written)?);
+            Some(Expr::slot(left.1).equals(Expr::slot(right.1)))
+        };
+        self.classes.iter().filter_map(equality).collect()
+    }
+
+    /// Returns the next steps that are best linked: estimates may be wrong, and a cross join is then quadratic.
+    fn choices(&self, joined: Mask, last: &Step) -> Vec<Step> {
+        let ready = (0..self.parts.len()).filter(|at| joined & bit(*at) == 0 && self.needs[*at] & !joined == 0);
+        let mut steps: Vec<Step> = ready.map(|at| self.step(joined, last, at)).collect();
+        let best = steps.iter().map(|step| step.linkage).max();
+        steps.retain(|step| Some(step.linkage) == best);
+        if best == Some(0) {
+            steps.truncate(1);
+        }
+        steps
+    }
+
+    fn equate(&mut self, pair: [(usize, usize); 2]) {
+        let parts = bit(pair[0].0) | bit(pair[1].0);
+        let mut class = Class { members: pair.into(), written: vec![parts], parts, values: 1.0 };
+        for known in self.classes.extract_if(.., |known| pair.iter().any(|member| known.members.contains(member))) {
+            class.members.extend(known.members.into_iter().filter(|member| !pair.contains(member)));
+            class.written.extend(known.written);
+            class.parts |= known.parts;
+        }
+        self.classes.push(class);
+    }
+}
+
+impl Reach {
+    fn of(condition: &Expr, part: &Part) -> Reach {
+        if condition.op == Op::Or {
+            let probes = Probe::all(std::slice::from_ref(condition), &part.slots, &part.indexed);
+            return if !probes.is_empty() && probes.iter().all(Probe::is_narrow) { Reach::Equal } else { Reach::None };
+        }
+        match Term::of(condition, &part.slots) {
+            Some(term) if term.is_lower() => Reach::Lower,
+            Some(term) if term.is_upper() => Reach::Upper,
+            Some(_) => Reach::Equal,
+            None => Reach::None,
+        }
+    }
+}
+
+pub(super) fn bit(at: usize) -> Mask {
+    1 << at
+}

@@ -1,0 +1,162 @@
+//! A planned part of `FROM` with its estimates: how conditions restrict it, and by which method it joins another.
+
+use std::sync::Arc;
+
+use super::{
+    Expr, Join, JoinKind, JoinMethod, Node, Op, Plan, Slots,
+    condition::{listed, rows_per_value, share},
+    order::{FETCH_COST, KEY_COST, Step},
+    search::{Probe, Search},
+};
+use crate::Comparison;
+
+/// An index join that is expected to lose against a hash join gives up after this part of the hash join's cost.
+const DOUBTFUL_LOOKUP_SHARE: f64 = 0.125;
+
+pub(super) struct Part {
+    pub plan: Plan,
+    pub slots: Slots,
+    /// The slots of other parts that must be filled before it runs.
+    pub needs: Slots,
+    /// The slots that support an index lookup.
+    pub indexed: Slots,
+    /// The slot that is its table's primary key.
+    pub key: Option<usize>,
+    /// Its rows before any condition.
+    pub size: f64,
+    /// The cost of reading it once.
+    pub cost: f64,
+    /// Whether an index or a search finds its rows.
+    pub is_narrowed: bool,
+    /// Whether its rows depend on a query around this one.
+    pub is_correlated: bool,
+}
+
+impl Part {
+    /// Returns a part of which only the estimate of its plan is known.
+    pub fn new(plan: Plan, slots: Slots) -> Self {
+        let (needs, indexed, size) = (Slots::new(), Slots::new(), plan.rows);
+        Self { plan, slots, needs, indexed, key: None, size, cost: size, is_narrowed: false, is_correlated: false }
+    }
+
+    /// Applies conditions on its own slots.
+    pub fn restricted(mut self, conditions: Vec<Expr>) -> Self {
+        let (mut rows, is_correlated) = (self.plan.rows, conditions.iter().any(Expr::is_correlated));
+        let probes = if is_correlated && self.is_stable() {
+            Probe::all(&conditions, &self.slots, &self.indexed)
+        } else {
+            vec![]
+        };
+        for condition in &conditions {
+            let Some((slot, count)) = listed(condition).filter(|listed| self.indexed.contains(&listed.0)) else {
+                rows *= share(condition);
+                continue;
+            };
+            let found = (count * if self.key == Some(slot) { 1.0 } else { rows_per_value(self.size) }).min(self.size);
+            rows *= found / self.size;
+            self.cost = self.cost.min(count * KEY_COST as f64 + found * FETCH_COST as f64);
+            // A subquery may return too many values for an index.
+            self.is_narrowed |= !matches!(condition.op, Op::Subquery(_));
+        }
+        if !probes.is_empty() {
+            let narrowing = conditions.iter().filter(|each| !each.is_correlated() && !each.is_volatile());
+            self.is_narrowed |= probes.iter().all(Probe::is_narrow);
+            let search = Search { narrowing: narrowing.cloned().collect(), is_join: false, ..self.search(probes) };
+            (self.plan, self.cost) = (Node::Search(Arc::new(search)).plan(), self.cost.min(rows.max(1.0)));
+        }
+        let filtered = self.filtered(conditions);
+        Self { plan: filtered.plan.estimated(rows), ..filtered }
+    }
+
+    /// Applies conditions row by row. Those that run subqueries come last, each for the rows that are left.
+    pub fn filtered(self, mut conditions: Vec<Expr>) -> Self {
+        let is_correlated = self.is_correlated || conditions.iter().any(Expr::is_correlated);
+        let costly: Vec<Expr> = conditions.extract_if(.., |condition| condition.runs_subquery_per_row()).collect();
+        let plan = costly.into_iter().fold(self.plan.filtered(conditions), |plan, each| plan.filtered(vec![each]));
+        Self { plan, is_correlated, ..self }
+    }
+
+    /// Joins `right` to it, as `step` has estimated.
+    pub fn join(self, mut right: Part, kind: JoinKind, mut on: Vec<Expr>, step: &Step) -> Part {
+        let is_correlated = self.is_correlated || right.is_correlated || on.iter().any(Expr::is_correlated);
+        let (mut left_keys, mut right_keys) = (Vec::new(), Vec::new());
+        let mut method = JoinMethod::Lateral;
+        if right.needs.is_disjoint(&self.slots) {
+            let keys = on.iter().filter_map(|condition| Some(&condition.args[1 - self.side(&right, condition)?]));
+            method = right.method(&Vec::from_iter(keys), kind, step);
+            let probes = if method == JoinMethod::Hash { self.probes(&right, kind, &on) } else { Vec::new() };
+            if !probes.is_empty() {
+                (right.plan, method) = (Node::Search(Arc::new(right.search(probes))).plan(), JoinMethod::Lateral);
+            }
+        }
+        if method != JoinMethod::Lateral {
+            for mut condition in std::mem::take(&mut on) {
+                let Some(at) = self.side(&right, &condition) else {
+                    on.push(condition);
+                    continue;
+                };
+                left_keys.push(condition.args.remove(at));
+                right_keys.append(&mut condition.args);
+            }
+        }
+        let rows = if kind == JoinKind::Inner { step.rows } else { step.rows.max(self.plan.rows) };
+        let (slots, filled) = (&self.slots | &right.slots, right.slots.into_iter().collect());
+        let (left, conditions) = (self.plan, on);
+        let join = Join { left, right: right.plan, kind, slots: filled, left_keys, right_keys, conditions, method };
+        Part {
+            plan: Node::Join(Arc::new(join)).plan().estimated(rows),
+            needs: &(&self.needs | &right.needs) - &slots,
+            slots,
+            indexed: if kind == JoinKind::Full { Slots::new() } else { self.indexed },
+            cost: step.cost,
+            is_correlated,
+            ..self
+        }
+    }
+
+    /// Whether it returns the same rows whenever it is opened.
+    fn is_stable(&self) -> bool {
+        !self.is_correlated && self.needs.is_empty()
+    }
+
+    fn search(&self, probes: Vec<Probe>) -> Search {
+        let (input, slots) = (self.plan.clone(), self.slots.iter().copied().collect());
+        Search { input, slots, narrowing: Vec::new(), probes, cost: self.cost as u64, is_join: true }
+    }
+
+    /// If a condition equates its rows with those of `right`, returns which operand reads its own.
+    fn side(&self, right: &Part, condition: &Expr) -> Option<usize> {
+        let reads = |at: usize, part: &Part| {
+            !condition.args[at].is_fixed() && condition.args[at].slots().is_subset(&part.slots)
+        };
+        let equates = condition.op == Op::Compare(Comparison::Equal) && condition.args.len() == 2;
+        (0..2).find(|at| equates && reads(*at, self) && reads(1 - at, right) && !condition.is_volatile())
+    }
+
+    /// Chooses between an index and a hash table for the right side of a join with these `keys`.
+    fn method(&self, keys: &[&Expr], kind: JoinKind, step: &Step) -> JoinMethod {
+        let indexed = keys.iter().enumerate().filter_map(|(key, expr)| {
+            Some((key, expr.as_column().filter(|slot| self.indexed.contains(slot) && kind != JoinKind::Full)?))
+        });
+        let preferred = step.lookup.map(|lookup| lookup.0).or(self.key);
+        let share = if step.lookup.is_none_or(|lookup| lookup.1) { 1.0 } else { DOUBTFUL_LOOKUP_SHARE };
+        match indexed.min_by_key(|(_, slot)| Some(*slot) != preferred) {
+            Some((key, slot)) => {
+                JoinMethod::Index { key, slot, cost_max: ((self.cost + self.plan.rows) * share) as u64 }
+            }
+            None => JoinMethod::Hash,
+        }
+    }
+
+    /// Returns the probes of a search that is better than a hash table of `right`; none if there is none.
+    fn probes(&self, right: &Part, kind: JoinKind, on: &[Expr]) -> Vec<Probe> {
+        if kind == JoinKind::Full || !right.is_stable() {
+            return Vec::new();
+        }
+        let probes = Probe::all(on, &right.slots, &right.indexed);
+        let has_keys = on.iter().any(|condition| self.side(right, condition).is_some());
+        // A correlated join runs many times, and would build its hash table each time.
+        let is_better = !has_keys || self.is_correlated || probes.iter().any(Probe::has_both_ends);
+        if is_better { probes } else { Vec::new() }
+    }
+}

@@ -1,0 +1,115 @@
+//! Searches: a relation that is read many times, each time for other values of the same expressions. This is the inner
+//! side of a correlated subquery, and of a join on a range or on alternatives. A search may return rows that do not
+//! match, so the conditions that it comes from are always applied after it.
+
+use super::{Expr, Op, Plan, Slots};
+use crate::Comparison;
+
+/// The most arms of an `OR` that a search serves. Each needs a sorted copy of its keys.
+const PROBES_MAX: usize = 16;
+
+#[derive(Debug)]
+pub(crate) struct Search {
+    /// It returns the same rows whenever it is opened.
+    pub input: Plan,
+    /// The slots that `input` fills, ascending.
+    pub slots: Vec<usize>,
+    /// Conditions that are the same for all searches, so that a copy needs only the rows that satisfy them.
+    pub narrowing: Vec<Expr>,
+    /// A row is found if it matches one of them.
+    pub probes: Vec<Probe>,
+    /// About how many rows it takes to read all of `input`.
+    pub cost: u64,
+    /// Whether the values come from the left row of a join, and not from a query around this one.
+    pub is_join: bool,
+}
+
+/// Terms that must all hold: equalities, then bounds on one more key.
+#[derive(Debug)]
+pub(crate) struct Probe {
+    pub terms: Vec<Term>,
+    /// The term whose key is an indexed column.
+    pub indexed: Option<usize>,
+}
+
+/// A comparison of an expression over the searched relation with one that does not read it.
+#[derive(Clone, Debug)]
+pub(crate) struct Term {
+    pub key: Expr,
+    pub comparison: Comparison,
+    pub value: Expr,
+}
+
+impl Search {
+    pub fn is_indexed(&self) -> bool {
+        self.probes.iter().all(|probe| probe.indexed.is_some())
+    }
+}
+
+impl Probe {
+    /// Returns the probes that find the rows with these `slots` for `conditions`; none if all rows must be read.
+    pub(super) fn all(conditions: &[Expr], slots: &Slots, indexed: &Slots) -> Vec<Probe> {
+        let of = |conditions: Vec<&Expr>| Probe::of(&conditions, slots, indexed);
+        let single = of(conditions.iter().collect());
+        if single.as_ref().is_some_and(Probe::is_narrow) {
+            return single.into_iter().collect();
+        }
+        let mut choices = conditions.iter().filter(|each| each.op == Op::Or && each.args.len() <= PROBES_MAX);
+        let arms = choices.find_map(|choice| choice.args.iter().map(|arm| of(arm.terms())).collect::<Option<Vec<_>>>());
+        arms.unwrap_or_else(|| single.into_iter().collect())
+    }
+
+    /// Whether it has an equality, or both ends of a range.
+    pub(super) fn is_narrow(&self) -> bool {
+        self.terms[0].comparison == Comparison::Equal || self.has_both_ends()
+    }
+
+    pub(super) fn has_both_ends(&self) -> bool {
+        self.terms.iter().any(Term::is_lower) && self.terms.iter().any(Term::is_upper)
+    }
+
+    fn of(conditions: &[&Expr], slots: &Slots, indexed: &Slots) -> Option<Probe> {
+        let (mut terms, bounds): (Vec<Term>, Vec<Term>) = conditions
+            .iter()
+            .filter_map(|condition| Term::of(condition, slots))
+            .partition(|term| term.comparison == Comparison::Equal);
+        let is_indexed = |term: &Term| term.key.as_column().is_some_and(|slot| indexed.contains(&slot));
+        let end = |key: &Expr, is_end: fn(&Term) -> bool| bounds.iter().find(|term| is_end(term) && term.key == *key);
+        let ends = |key: &Expr| end(key, Term::is_lower).into_iter().chain(end(key, Term::is_upper));
+        if let Some(best) = bounds.iter().max_by_key(|term| (ends(&term.key).count(), is_indexed(term))) {
+            terms.extend(ends(&best.key).cloned());
+        }
+        // One end of a range usually selects far more rows than the equalities before it.
+        let is_narrow = terms.iter().filter(|term| term.comparison != Comparison::Equal).count() == 2;
+        let first = terms.first()?.comparison;
+        let indexed = terms.iter().position(|term| is_indexed(term) && (is_narrow || term.comparison == first));
+        Some(Probe { terms, indexed })
+    }
+}
+
+impl Term {
+    pub(super) fn of(condition: &Expr, slots: &Slots) -> Option<Term> {
+        let (Op::Compare(comparison), [left, right]) = (&condition.op, &condition.args[..]) else { return None };
+        let fits = |key: &Expr, value: &Expr| {
+            let (own, other) = (key.slots(), value.slots());
+            let is_key = !own.is_empty() && own.is_subset(slots) && !key.is_correlated();
+            is_key && other.is_disjoint(slots) && (!other.is_empty() || value.is_correlated())
+        };
+        let (key, comparison, value) = match *comparison {
+            Comparison::NotEqual => return None,
+            _ if condition.is_volatile() => return None,
+            comparison if fits(left, right) => (left, comparison, right),
+            comparison if fits(right, left) => (right, comparison.mirrored(), left),
+            _ => return None,
+        };
+        Some(Term { key: key.clone(), comparison, value: value.clone() })
+    }
+
+    pub(super) fn is_lower(&self) -> bool {
+        matches!(self.comparison, Comparison::Greater | Comparison::GreaterOrEqual)
+    }
+
+    pub(super) fn is_upper(&self) -> bool {
+        matches!(self.comparison, Comparison::Less | Comparison::LessOrEqual)
+    }
+}
