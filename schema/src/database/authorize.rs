@@ -75,7 +75,7 @@ impl Database {
     pub fn api_for<'f>(&'f self, session: &'f Session) -> BoxFuture<'f, Result<(Arc<str>, u32), TransactionError>> {
         Box::pin(async move {
             let (caller, _) = self.authorize_newest(session, self.default_deadline()).await?;
-            Ok((caller.api.sdl.clone(), caller.schema.catalog.version))
+            Ok((caller.api.generated().sdl.clone(), caller.schema.catalog.version))
         })
     }
 

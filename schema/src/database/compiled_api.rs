@@ -19,13 +19,18 @@ const DOCUMENT_BYTES: usize = 4 << 10;
 pub(super) struct CompiledApi {
     /// The catalog that it is generated from.
     pub(super) catalog: Arc<Catalog>,
-    /// The generated SDL.
-    pub(super) sdl: Arc<str>,
-    pub(super) schema: Valid<Schema>,
-    pub(super) implementers: HashMap<Name, Implementers>,
+    /// Generated on first use: SQL needs only the catalog.
+    generated: OnceLock<Generated>,
     /// The schema with the federation fields; compiled on a gateway's first request.
     subgraph: OnceLock<Valid<Schema>>,
     prepared: BoundedCache<DocumentKey, Arc<PreparedDocument>, PlanWeighter>,
+}
+
+/// The GraphQL schema of a catalog.
+pub(super) struct Generated {
+    pub(super) sdl: Arc<str>,
+    pub(super) schema: Valid<Schema>,
+    pub(super) implementers: HashMap<Name, Implementers>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -58,17 +63,20 @@ impl Weighter<DocumentKey, Arc<PreparedDocument>> for PlanWeighter {
 
 impl CompiledApi {
     pub(super) fn new(catalog: Arc<Catalog>, limits: &Limits) -> CompiledApi {
-        let sdl = api::generate(&catalog);
-        let schema = api::compile(&sdl);
-        let implementers = schema.implementers_map();
         CompiledApi {
             catalog,
-            sdl: sdl.into(),
-            schema,
-            implementers,
+            generated: OnceLock::new(),
             subgraph: OnceLock::new(),
             prepared: bounded_cache(limits.plans_max, PlanWeighter),
         }
+    }
+
+    pub(super) fn generated(&self) -> &Generated {
+        self.generated.get_or_init(|| {
+            let sdl = api::generate(&self.catalog);
+            let schema = api::compile(&sdl);
+            Generated { sdl: sdl.into(), implementers: schema.implementers_map(), schema }
+        })
     }
 
     /// The parsed and validated document, and whether it came from the cache.
@@ -85,9 +93,9 @@ impl CompiledApi {
             return Ok((prepared, true));
         }
         let schema = if federation::may_be_selected(query) {
-            self.subgraph.get_or_init(|| api::compile(&federation::executable_sdl(&self.catalog, &self.sdl)))
+            self.subgraph.get_or_init(|| api::compile(&federation::executable_sdl(&self.catalog, &self.generated().sdl)))
         } else {
-            &self.schema
+            &self.generated().schema
         };
         let prepared = Arc::new(PreparedDocument::new(schema, limits, query, operation)?);
         let key = DocumentKey { query: query.into(), operation: operation.map(Into::into) };

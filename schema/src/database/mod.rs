@@ -183,7 +183,7 @@ impl Database {
     pub fn api(&self) -> BoxFuture<'_, Result<(Arc<str>, u32), Error>> {
         Box::pin(async move {
             let compiled_schema = self.latest_schema().await?;
-            Ok((compiled_schema.admin_api.sdl.clone(), compiled_schema.catalog.version))
+            Ok((compiled_schema.admin_api.generated().sdl.clone(), compiled_schema.catalog.version))
         })
     }
 

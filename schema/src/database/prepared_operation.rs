@@ -53,7 +53,7 @@ impl PreparedOperation {
         let (prepared, known) = cache
             .prepare(limits, &request.query, request.operation_name.as_deref())
             .map_err(|failures| with_hint(database, &caller, request, failures))?;
-        let (schema, operation) = (&caller.api.schema, &prepared.operation);
+        let (schema, operation) = (&caller.api.generated().schema, &prepared.operation);
         if request.read_only && operation.is_mutation() {
             let message = "Only queries can be sent with GET: send this with POST.";
             return Err(vec![ApiError::new(Code::OperationNotAllowed, message)]);
@@ -123,10 +123,10 @@ impl PreparedOperation {
             return Ok(services.collect());
         }
         let failed = |message: String| ApiError::new(Code::BadUserInput, message);
-        let (schema, operation) = (&self.caller.api.schema, &self.prepared.operation);
+        let (schema, operation) = (&self.caller.api.generated().schema, &self.prepared.operation);
         // They were coerced by our own rules, which keep all digits.
         let values = Valid::assume_valid(self.variables.plain(&operation.variables));
-        let (document, implementers) = (&self.prepared.document, &self.caller.api.implementers);
+        let (document, implementers) = (&self.prepared.document, &self.caller.api.generated().implementers);
         // Given the other root fields, the library would coerce their arguments too, without their variables.
         let selections = self.plan.introspection.iter().cloned().map(Selection::Field).collect();
         let selection_set = SelectionSet { ty: operation.selection_set.ty.clone(), selections };
@@ -145,7 +145,7 @@ impl PreparedOperation {
         let api = &self.caller.api;
         let value = |field: &Selected<ServiceField>| match field.kind {
             ServiceField::Typename => federation::SERVICE_TYPE.to_owned(),
-            ServiceField::Sdl => federation::subgraph_sdl(&api.catalog, &api.sdl),
+            ServiceField::Sdl => federation::subgraph_sdl(&api.catalog, &api.generated().sdl),
         };
         let object: serde_json::Value = fields.iter().map(|field| (field.key.to_string(), value(field))).collect();
         object.to_string().into_bytes()
