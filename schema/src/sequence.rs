@@ -5,12 +5,12 @@
 
 use crate::TransactionError;
 use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
-use vivarium_consensus::{Node, Result};
+use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
+use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture};
 use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space};
 
@@ -53,12 +53,57 @@ pub struct Sequences {
     database: DatabaseId,
     /// Held while a block is reserved, so that waiting creates share it.
     blocks: Arc<Mutex<Blocks>>,
+    uncommitted: Option<Arc<Uncommitted>>,
+}
+
+/// The sequences that an open transaction's schema change has created. If it rolls back, other fields get their IDs, so
+/// they reserve nothing: each has one endless block, whose start is stored with the commit.
+struct Uncommitted {
+    /// The version of the schema that the transaction began with.
+    schema_version: u32,
+    fields: BTreeSet<(CollectionId, FieldId)>,
+    blocks: Mutex<Blocks>,
 }
 
 impl Sequences {
     /// The sequences of a database, their blocks reserved through `node`.
     pub fn new(node: Node, database: DatabaseId) -> Sequences {
-        Sequences { node, database, blocks: Arc::default() }
+        Sequences { node, database, blocks: Arc::default(), uncommitted: None }
+    }
+
+    /// These sequences and those of `fields`, which `transaction` creates on top of the schema of `schema_version`.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub(crate) async fn with_uncommitted(
+        &self,
+        transaction: &mut Transaction,
+        schema_version: u32,
+        fields: BTreeSet<(CollectionId, FieldId)>,
+    ) -> Result<Sequences> {
+        let keys = Vec::from_iter(fields.iter().map(|(collection, field)| key(self.database, *collection, *field)));
+        let mut blocks = Blocks::new();
+        for (place, cell) in fields.iter().zip(transaction.get_many(Space::Meta, &keys).await?) {
+            let next = cell.map_or(Ok(i64::MIN), |cell| decode(&cell.value))?;
+            blocks.insert(*place, Block { unused: next..i64::MAX, schema_version });
+        }
+        let uncommitted = Uncommitted { schema_version, fields, blocks: Mutex::new(blocks) };
+        Ok(Sequences { uncommitted: Some(Arc::new(uncommitted)), ..self.clone() })
+    }
+
+    /// Whether the open transaction has created the sequence of a field.
+    pub(crate) fn is_uncommitted(&self, collection: CollectionId, field: FieldId) -> bool {
+        self.uncommitted.as_ref().is_some_and(|uncommitted| uncommitted.fields.contains(&(collection, field)))
+    }
+
+    /// Writes the next numbers of the sequences that `transaction` has created.
+    pub(crate) async fn store_uncommitted(&self, transaction: &mut Transaction) {
+        let Some(uncommitted) = &self.uncommitted else { return };
+        let blocks = uncommitted.blocks.lock().await;
+        for ((collection, field), block) in blocks.iter().filter(|(_, block)| block.unused.start > i64::MIN) {
+            let next = block.unused.start.to_be_bytes().to_vec();
+            transaction.put(Space::Meta, key(self.database, *collection, *field), next);
+        }
     }
 
     /// The next `count` numbers of a field, in increasing order. A new sequence begins at `start`.
@@ -73,11 +118,11 @@ impl Sequences {
         start: i64,
         count: usize,
     ) -> std::result::Result<Vec<i64>, TransactionError> {
-        let mut blocks = self.blocks.lock().await;
-        let block = blocks.entry((collection, field)).or_default().usable(schema_version);
-        let mut numbers: Vec<i64> = block.by_ref().filter(|number| *number >= start).take(count).collect();
+        let mut block = self.block(schema_version, collection, field).await;
+        block.start = block.start.max(start).min(block.end);
+        let mut numbers: Vec<i64> = block.by_ref().take(count).collect();
         let missing = count - numbers.len();
-        if missing > 0 {
+        if missing > 0 && !self.is_uncommitted(collection, field) {
             let size = i64::try_from(missing).unwrap_or(i64::MAX).max(BLOCK);
             *block = self.reserve(collection, field, start, size).await?;
             numbers.extend(block.by_ref().take(missing));
@@ -97,8 +142,7 @@ impl Sequences {
         start: i64,
         count: u64,
     ) -> std::result::Result<i64, TransactionError> {
-        let mut blocks = self.blocks.lock().await;
-        let block = blocks.entry((collection, field)).or_default().usable(schema_version);
+        let mut block = self.block(schema_version, collection, field).await;
         let count = i64::try_from(count).unwrap_or(i64::MAX);
         block.start = block.start.max(start).min(block.end);
         if block.end - block.start < count {
@@ -121,15 +165,29 @@ impl Sequences {
         field: FieldId,
         number: i64,
     ) -> std::result::Result<(), TransactionError> {
-        let mut blocks = self.blocks.lock().await;
-        let block = blocks.entry((collection, field)).or_default().usable(schema_version);
+        let mut block = self.block(schema_version, collection, field).await;
         if number < block.start {
             return Ok(());
         }
         let next = number.saturating_add(1);
         // Beyond the block, the stored next number is unknown here.
-        *block = if next < block.end { next..block.end } else { self.reserve(collection, field, next, 0).await? };
+        let is_inside = next < block.end || self.is_uncommitted(collection, field);
+        *block = if is_inside { next..block.end } else { self.reserve(collection, field, next, 0).await? };
         Ok(())
+    }
+
+    /// Locks the unused numbers of a field.
+    async fn block(
+        &self,
+        schema_version: u32,
+        collection: CollectionId,
+        field: FieldId,
+    ) -> MappedMutexGuard<'_, Range<i64>> {
+        let uncommitted = self.uncommitted.as_deref();
+        let schema_version = uncommitted.map_or(schema_version, |uncommitted| uncommitted.schema_version);
+        let own = uncommitted.filter(|_| self.is_uncommitted(collection, field));
+        let blocks = own.map_or(&*self.blocks, |own| &own.blocks).lock().await;
+        MutexGuard::map(blocks, |blocks| blocks.entry((collection, field)).or_default().usable(schema_version))
     }
 
     /// Moves the stored next number past a block, in a transaction of its own, and returns the block.

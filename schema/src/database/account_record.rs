@@ -94,8 +94,9 @@ impl Database {
             let message = failure.message.replacen(&format!("The variable $data.{} ", field.name), "The login ", 1);
             ApiError { message: message.replacen("The variable $", "The member ", 1), ..failure }
         };
-        let variables = Variables::coerce(&caller.api.generated().schema, &prepared.operation, Some(&variables), caller.user())
-            .map_err(|failures| chained(failures.into_iter().map(reworded).collect()))?;
+        let variables =
+            Variables::coerce(&caller.api.generated().schema, &prepared.operation, Some(&variables), caller.user())
+                .map_err(|failures| chained(failures.into_iter().map(reworded).collect()))?;
         let Some(Input::Object(mut data)) = variables.get(0).cloned() else {
             unreachable!("the variable is an object")
         };

@@ -269,6 +269,12 @@ impl Authorization {
         };
     }
 
+    /// Gives an admin a schema that its transaction has yet to commit.
+    pub(super) fn adopt(&mut self, schema: Arc<CompiledSchema>) {
+        assert!(self.restriction.is_none(), "only an admin changes the schema");
+        (self.api, self.schema) = (schema.admin_api.clone(), schema);
+    }
+
     /// Whether the caller gets plans, warnings and timings.
     pub(super) fn has_diagnostics(&self) -> bool {
         self.policy().is_none_or(|policy| policy.diagnostics)

@@ -93,7 +93,8 @@ impl CompiledApi {
             return Ok((prepared, true));
         }
         let schema = if federation::may_be_selected(query) {
-            self.subgraph.get_or_init(|| api::compile(&federation::executable_sdl(&self.catalog, &self.generated().sdl)))
+            self.subgraph
+                .get_or_init(|| api::compile(&federation::executable_sdl(&self.catalog, &self.generated().sdl)))
         } else {
             &self.generated().schema
         };

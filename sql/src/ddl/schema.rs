@@ -37,6 +37,8 @@ pub(super) struct Schema {
     /// The notices of the current statement.
     pub(super) notices: Vec<String>,
     pub(super) makes_links: bool,
+    /// Its steps are applied in one transaction, so any of them may fail.
+    pub(super) is_atomic: bool,
 }
 
 /// A table.

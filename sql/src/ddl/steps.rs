@@ -1,11 +1,13 @@
 //! Splits the edits of a draft into schema changes.
 //!
-//! Invariant: existing rows can only make the first change fail, so a failure leaves everything unchanged.
+//! Invariant: a failure leaves everything unchanged. Unless the changes are made in one transaction, existing rows can
+//! therefore only make the first one fail.
 //!
 //! A schema change backfills the default into required fields only; SQL backfills it into new columns only. So a first
 //! change declares the defaults that SQL's backfill needs, and a second, which cannot fail on any row, declares the
 //! final ones.
 
+use super::Draft;
 use super::schema::{Schema, is_required, named_type};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result, SqlState};
@@ -20,6 +22,21 @@ pub(super) struct Fill {
     field_type: String,
     /// `None` leaves them null.
     default: Option<Directive>,
+}
+
+impl Draft {
+    /// For steps that are applied in one transaction. No row was written since `earlier` added its columns.
+    #[must_use]
+    pub fn atomic(mut self, earlier: Option<&Draft>) -> Draft {
+        self.schema.is_atomic = true;
+        for (name, entry) in &mut self.schema.tables {
+            let Some(known) = earlier.and_then(|earlier| earlier.schema.tables.get(name)) else { continue };
+            for slot in &mut entry.columns {
+                slot.is_empty = known.columns.iter().any(|each| each.is_empty && each.sql.name == slot.sql.name);
+            }
+        }
+        self
+    }
 }
 
 impl Schema {
@@ -89,7 +106,7 @@ impl Schema {
 
     /// Records an edit that could fail on existing rows. After the first step, the failure would come too late.
     pub(super) fn note_refusable(&mut self, table: &str) {
-        if !self.steps.is_empty() {
+        if !self.steps.is_empty() && !self.is_atomic {
             let hint = "Make this change in a transaction of its own.";
             self.require_empty(table, "a constraint or a new type in a transaction's second schema change,", hint);
             self.refusing.extend(self.tables[table].stored);
@@ -103,7 +120,7 @@ impl Schema {
         }
     }
 
-    fn end_step(&mut self) -> Result<()> {
+    pub(super) fn end_step(&mut self) -> Result<()> {
         if self.steps.len() >= STEPS_MAX {
             let message = format!("the transaction needs more than {STEPS_MAX} schema changes");
             return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).with_hint("Commit in between."));

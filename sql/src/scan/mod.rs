@@ -52,8 +52,11 @@ impl SchemaCache {
                 Arc::new(Schema { catalog: catalog.clone(), tables, sizes: Mutex::default() })
             }
         };
-        cached.push_front(schema.clone());
-        cached.truncate(CACHED_MAX);
+        // No other transaction has an uncommitted schema.
+        if !transaction.has_changed_schema() {
+            cached.push_front(schema.clone());
+            cached.truncate(CACHED_MAX);
+        }
         schema
     }
 }

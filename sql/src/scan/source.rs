@@ -29,6 +29,15 @@ impl TableSource {
         TableSource { context, schema, transaction: Arc::new(Mutex::new(Some(transaction))), now }
     }
 
+    /// Follows the transaction to its current schema, after DDL or a rollback to a savepoint.
+    pub fn refresh(&mut self) {
+        if let Some(open) = lock(&self.transaction).as_ref()
+            && !Arc::ptr_eq(open.catalog(), &self.schema.catalog)
+        {
+            self.schema = self.context.port.schemas.of(open);
+        }
+    }
+
     /// Calls the transaction.
     pub fn with<T>(&self, call: impl FnOnce(&mut Interactive) -> Result<T>) -> Result<T> {
         call(

@@ -88,11 +88,7 @@ impl Session<'_> {
             return Err(failed_block());
         }
         self.enter();
-        // Applying DDL would end the snapshot that the portal reads, so it is postponed.
-        let pending = self.transaction.schema_change.take();
-        let resumed = if is_running { self.snapshot_to_run(Mode::ReadWrite).map(drop) } else { Ok(()) };
-        self.transaction.schema_change = pending;
-        resumed
+        if is_running { self.snapshot_to_run(Mode::ReadWrite).map(drop) } else { Ok(()) }
     }
 
     pub(super) fn refuse_if_failed(&self, statement: &Statement) -> Result<()> {
@@ -184,7 +180,7 @@ impl Session<'_> {
             && (self.transaction.block != Block::None || !self.transaction.has_changes())
     }
 
-    fn is_last_statement(&self) -> bool {
+    pub(super) fn is_last_statement(&self) -> bool {
         let ends = self.steps.front().map_or(self.wire.peek() == Some(b'S'), |next| matches!(next, SessionStep::End));
         ends && self.transaction.block == Block::None
     }

@@ -1,67 +1,143 @@
-//! DDL: statements edit a draft of the SDL, which is applied at the commit, or before the next statement on tables.
+//! DDL: each statement edits the SDL, and changes the schema inside the transaction. What is too large for that is
+//! postponed to the commit, and runs there as an online schema change.
 //!
-//! Invariant: a draft is applied only by an admin, only to the version that it began with, and only while no row is written.
+//! Invariant: only a transaction that writes no row commits online, and only on the version that it began with.
 
 use super::Session;
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
-use crate::ddl::{Draft, SchemaChangeStep};
+use crate::ddl::{DdlResult, Draft, Emptiness, SchemaChangeStep};
 use crate::port::lock;
 use crate::port::message::Severity;
 use sqlparser::ast;
 use std::rc::Rc;
-use vivarium_schema::database::interactive::{Interactive, Mode, Query};
+use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
 use vivarium_schema::database::{ApplyOptions, Safety};
+use vivarium_schema::{ApiError, Code};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
 
-/// Edits that have not been applied.
+/// The most rows of a table that a statement validates, rewrites or indexes in a transaction: about a second of work.
+const ROWS_MAX: usize = 100_000;
+/// The same for a statement that is a transaction of its own. It loses nothing online, where it yields to other clients.
+const ROWS_ALONE_MAX: usize = 10_000;
+
+/// The DDL of a transaction.
 #[derive(Clone)]
 pub(super) struct SchemaChange {
-    draft: Rc<Draft>,
-    /// The schema version that the edits are based on.
+    /// All its statements as one online change; `None` if they cannot be one.
+    online: Option<Rc<Draft>>,
+    /// The schema version that they are based on.
     version: u32,
+    /// Why a statement did not fit into the transaction, which then holds a part of its work and cannot be used.
+    postponed: Option<Rc<str>>,
+}
+
+impl SchemaChange {
+    pub fn is_postponed(&self) -> bool {
+        self.postponed.is_some()
+    }
+
+    pub fn refuse_if_postponed(&self) -> Result<()> {
+        self.postponed.as_deref().map_or(Ok(()), |reason| Err(too_large(reason)))
+    }
 }
 
 impl Session<'_> {
-    /// Adds a statement to the draft, and returns its tag.
+    /// Runs a DDL statement, and returns its tag.
     pub(super) fn define(&mut self, statement: &ast::Statement) -> Result<&'static str> {
-        let pending = self.transaction.schema_change.take();
-        // The snapshot is taken while no draft is pending, since that would be applied first.
-        let catalog = self
-            .snapshot_to_run(Mode::ReadWrite)
-            .and_then(|source| source.with(|open| Ok((admin(open)?, open.whole_catalog().clone()))));
-        self.transaction.schema_change.clone_from(&pending);
-        let (_, catalog) = catalog?;
-        let mut change = match pending {
-            Some(change) => change,
-            None => SchemaChange { draft: Rc::new(Draft::new(&catalog)?), version: catalog.version },
-        };
-        let before = (change.draft.earlier_steps(), change.draft.sdl());
-        let draft = Rc::make_mut(&mut change.draft);
-        draft.set_zone(&self.context.settings().zone());
-        let outcome = draft.apply(statement)?;
-        if (change.draft.earlier_steps(), change.draft.sdl()) != before {
-            if self.transaction.has_writes() {
-                let error = Error::new(
-                    SqlState::ACTIVE_SQL_TRANSACTION,
-                    format!("{} cannot follow a write of rows in one transaction", outcome.tag),
-                );
-                return Err(error.with_hint("Commit first, or change the schema before you write."));
-            }
-            self.transaction.schema_change = Some(change);
+        if matches!(statement, ast::Statement::CreateIndex(create) if create.concurrently) {
+            self.transaction.refuse_block("CREATE INDEX CONCURRENTLY")?;
         }
+        let outcome = match self.transaction.schema_change.clone() {
+            Some(SchemaChange { online: Some(mut online), version, postponed: postponed @ Some(_) }) => {
+                let outcome = self.edit(Rc::make_mut(&mut online), statement)?;
+                self.transaction.schema_change = Some(SchemaChange { online: Some(online), version, postponed });
+                outcome
+            }
+            earlier => self.define_in_transaction(statement, earlier)?,
+        };
         for notice in outcome.notices {
             self.notify(Severity::Notice, &Error::new(SqlState::SUCCESSFUL_COMPLETION, notice));
         }
         Ok(outcome.tag)
     }
 
-    /// Applies the draft, if there is one. The transaction continues in a new snapshot.
-    pub(super) fn apply_schema_change(&mut self) -> Result<()> {
-        let Some(SchemaChange { draft, mut version }) = self.transaction.schema_change.take() else { return Ok(()) };
-        let (steps, context) = (draft.finish()?, self.context.clone());
-        self.portals.hold_all(context.held_bytes_max())?;
+    /// Commits a transaction that has changed the schema. `open` is its snapshot.
+    pub(super) fn commit_schema_change(&mut self, change: &SchemaChange, open: Option<Interactive>) -> Result<()> {
+        let online = change.online.as_deref().filter(|_| !self.transaction.has_written);
+        if let Some(open) = open.filter(|_| !change.is_postponed()) {
+            // Online, other sessions' writes are migrated too instead of conflicting, and no limit of a commit applies.
+            let may_repeat = online.is_some() && !open.has_used_records();
+            let helped = [SqlState::SERIALIZATION_FAILURE, SqlState::PROGRAM_LIMIT_EXCEEDED, SqlState::DISK_FULL];
+            match self.commit_writes(open) {
+                Err(error) if may_repeat && helped.contains(&error.code) => {}
+                committed => return committed,
+            }
+        }
+        online.map_or(Ok(()), |online| self.apply_online(online, change.version))
+    }
+
+    fn define_in_transaction(
+        &mut self,
+        statement: &ast::Statement,
+        earlier: Option<SchemaChange>,
+    ) -> Result<DdlResult> {
+        let is_alone = self.transaction.is_blank() && self.is_last_statement();
+        let source = self.snapshot_to_run(Mode::ReadWrite)?;
+        let catalog = source.with(|open| admin(open).map(|_| open.whole_catalog().clone()))?;
+        let draft = Draft::new(&catalog)?;
+        let first = || SchemaChange { online: Some(Rc::new(draft.clone())), version: catalog.version, postponed: None };
+        let mut change = earlier.unwrap_or_else(first);
+        change.online.take_if(|_| self.transaction.has_written);
+        let mut draft = draft.atomic(change.online.as_deref());
+        let before = draft.sdl();
+        let outcome = self.edit(&mut draft, statement)?;
+        if draft.earlier_steps() == 0 && draft.sdl() == before {
+            return Ok(outcome);
+        }
+        let steps = draft.finish()?;
+        change.online.take_if(|online| self.edit(Rc::make_mut(online), statement).is_err());
+        self.portals.hold_all(self.context.held_bytes_max())?;
+        let records_max = if is_alone { ROWS_ALONE_MAX } else { ROWS_MAX };
+        if let Some(reason) = source.with(|open| self.apply_steps(open, &steps, records_max))? {
+            if change.online.is_none() {
+                return Err(too_large(&reason));
+            }
+            change.postponed = Some(reason.into());
+        }
+        self.transaction.schema_change = Some(change);
+        Ok(outcome)
+    }
+
+    fn edit(&self, draft: &mut Draft, statement: &ast::Statement) -> Result<DdlResult> {
+        draft.set_zone(&self.context.settings().zone());
+        draft.apply(statement)
+    }
+
+    /// Applies the steps of a statement in the transaction. Returns the reason if they do not fit into one.
+    fn apply_steps(
+        &self,
+        open: &mut Interactive,
+        steps: &[SchemaChangeStep],
+        records_max: usize,
+    ) -> Result<Option<String>> {
+        self.check_empty(open, steps.first().map_or(&[], |step| &step.must_be_empty))?;
         for step in steps {
+            let edit = SchemaEdit { sdl: &step.sdl, records_max };
+            match self.context.wait(async { Ok(open.change_schema(edit).await) })? {
+                Ok(()) => {}
+                Err(SchemaRefusal::TooLarge(reason)) => return Ok(Some(reason)),
+                Err(SchemaRefusal::Invalid(error)) => return Err(of_schema_change(error)),
+                Err(SchemaRefusal::Failed(failure)) => return Err(of_invalid_row(*failure)),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Applies a draft as online schema changes, each of which commits on its own.
+    fn apply_online(&mut self, draft: &Draft, mut version: u32) -> Result<()> {
+        let context = self.context.clone();
+        for step in draft.finish()? {
             let actor = self.check_step(&step, version)?;
             // A backfill has no deadline, and is not cancelled: the cluster would finish it anyway.
             let applied = context.port.handle.block_on(async {
@@ -76,9 +152,6 @@ impl Session<'_> {
             });
             version = applied.map_err(of_schema_change)?.version;
             self.replay = None;
-            self.transaction.schema_changes += 1;
-            self.transaction.forget_drafts();
-            self.transaction.release();
             self.transaction.began = Some(runtime::now());
             self.begin_turn();
             lock(&context.turn).defers_cancel = true;
@@ -95,15 +168,20 @@ impl Session<'_> {
         if open.whole_catalog().version != version {
             return Err(of_abort(vivarium_consensus::Error::Conflict.into()));
         }
+        self.check_empty(&mut open, &step.must_be_empty)?;
+        Ok(actor)
+    }
+
+    fn check_empty(&self, open: &mut Interactive, tables: &[Emptiness]) -> Result<()> {
         let catalog = open.whole_catalog().clone();
-        for table in step.must_be_empty.iter().filter(|table| catalog.collection(table.collection).is_some()) {
+        for table in tables.iter().filter(|table| catalog.collection(table.collection).is_some()) {
             let query = Query { collection: table.collection, criteria: Vec::new(), order: Vec::new(), limit: Some(1) };
             let mut scan = open.scan(&query).map_err(of_failure)?;
-            if !context.wait(open.next(&mut scan))?.is_empty() {
+            if !self.context.wait(open.next(&mut scan))?.is_empty() {
                 return Err(table.error.clone());
             }
         }
-        Ok(actor)
+        Ok(())
     }
 }
 
@@ -113,4 +191,25 @@ fn admin(transaction: &Interactive) -> Result<String> {
             .with_hint("It needs a key with the role admin.")
     };
     transaction.admin().map(str::to_owned).ok_or_else(denied)
+}
+
+fn too_large(reason: &str) -> Error {
+    Error::unsupported("a schema change of this size in one transaction with queries or writes")
+        .with_detail(reason)
+        .with_hint("Run the DDL outside a transaction block, or in one that has only DDL: it then runs online.")
+}
+
+/// The error for a row that violates the new schema. A migration has one code for all that is wrong with a row's own
+/// values, and tells them apart by its wording.
+fn of_invalid_row(failure: ApiError) -> Error {
+    let says = |words: &str| failure.code == Code::CheckViolation && failure.message.contains(words);
+    if says(" that does not fit: ") {
+        Error::new(SqlState::INVALID_TEXT_REPRESENTATION, failure.message)
+    } else if says(" does not fit in ") {
+        Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, failure.message)
+    } else if says(", which is required now") {
+        Error::new(SqlState::NOT_NULL_VIOLATION, failure.message)
+    } else {
+        of_failure(failure)
+    }
 }

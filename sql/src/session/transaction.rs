@@ -34,10 +34,8 @@ pub(super) struct Transaction {
     pub began: Option<Instant>,
     /// It may have written rows.
     pub has_written: bool,
-    /// DDL that has not been applied yet.
+    /// Its DDL, if it has changed the schema.
     pub schema_change: Option<SchemaChange>,
-    /// How many times DDL has been applied. A rollback does not undo it.
-    pub schema_changes: usize,
     snapshot: Option<TableSource>,
     /// A statement has run in the snapshot, and was not only planned in it.
     is_snapshot_used: bool,
@@ -49,7 +47,7 @@ struct Savepoint {
     name: String,
     settings: Settings,
     schema_change: Option<SchemaChange>,
-    schema_changes: usize,
+    has_written: bool,
     /// The portals from this number on were opened after it.
     next_portal: u64,
 }
@@ -65,10 +63,6 @@ impl Transaction {
         self.has_written || self.schema_change.is_some()
     }
 
-    pub fn has_writes(&self) -> bool {
-        self.snapshot.as_ref().is_some_and(|source| source.with(|open| Ok(open.has_writes())) == Ok(true))
-    }
-
     /// Drops a snapshot in which nothing has run. A statement that the client sends later must see later commits.
     pub fn release_unused(&mut self) {
         if !self.is_snapshot_used {
@@ -80,11 +74,6 @@ impl Transaction {
     pub fn release(&mut self) -> Option<Interactive> {
         self.is_snapshot_used = false;
         self.snapshot.take()?.end()
-    }
-
-    /// Drops the drafts saved in savepoints, once the DDL has been applied.
-    pub fn forget_drafts(&mut self) {
-        self.savepoints.iter_mut().for_each(|savepoint| savepoint.schema_change = None);
     }
 
     fn depth(&self, name: &str) -> Result<usize> {
@@ -101,6 +90,14 @@ impl Transaction {
                 SqlState::NO_ACTIVE_SQL_TRANSACTION,
                 format!("{what} can only be used in transaction blocks"),
             ));
+        }
+        Ok(())
+    }
+
+    pub fn refuse_block(&self, what: &str) -> Result<()> {
+        if self.block != Block::None {
+            let message = format!("{what} cannot run inside a transaction block");
+            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
         }
         Ok(())
     }
@@ -125,10 +122,11 @@ impl Session<'_> {
         }
     }
 
-    /// The snapshot, to plan a statement in. Pending DDL is applied first.
+    /// The snapshot, to plan a statement in.
     pub(super) fn snapshot(&mut self, mode: Mode) -> Result<TableSource> {
-        self.apply_schema_change()?;
-        if let Some(source) = &self.transaction.snapshot {
+        self.transaction.schema_change.as_ref().map_or(Ok(()), SchemaChange::refuse_if_postponed)?;
+        if let Some(source) = &mut self.transaction.snapshot {
+            source.refresh();
             return Ok(source.clone());
         }
         let mut open =
@@ -141,7 +139,6 @@ impl Session<'_> {
 
     /// The snapshot, to run a statement in. The caller is verified, and the statement acquires its slots.
     pub(super) fn snapshot_to_run(&mut self, mode: Mode) -> Result<TableSource> {
-        self.apply_schema_change()?;
         self.context.admit()?;
         let (is_old, source) = (self.transaction.snapshot.is_some(), self.snapshot(mode)?);
         if is_old {
@@ -172,17 +169,16 @@ impl Session<'_> {
     /// Commits. If that fails, the caller has to roll back.
     pub(super) fn commit(&mut self) -> Result<()> {
         self.transaction.block = Block::None;
-        self.apply_schema_change()?;
-        if self.portals.has_holdable() {
+        // Postponed DDL has made all portals hold their rows.
+        let is_postponed = self.transaction.schema_change.as_ref().is_some_and(SchemaChange::is_postponed);
+        if self.portals.has_holdable() && !is_postponed {
             self.snapshot_to_run(Mode::ReadWrite)?;
             self.portals.hold_holdable(self.context.held_bytes_max())?;
         }
-        if let Some(open) = self.transaction.release().filter(Interactive::has_writes) {
-            self.context.check()?;
-            // A commit is not abandoned when the statement is cancelled: its outcome would be unknown.
-            let attempts = self.replay.as_mut().map(|replay| &mut replay.attempts);
-            let deadline = runtime::now() + std::time::Duration::from_millis(self.context.database.limits().timeout_ms);
-            self.context.port.handle.block_on(open.commit(attempts, deadline)).map_err(of_abort)?;
+        let open = self.transaction.release().filter(Interactive::has_writes);
+        match self.transaction.schema_change.take() {
+            Some(change) => self.commit_schema_change(&change, open)?,
+            None => open.map_or(Ok(()), |open| self.commit_writes(open))?,
         }
         (self.transaction, self.replay) = (Transaction::default(), None);
         self.portals.commit();
@@ -190,8 +186,15 @@ impl Session<'_> {
         Ok(())
     }
 
+    pub(super) fn commit_writes(&mut self, open: Interactive) -> Result<()> {
+        self.context.check()?;
+        // A commit is not abandoned when the statement is cancelled: its outcome would be unknown.
+        let attempts = self.replay.as_mut().map(|replay| &mut replay.attempts);
+        let deadline = runtime::now() + std::time::Duration::from_millis(self.context.database.limits().timeout_ms);
+        self.context.port.handle.block_on(open.commit(attempts, deadline)).map(drop).map_err(of_abort)
+    }
+
     pub(super) fn roll_back(&mut self) {
-        self.warn_of_applied(0);
         if let Some(settings) = self.transaction.settings_before.take() {
             *self.context.settings() = settings;
         }
@@ -226,7 +229,7 @@ impl Session<'_> {
             name,
             settings: self.context.settings().clone(),
             schema_change: transaction.schema_change.clone(),
-            schema_changes: transaction.schema_changes,
+            has_written: transaction.has_written,
             next_portal: self.portals.next_number(),
         });
         Ok(())
@@ -243,7 +246,6 @@ impl Session<'_> {
 
     pub(super) fn roll_back_to(&mut self, name: &str) -> Result<()> {
         let depth = self.transaction.depth(name)?;
-        self.warn_of_applied(self.transaction.savepoints[depth].schema_changes);
         let transaction = &mut self.transaction;
         transaction.with_snapshot(|open| {
             open.roll_back_to(depth);
@@ -253,16 +255,9 @@ impl Session<'_> {
         let savepoint = &transaction.savepoints[depth];
         *self.context.settings() = savepoint.settings.clone();
         self.portals.close_from(savepoint.next_portal);
+        transaction.has_written = savepoint.has_written;
         (transaction.block, transaction.schema_change) = (Block::Open, savepoint.schema_change.clone());
         Ok(())
-    }
-
-    fn warn_of_applied(&mut self, since: usize) {
-        if self.transaction.schema_changes > since {
-            let warning = Error::new(SqlState::WARNING, "the schema changes are not rolled back")
-                .with_detail("They were applied before the first non-DDL statement that followed them.");
-            self.notify(Severity::Warning, &warning);
-        }
     }
 }
 

@@ -4,8 +4,10 @@
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
 mod scan;
+mod schema;
 mod write;
 
+pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
@@ -13,6 +15,7 @@ pub use write::Inserted;
 use super::Database;
 use super::authorize::Authorization;
 use super::begin::REVOCATION_LAG_MAX;
+use super::schema_change::{BufferedChange, delete_dropped_later};
 use super::transact::{OpenTransaction, WriteChecks};
 use crate::catalog::Collection;
 use crate::plan::Limits;
@@ -41,7 +44,10 @@ pub struct Interactive {
     mode: Mode,
     now_micros: i64,
     deadline: Instant,
-    savepoints: Vec<Savepoint>,
+    /// Its change of the schema, which `caller` has adopted.
+    change: Option<Arc<BufferedChange>>,
+    has_used_records: bool,
+    savepoints: Vec<(Savepoint, Option<Arc<BufferedChange>>)>,
     /// The end of the undo log when its size was last checked.
     checked: Savepoint,
 }
@@ -71,6 +77,8 @@ impl Database {
                 mode,
                 now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
                 deadline,
+                change: None,
+                has_used_records: false,
                 savepoints: Vec::new(),
                 checked: Savepoint::default(),
             })
@@ -112,7 +120,7 @@ impl Interactive {
 
     /// Whether a commit would write something.
     pub fn has_writes(&self) -> bool {
-        !self.transaction.is_read_only()
+        !self.transaction.is_read_only() || self.change.is_some()
     }
 
     /// Continues after a pause, with a new deadline. The snapshot must not outlive the caller's rights.
@@ -138,14 +146,16 @@ impl Interactive {
     /// `TooLarge`.
     pub fn savepoint(&mut self) -> Result<usize, TransactionError> {
         self.checked = self.transaction.savepoint_after(self.checked)?;
-        self.savepoints.push(self.checked);
+        self.savepoints.push((self.checked, self.change.clone()));
         Ok(self.savepoints.len() - 1)
     }
 
-    /// Undoes the writes since the savepoint of this depth, and releases the later ones.
+    /// Undoes the writes and schema changes since the savepoint of this depth, and releases the later ones.
     pub fn roll_back_to(&mut self, depth: usize) {
         self.savepoints.truncate(depth + 1);
-        self.checked = self.savepoints[depth];
+        let (checked, change) = self.savepoints[depth].clone();
+        self.checked = checked;
+        self.set_change(change);
         if !mutant("savepoint-rollback-keeps-writes") {
             self.transaction.roll_back_to(self.checked);
         }
@@ -171,22 +181,30 @@ impl Interactive {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
-            let Interactive { database, caller, mut transaction, .. } = self;
-            if transaction.is_read_only() {
+            let Interactive { database, caller, mut transaction, change, .. } = self;
+            if transaction.is_read_only() && change.is_none() {
                 return Ok(transaction.version());
             }
             transaction.limit_reads(ReadLimit { rows_max: database.limits().rows_read_max, deadline });
+            if let Some(change) = &change {
+                change.store(&database, &mut transaction, &caller.principal.name).await?;
+            }
             let checks = WriteChecks {
                 catalog: &caller.schema.catalog,
                 has_diagnostics: caller.has_diagnostics(),
                 has_quota: true,
                 dual_write_refused: None,
             };
-            database.commit(transaction, checks, attempts, deadline).await
+            let version = database.commit(transaction, checks, attempts, deadline).await?;
+            if change.is_some_and(|change| change.has_drops()) {
+                delete_dropped_later(database.inner.clone());
+            }
+            Ok(version)
         })
     }
 
     fn view(&mut self) -> View<'_> {
+        self.has_used_records = true;
         let view = self.caller.view(&self.database, &mut self.transaction);
         if mutant("sql-scan-ignores-rules") { view.restricted(None) } else { view }
     }

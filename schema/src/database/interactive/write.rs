@@ -146,17 +146,18 @@ impl Interactive {
         if self.mode == Mode::ReadOnly {
             return Err(ApiError::new(Code::OperationNotAllowed, "This transaction is read-only."));
         }
+        self.has_used_records = true;
         Ok(Writer {
             view: self.caller.view(&self.database, &mut self.transaction),
             runtime: self.database.node().runtime(),
-            sequences: &self.database.inner.sequences,
+            sequences: self.change.as_ref().map_or(&self.database.inner.sequences, |change| &change.sequences),
             now_micros: self.now_micros,
             deferred,
             origin: Origin::Application,
         })
     }
 
-    fn check_bounds(&mut self) -> Result<(), Error> {
+    pub(super) fn check_bounds(&mut self) -> Result<(), Error> {
         if !self.savepoints.is_empty() {
             self.checked = self.transaction.savepoint_after(self.checked)?;
         }

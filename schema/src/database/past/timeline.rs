@@ -60,6 +60,9 @@ impl Timeline {
                 }
             }
             let number = catalog.version;
+            for migration in archived.migrations()?.into_iter().rev() {
+                timeline.note_backfill(&today.catalog, migration.previous, migration.target, until);
+            }
             // Otherwise the change was rolled back.
             if let Some(pending) = catalog.pending.take().filter(|pending| pending.target.version == next_number) {
                 timeline.note_backfill(&today.catalog, catalog, pending.target, until);

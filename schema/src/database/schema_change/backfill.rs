@@ -293,40 +293,41 @@ impl<'a> Backfill<'a> {
                 Ok(migrator.records(transaction, collection, &records(rows)?).await?)
             }
             Task::Index(migrator, collection) => Ok(migrator.entries(transaction, collection, &records(rows)?).await?),
-            Task::Link(links, from) => self.link((links, from), transaction, rows).await,
+            Task::Link(links, from) => Ok(link(self.database, (links, from), transaction, rows).await.map(|()| 0)?),
             Task::Clear(space) => {
                 rows.iter().for_each(|(row, _)| transaction.delete(space, (**row).into()));
                 Ok(0)
             }
         }
     }
+}
 
-    async fn link(
-        &self,
-        (links, from): (&Conversion, &Pairs),
-        transaction: &mut Transaction,
-        rows: &[(Bytes, Cell)],
-    ) -> Result<u64, BackfillError> {
-        let Conversion::Links { near, far, .. } = links else { return Ok(0) };
-        let mut found = Vec::with_capacity(rows.len());
-        for (row, cell) in rows {
-            found.extend(pairs::pair(from, row, cell)?);
-        }
-        // An entry may outlive a record that it refers to.
-        let end = |collection, id| key::document(self.database, collection, id);
-        let ends: Vec<Key> = found.iter().flat_map(|(one, other)| [end(*near, *one), end(*far, *other)]).collect();
-        let ends = transaction.get_many(Space::Document, &ends).await?;
-        let alive = found.into_iter().zip(ends.chunks(2)).filter(|(_, ends)| ends.iter().all(Option::is_some));
-        // Planted bug: the first link of each batch is lost.
-        let forgotten = usize::from(runtime::mutant("link-conversion-skips-first-pair"));
-        let mut alive: BTreeSet<_> = alive.map(|(pair, _)| pair).collect();
-        alive = alive.into_iter().skip(forgotten).collect();
-        if !alive.is_empty() {
-            runtime::sometimes("links are made of what was related in another way");
-        }
-        pairs::link(transaction, self.database, links, &alive, LinkState::Linked);
-        Ok(0)
+/// Creates the links for some entries of a source of pairs.
+pub(super) async fn link(
+    database: DatabaseId,
+    (links, from): (&Conversion, &Pairs),
+    transaction: &mut Transaction,
+    rows: &[(Bytes, Cell)],
+) -> Result<(), Error> {
+    let Conversion::Links { near, far, .. } = links else { return Ok(()) };
+    let mut found = Vec::with_capacity(rows.len());
+    for (row, cell) in rows {
+        found.extend(pairs::pair(from, row, cell)?);
     }
+    // An entry may outlive a record that it refers to.
+    let end = |collection, id| key::document(database, collection, id);
+    let ends: Vec<Key> = found.iter().flat_map(|(one, other)| [end(*near, *one), end(*far, *other)]).collect();
+    let ends = transaction.get_many(Space::Document, &ends).await?;
+    let alive = found.into_iter().zip(ends.chunks(2)).filter(|(_, ends)| ends.iter().all(Option::is_some));
+    // Planted bug: the first link of each batch is lost.
+    let forgotten = usize::from(runtime::mutant("link-conversion-skips-first-pair"));
+    let mut alive: BTreeSet<_> = alive.map(|(pair, _)| pair).collect();
+    alive = alive.into_iter().skip(forgotten).collect();
+    if !alive.is_empty() {
+        runtime::sometimes("links are made of what was related in another way");
+    }
+    pairs::link(transaction, database, links, &alive, LinkState::Linked);
+    Ok(())
 }
 
 /// Wraps stored rows as unmodified records.

@@ -5,6 +5,7 @@
 
 use crate::Catalog;
 use crate::meta::{self, CATALOG_HISTORY};
+use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::{Scan, catalog_key};
@@ -18,6 +19,15 @@ const PRUNED_MAX: usize = 16;
 pub(in crate::database) struct Archived {
     pub(in crate::database) served: Range<Version>,
     cell: Cell,
+}
+
+/// A migration of records that a transaction made together with its change of the catalog. Its catalogs have only the
+/// collections that it migrated.
+#[derive(Serialize, Deserialize)]
+pub(in crate::database) struct CommittedMigration {
+    pub(in crate::database) previous: Catalog,
+    /// With its conversions.
+    pub(in crate::database) target: Catalog,
 }
 
 impl Archived {
@@ -38,6 +48,16 @@ impl Archived {
     pub(in crate::database) fn catalog(&self) -> Result<Catalog> {
         meta::decode(&self.cell.value)
     }
+
+    /// The migrations of the commit that replaced the catalog, in their order.
+    pub(in crate::database) fn migrations(&self) -> Result<Vec<CommittedMigration>> {
+        #[derive(Deserialize)]
+        struct Members {
+            #[serde(default)]
+            migrations: Vec<CommittedMigration>,
+        }
+        Ok(meta::decode::<Members>(&self.cell.value)?.migrations)
+    }
 }
 
 /// Archives the catalog that the transaction is about to replace, and deletes obsolete ones.
@@ -54,6 +74,22 @@ pub(super) async fn archive(transaction: &mut Transaction, database: DatabaseId)
         None => meta::put(transaction, key(database, Version(0)), &Catalog::default()),
     }
     Ok(())
+}
+
+/// Adds the transaction's migrations to the catalog that it has just archived, which was `served` from that version.
+pub(super) fn add_migrations(
+    transaction: &mut Transaction,
+    database: DatabaseId,
+    (served, catalog): (Version, &Catalog),
+    migrations: Vec<&CommittedMigration>,
+) {
+    #[derive(Serialize)]
+    struct Members<'a> {
+        #[serde(flatten)]
+        catalog: &'a Catalog,
+        migrations: Vec<&'a CommittedMigration>,
+    }
+    meta::put(transaction, key(database, served), &Members { catalog, migrations });
 }
 
 fn key(database: DatabaseId, from: Version) -> Key {

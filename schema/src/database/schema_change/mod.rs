@@ -1,10 +1,11 @@
 //! Online schema changes: `diff` -> `validate` -> `apply` -> `runner` -> `backfill`, with `dual_write` for concurrent
-//! writes.
+//! writes. `buffered` makes a change inside an open transaction instead.
 //! This folder implements part of [`Database`], so it and its parent module import each other.
 
 mod access;
 mod apply;
 mod backfill;
+mod buffered;
 mod catalog_history;
 mod catalog_store;
 mod checks;
@@ -20,9 +21,10 @@ mod throttle;
 mod transition;
 mod validate;
 
+pub(super) use buffered::BufferedChange;
 pub(super) use catalog_history::Archived;
 pub(super) use catalog_store::schema_version;
-pub(super) use resume::{ActiveChanges, adopt, resume_interrupted};
+pub(super) use resume::{ActiveChanges, adopt, delete_dropped_later, resume_interrupted};
 pub(super) use runner::full_disk;
 pub(super) use transition::{index_ids, tightened};
 
@@ -38,6 +40,7 @@ use vivarium_storage::{CollectionId, DatabaseId};
 pub(super) use dual_write::dual_write;
 
 pub use apply::apply;
+pub use buffered::{SchemaEdit, SchemaRefusal};
 pub use progress::{Progress, ProgressReport, SchemaChangeStep};
 pub use runner::resume;
 

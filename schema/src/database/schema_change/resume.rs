@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
 use vivarium_consensus::{Consistency, DiskSpace, Error as NodeError, Node, Role};
-use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes};
+use vivarium_storage::runtime::{Instant, mutant, now, sleep, sometimes, spawn};
 use vivarium_storage::{DatabaseId, Version};
 
 /// Each poll is one small local read.
@@ -96,6 +96,17 @@ pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
             Err(error) => tracing::debug!(%error, "a schema change cannot be resumed yet"),
         }
     }
+}
+
+/// Deletes the rows that a committed transaction has dropped. [`resume_interrupted`] takes over if this fails.
+pub(in crate::database) fn delete_dropped_later(inner: Arc<Inner>) {
+    let delete = async move {
+        let guard = inner.active_changes.begin().await;
+        if let Err(error) = runner::resume(&inner.node, inner.id, guard.report()).await {
+            tracing::debug!(%error, "dropped rows cannot be deleted yet");
+        }
+    };
+    spawn("schema change", delete).detach();
 }
 
 async fn poll(inner: &Arc<Inner>, seen: &mut Option<Observation>) -> Result<(), Error> {

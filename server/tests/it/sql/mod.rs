@@ -7,6 +7,7 @@ pub mod fixture;
 mod migrations;
 mod protocol;
 mod reads;
+mod schema_transactions;
 mod settings;
 mod sign_in;
 mod transactions;
@@ -20,6 +21,11 @@ fn planted_bugs_are_detected() {
         (
             "savepoint-rollback-keeps-writes",
             "sql::transactions::savepoints_undo_writes_and_settings_and_revive_a_failed_block",
+        ),
+        ("transaction-migrates-without-its-range", "sql::schema_transactions::no_concurrent_write_escapes_a_migration"),
+        (
+            "transaction-forgets-its-migrations",
+            "sql::schema_transactions::history_is_shown_in_the_schema_that_a_transaction_has_made",
         ),
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
         ("pushed-order-puts-nulls-first", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),

@@ -159,30 +159,6 @@ fn an_error_rolls_back_the_whole_text_or_block() {
 }
 
 #[test]
-fn ddl_is_one_change_that_waits_for_the_commit_or_the_next_other_statement() {
-    let server = SqlServer::start();
-    let (mut session, mut other) = (server.session(ACCOUNTS), server.session(""));
-    session.run("BEGIN; CREATE TABLE a (n int); SAVEPOINT s; CREATE TABLE b (n int); ROLLBACK TO s");
-    other.fails("SELECT * FROM a", "42P01");
-    session.run("COMMIT; BEGIN; DROP TABLE a; ROLLBACK");
-    other.fails("SELECT * FROM a; SELECT * FROM b", "42P01");
-
-    session.run("BEGIN; CREATE TABLE b (n int); INSERT INTO b VALUES (1); CREATE TABLE IF NOT EXISTS b (n int)");
-    session.fails("CREATE TABLE c (n int)", "25001");
-    assert!(session.query("ROLLBACK").report(b'N', b'M').contains("not rolled back"));
-    assert_eq!(other.rows("SELECT count(*) FROM b"), "0");
-
-    session.run("BEGIN; CREATE TABLE c (n int)");
-    other.run("CREATE TABLE d (n int)");
-    session.fails("COMMIT", "40001");
-    assert_eq!(
-        session.rows("DROP TABLE accounts; CREATE TABLE accounts (balance int); SELECT count(*) FROM accounts, d"),
-        "0"
-    );
-    assert_eq!(session.rows("SELECT count(*) FROM accounts"), "0");
-}
-
-#[test]
 fn a_cursor_keeps_the_rows_of_its_moment() {
     let server = SqlServer::start();
     let mut session = server.session(ACCOUNTS);

@@ -1,0 +1,52 @@
+//! The schema changes of an interactive transaction. Its later calls see them, and nobody else does until it commits.
+
+use super::{Interactive, Mode, SchemaEdit, SchemaRefusal};
+use crate::database::schema_change::BufferedChange;
+use crate::{ApiError, Code};
+use std::sync::Arc;
+use vivarium_storage::runtime::BoxFuture;
+
+impl Interactive {
+    /// Changes the schema, and migrates the records that the transaction sees. Breaking changes are accepted, but none
+    /// is forced. The commit conflicts with another schema change, and with writes to the collections that were migrated.
+    ///
+    /// # Errors
+    /// See [`SchemaRefusal`]. `FORBIDDEN` unless the caller is an admin, and the transaction may write.
+    pub fn change_schema<'f>(&'f mut self, edit: SchemaEdit<'f>) -> BoxFuture<'f, Result<(), SchemaRefusal>> {
+        Box::pin(async move {
+            if self.admin().is_none() || self.mode == Mode::ReadOnly {
+                let failure = ApiError::new(Code::Forbidden, "This transaction may not change the schema.");
+                return Err(SchemaRefusal::Failed(Box::new(failure)));
+            }
+            if edit.sdl == self.whole_catalog().sdl {
+                return Ok(());
+            }
+            let mut change = match &self.change {
+                Some(change) => BufferedChange::clone(change),
+                None => BufferedChange::begin(&self.database, &self.transaction, self.caller.schema.clone())?,
+            };
+            change.edit(&self.database, &mut self.transaction, edit, self.now_micros).await?;
+            self.set_change(Some(Arc::new(change)));
+            Ok(self.check_bounds()?)
+        })
+    }
+
+    /// Whether [`Interactive::catalog`] is not committed.
+    pub fn has_changed_schema(&self) -> bool {
+        self.change.is_some()
+    }
+
+    /// Whether it has read or written a record, other than to migrate it.
+    pub fn has_used_records(&self) -> bool {
+        self.has_used_records
+    }
+
+    pub(super) fn set_change(&mut self, change: Option<Arc<BufferedChange>>) {
+        match (&change, &self.change) {
+            (Some(change), _) => self.caller.adopt(change.schema.clone()),
+            (None, Some(undone)) => self.caller.adopt(undone.base.clone()),
+            (None, None) => {}
+        }
+        self.change = change;
+    }
+}

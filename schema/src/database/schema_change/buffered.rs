@@ -1,0 +1,321 @@
+//! A schema change inside an open transaction: the records are migrated among its writes, and the catalog is stored
+//! with its commit. The reasons are in docs/decisions/0057-transactional-ddl.md.
+//!
+//! Invariant: after each edit, all that the transaction sees conforms to the edited catalog. The ranges that a migration
+//! has read are in the read set, so no record commits unmigrated.
+
+use super::backfill::{link, records};
+use super::catalog_history::{self, CommittedMigration};
+use super::catalog_store::{self, PendingChange};
+use super::record_migrator::{InvalidDocument, RecordMigrator};
+use super::{Error, access, transition};
+use crate::catalog::{Collection, Conversion};
+use crate::database::Database;
+use crate::database::compiled_schema::CompiledSchema;
+use crate::migrate::Migration;
+use crate::write::Sequences;
+use crate::{ApiError, Catalog, meta, sdl};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_consensus::{Error as NodeError, FeatureLevel, Transaction};
+use vivarium_storage::engine::{Bytes, Scan};
+use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::{Cell, CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
+
+/// Rows that are migrated between two checks of the transaction's size.
+const BATCH_ROWS: usize = 256;
+/// Migrations of committed collections in one transaction. A read of older history repeats each.
+const MIGRATIONS_MAX: usize = 500;
+
+/// One edit of the schema in a transaction.
+#[derive(Clone, Copy, Debug)]
+pub struct SchemaEdit<'a> {
+    /// The whole new schema.
+    pub sdl: &'a str,
+    /// The most records of one collection that it may validate, rewrite or index.
+    pub records_max: usize,
+}
+
+/// Why a transaction's schema was not changed.
+#[derive(Debug)]
+pub enum SchemaRefusal {
+    /// The schema cannot be applied, or the node failed. `Conflict` while another schema change is running.
+    Invalid(Error),
+    /// The caller may not change it, or a record violates it; the code names the kind of constraint.
+    Failed(Box<ApiError>),
+    /// Only [`Database::apply_schema`] can make this change. Holds the reason, as a sentence.
+    TooLarge(String),
+}
+
+impl From<Error> for SchemaRefusal {
+    fn from(error: Error) -> SchemaRefusal {
+        SchemaRefusal::Invalid(error)
+    }
+}
+
+impl From<NodeError> for SchemaRefusal {
+    fn from(error: NodeError) -> SchemaRefusal {
+        match error {
+            NodeError::TooLarge { limit, .. } => {
+                SchemaRefusal::TooLarge(format!("The transaction would write more than {limit} bytes."))
+            }
+            other => SchemaRefusal::Invalid(other.into()),
+        }
+    }
+}
+
+impl From<InvalidDocument> for SchemaRefusal {
+    fn from(invalid: InvalidDocument) -> SchemaRefusal {
+        match invalid {
+            InvalidDocument::Data(code, sentence) => SchemaRefusal::Failed(Box::new(ApiError::new(code, sentence))),
+            InvalidDocument::Consensus(error) => error.into(),
+        }
+    }
+}
+
+/// All edits of one transaction. They become one version of the schema.
+#[derive(Clone)]
+pub(in crate::database) struct BufferedChange {
+    /// The schema of the transaction's snapshot.
+    pub(in crate::database) base: Arc<CompiledSchema>,
+    /// The schema after the last edit.
+    pub(in crate::database) schema: Arc<CompiledSchema>,
+    pub(in crate::database) sequences: Sequences,
+    migrations: Vec<Arc<CommittedMigration>>,
+    drop_collections: Vec<CollectionId>,
+    drop_indexes: Vec<IndexId>,
+}
+
+impl BufferedChange {
+    /// A change without edits.
+    ///
+    /// # Errors
+    /// `Conflict` while another change has a backfill.
+    pub(in crate::database) fn begin(
+        database: &Database,
+        transaction: &Transaction,
+        base: Arc<CompiledSchema>,
+    ) -> Result<BufferedChange, NodeError> {
+        if peek_pending(transaction, database.id())?.is_some_and(|pending| pending.build.is_some()) {
+            return Err(NodeError::Conflict);
+        }
+        Ok(BufferedChange {
+            schema: base.clone(),
+            base,
+            sequences: database.inner.sequences.clone(),
+            migrations: Vec::new(),
+            drop_collections: Vec::new(),
+            drop_indexes: Vec::new(),
+        })
+    }
+
+    /// Makes an edit. After a failure, the transaction has a part of its writes.
+    pub(in crate::database) async fn edit(
+        &mut self,
+        database: &Database,
+        transaction: &mut Transaction,
+        edit: SchemaEdit<'_>,
+        now_micros: i64,
+    ) -> Result<(), SchemaRefusal> {
+        let (id, previous) = (database.id(), self.schema.catalog.clone());
+        let known = (previous.version > 0).then_some(&*previous);
+        let mut target = sdl::declare(edit.sdl, known).map_err(Error::Schema)?;
+        let is_created = |(collection, field): &(CollectionId, FieldId)| {
+            self.sequences.is_uncommitted(*collection, *field) || !is_numbered(&previous, (*collection, *field))
+        };
+        let created: BTreeSet<_> = numbered_fields(&target).filter(is_created).collect();
+        // Nodes discard their blocks of numbers when they miss a version, in which clients may have taken some.
+        let skips_version = created.iter().any(|field| is_numbered(&self.base.catalog, *field));
+        target.version = previous.version.max(self.base.catalog.version + 1 + u32::from(skips_version));
+        access::check_applicable((database.node(), id), transaction, &target).await?;
+        let migration = Migration { previous: &previous, target: &target, lossy: false };
+        let to_migrate = transition::tightened(&previous, &target);
+        self.record_migration(database, transaction, migration, &to_migrate).await?;
+        self.sequences.store_uncommitted(transaction).await;
+        let migrator = Migrator { database: id, migration, to_migrate: &to_migrate, now_micros };
+        migrator.check_sizes(transaction, edit.records_max).await?;
+        migrator.migrate_records(transaction).await?;
+        migrator.convert_links(transaction).await?;
+        catalog_store::carry_sequences(transaction, id, &target).await?;
+        self.sequences = self.sequences.with_uncommitted(transaction, self.base.catalog.version, created).await?;
+        self.drop_collections.extend(transition::dropped_collections(&previous, &target));
+        self.drop_indexes.extend(transition::dropped_indexes(&previous, &target));
+        let catalog = Catalog { conversions: Vec::new(), ..transition::ready(target) };
+        self.schema = Arc::new(CompiledSchema::new(self.base.version, catalog, database.limits()));
+        Ok(())
+    }
+
+    /// Whether rows have to be deleted after the commit.
+    pub(in crate::database) fn has_drops(&self) -> bool {
+        !self.drop_collections.is_empty() || !self.drop_indexes.is_empty()
+    }
+
+    /// Writes what the commit of any schema change has. For the end of the transaction.
+    pub(in crate::database) async fn store(
+        &self,
+        database: &Database,
+        transaction: &mut Transaction,
+        actor: &str,
+    ) -> Result<(), NodeError> {
+        let (node, id, base, catalog) = (database.node(), database.id(), &*self.base.catalog, &*self.schema.catalog);
+        sometimes("a transaction commits a schema change");
+        self.sequences.store_uncommitted(transaction).await;
+        catalog_store::put_catalog(transaction, id, catalog).await?;
+        if !self.migrations.is_empty() && !mutant("transaction-forgets-its-migrations") {
+            let migrations = self.migrations.iter().map(|migration| &**migration).collect();
+            catalog_history::add_migrations(transaction, id, (self.base.version, base), migrations);
+        }
+        access::activate((node, id), transaction, (base, catalog), actor)?;
+        catalog_store::put_history(transaction, id, catalog, node.runtime().now_micros());
+        if self.has_drops() {
+            let mut pending = PendingChange {
+                build: None,
+                drop_collections: self.drop_collections.clone(),
+                drop_indexes: self.drop_indexes.clone(),
+                runner: Some(node.status().node),
+            };
+            if let Some(earlier) = peek_pending(transaction, id)? {
+                pending.drop_collections.extend(earlier.drop_collections);
+                pending.drop_indexes.extend(earlier.drop_indexes);
+            }
+            catalog_store::put_pending(transaction, id, &pending);
+        }
+        Ok(())
+    }
+
+    /// Keeps what readers of history need to show the older versions of the records in the new schema.
+    async fn record_migration(
+        &mut self,
+        database: &Database,
+        transaction: &mut Transaction,
+        Migration { previous, target, .. }: Migration<'_>,
+        to_migrate: &[CollectionId],
+    ) -> Result<(), SchemaRefusal> {
+        let is_committed = |id: CollectionId| self.base.catalog.collection(id).is_some();
+        let is_migrated = |collection: &Collection| to_migrate.contains(&collection.id) && is_committed(collection.id);
+        let links = |each: &Conversion| matches!(each, Conversion::Links { near, .. } if is_committed(*near));
+        if !target.collections.iter().any(is_migrated) && !target.conversions.iter().any(links) {
+            return Ok(());
+        }
+        if !database.node().members_below(FeatureLevel::EXTENDED_SDL).await?.is_empty() {
+            let reason = "Some nodes run an older release, with which no transaction can migrate records.";
+            return Err(SchemaRefusal::TooLarge(reason.to_owned()));
+        }
+        if self.migrations.len() >= MIGRATIONS_MAX {
+            let reason = format!("The transaction would migrate records more than {MIGRATIONS_MAX} times.");
+            return Err(SchemaRefusal::TooLarge(reason));
+        }
+        transaction.require_level(FeatureLevel::EXTENDED_SDL)?;
+        let part = |catalog: &Catalog| {
+            let mut part = Catalog { sdl: String::new(), ..catalog.clone() };
+            part.collections.retain(is_migrated);
+            part
+        };
+        let migration = CommittedMigration { previous: part(previous), target: part(target) };
+        self.migrations.push(Arc::new(migration));
+        Ok(())
+    }
+}
+
+/// Does the work of a backfill in one transaction.
+struct Migrator<'a> {
+    database: DatabaseId,
+    migration: Migration<'a>,
+    to_migrate: &'a [CollectionId],
+    now_micros: i64,
+}
+
+impl Migrator<'_> {
+    /// The collections whose records have to be read.
+    fn collections(&self) -> Vec<&Collection> {
+        let is_read = |collection: &&Collection| {
+            self.to_migrate.contains(&collection.id) || collection.indexes.iter().any(|index| !index.ready)
+        };
+        self.migration.target.collections.iter().filter(is_read).collect()
+    }
+
+    /// Refuses a large collection before any work is done. The count joins no read set.
+    async fn check_sizes(&self, transaction: &Transaction, records_max: usize) -> Result<(), SchemaRefusal> {
+        let mut stored = transaction.at(transaction.version())?;
+        for collection in self.collections() {
+            let range = key::documents(self.database, collection.id);
+            let scan = Scan { range, reverse: false, limit: records_max.saturating_add(1) };
+            if stored.visit_keys(Space::Document, &scan, &mut |_| {}).await?.is_some() {
+                let reason = format!("{} has more than {records_max} records.", collection.name);
+                return Err(SchemaRefusal::TooLarge(reason));
+            }
+        }
+        Ok(())
+    }
+
+    async fn migrate_records(&self, transaction: &mut Transaction) -> Result<(), SchemaRefusal> {
+        for collection in self.collections() {
+            let migrator =
+                RecordMigrator::new(self.database, self.migration, self.now_micros, |id| id == collection.id);
+            let mut rest = Some(key::documents(self.database, collection.id));
+            while let Some(rows) = next_rows(transaction, Space::Document, &mut rest).await? {
+                sometimes("a transaction migrates records");
+                let batch = records(&rows)?;
+                if self.to_migrate.contains(&collection.id) {
+                    migrator.records(transaction, collection, &batch).await?;
+                } else {
+                    migrator.entries(transaction, collection, &batch).await?;
+                }
+                transaction.check_size()?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn convert_links(&self, transaction: &mut Transaction) -> Result<(), NodeError> {
+        for conversion in &self.migration.target.conversions {
+            let Conversion::Links { from, .. } = conversion else { continue };
+            for from in from {
+                let mut rest = Some(KeyRange::prefix(&key::index(self.database, from.index)));
+                while let Some(rows) = next_rows(transaction, Space::Index, &mut rest).await? {
+                    link(self.database, (conversion, from), transaction, &rows).await?;
+                    transaction.check_size()?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Takes the next batch from the front of a range; `None` at its end.
+async fn next_rows(
+    transaction: &mut Transaction,
+    space: Space,
+    rest: &mut Option<KeyRange>,
+) -> Result<Option<Vec<(Bytes, Cell)>>, NodeError> {
+    let Some(range) = rest.take() else { return Ok(None) };
+    let scan = Scan { range, reverse: false, limit: BATCH_ROWS };
+    // Planted bug: a record that another transaction creates meanwhile is not migrated.
+    let rows = if mutant("transaction-migrates-without-its-range") {
+        transaction.scan_rows(space, &scan).await?
+    } else {
+        transaction.scan_many(space, std::slice::from_ref(&scan)).await?.pop().unwrap_or_default()
+    };
+    let Some((last, _)) = rows.last() else { return Ok(None) };
+    *rest = (rows.len() == BATCH_ROWS).then(|| KeyRange { start: key::successor(last), end: scan.range.end });
+    Ok(Some(rows))
+}
+
+/// The pending change, which joins no read set. A new one changes the catalog, and the end of its deletes is no
+/// conflict: repeating them finds nothing.
+fn peek_pending(transaction: &Transaction, database: DatabaseId) -> Result<Option<PendingChange>, NodeError> {
+    meta::peek(transaction, &catalog_store::pending_key(database))
+}
+
+/// The fields with `@autoIncrement`.
+fn numbered_fields(catalog: &Catalog) -> impl Iterator<Item = (CollectionId, FieldId)> {
+    catalog.collections.iter().flat_map(|collection| {
+        let numbered = collection.fields.iter().filter(|field| field.auto_increment.is_some());
+        numbered.map(|field| (collection.id, field.id))
+    })
+}
+
+fn is_numbered(catalog: &Catalog, (collection, field): (CollectionId, FieldId)) -> bool {
+    let field = catalog.collection(collection).and_then(|collection| collection.field(field));
+    field.is_some_and(|field| field.auto_increment.is_some())
+}
