@@ -205,6 +205,8 @@ fn key_value(
     }
     let value = match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
+            // A key that is too long for its SQL type is one that no record has.
+            .map(|value| field.fit(value.clone()).unwrap_or(value))
             .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
         FieldKind::Enum(id) => enum_value(catalog, id, input, path),
         FieldKind::ToOne { target, .. } => {

@@ -13,6 +13,7 @@ use crate::record_key::{self, RecordKey};
 
 use crate::suggest::did_you_mean;
 use crate::{ApiError, Code, Input, PathItem, scalar};
+use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
 
 /// The maximum depth of nested writes, which bounds the stack.
@@ -79,6 +80,7 @@ pub(super) struct Coercer<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) database: DatabaseId,
     pub(super) now_micros: i64,
+    pub(super) runtime: &'a Runtime,
     pub(super) origin: Origin,
     /// The values of a restricted caller.
     pub(super) caller: Option<&'a Arguments>,
@@ -255,6 +257,7 @@ impl<'a> Coercer<'a> {
         match &field.default {
             _ if field.updated_at => Ok(now(field, self.now_micros)),
             Some(Default::Now) => Ok(now(field, self.now_micros)),
+            Some(Default::Uuid) => Ok(field.random_uuid(self.runtime)),
             Some(Default::Value(default)) => self.value(owner, field, default, path, references),
             Some(Default::Caller(parameter)) => match self.caller_default(field) {
                 Some(value) => self.value(owner, field, value, path, references),
@@ -325,8 +328,14 @@ impl<'a> Coercer<'a> {
                 let message = format!("{owner}.{}: this caller is no user, so it has no $user.id.", field.name);
                 Err(path.fail(Code::BadUserInput, message))
             }
-            FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
-                .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{}: {message}", field.name))),
+            FieldKind::Scalar(scalar) => {
+                let fail = |code, message: String| path.fail(code, format!("{owner}.{}: {message}", field.name));
+                let value = field.coerce(scalar, input).map_err(|message| fail(Code::BadUserInput, message))?;
+                field.fit(value).map_err(|message| {
+                    let failure = fail(Code::CheckViolation, message);
+                    failure.with("constraint", format!("{owner}.{}", field.name))
+                })
+            }
             FieldKind::Enum(id) => enum_value(self.catalog, id, input, path),
             FieldKind::Embedded(id) => {
                 let embedded = self.catalog.embedded(id).expect("a field's type is in the catalog");
@@ -408,7 +417,7 @@ pub(super) fn now(field: &Field, now_micros: i64) -> Value {
             let days = now_micros.div_euclid(MICROS_PER_DAY);
             Value::Date(i32::try_from(days).expect("the days of 64 bits of microseconds fit"))
         }
-        _ => Value::DateTime(now_micros),
+        _ => field.fit(Value::DateTime(now_micros)).expect("a time is rounded, and never refused"),
     }
 }
 

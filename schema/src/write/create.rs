@@ -347,6 +347,7 @@ async fn number(
         let start = field.auto_increment.unwrap_or(1);
         let numbers = working_set.sequences.take(working_set.catalog.version, collection.id, id, start, count).await?;
         let last = if field.kind == FieldKind::Scalar(Scalar::Int) { i64::from(i32::MAX) } else { i64::MAX };
+        let last = field.sequence().and_then(|sequence| sequence.max).map_or(last, |max| max.min(last));
         if numbers.len() < count || numbers.iter().any(|number| *number > last) {
             let message = format!("{}.{} has no numbers left below {last}.", collection.name, field.name);
             return Err(ApiError::new(Code::CheckViolation, message)

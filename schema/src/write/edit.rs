@@ -494,5 +494,5 @@ fn sum(field: &Field, there: Value, by: &Value) -> Result<Value, String> {
         (there, by) => unreachable!("a field has one type of number, not {there:?} and {by:?}"),
     };
     let sum = sum.ok_or("the sum does not fit.")?;
-    scalar::coerce(scalar, field.precision, &sum)
+    field.fit(scalar::coerce(scalar, field.precision, &sum)?)
 }

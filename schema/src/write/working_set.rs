@@ -86,6 +86,7 @@ impl<'a> WorkingSet<'a> {
             catalog,
             database,
             now_micros,
+            runtime: self.runtime,
             origin,
             caller: self.view.policy().map(Policy::arguments),
             supplied: &[],

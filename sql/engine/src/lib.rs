@@ -30,7 +30,7 @@ pub use source::{
 };
 pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, prepare};
-pub use types::{NO_MODIFIER, Type};
+pub use types::{EnumId, NO_MODIFIER, Type};
 pub use value::{Array, DateOrder, Interval, Numeric, Record, Row, TextStyle, Value, datetime::time_zone};
 
 /// Runs one step of a recursion, on a new stack segment if the thread's stack is nearly exhausted.

@@ -3,7 +3,7 @@
 
 use jiff::tz::TimeZone;
 
-use crate::{Error, NO_MODIFIER, Result, Row, SqlState, TextStyle, Type, Value};
+use crate::{EnumId, Error, NO_MODIFIER, Result, Row, SqlState, TextStyle, Type, Value};
 
 /// The session state that parsing, formatting and casting values depend on.
 pub trait Session {
@@ -25,6 +25,15 @@ pub trait Session {
     fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
         let code = if ty == Type::RegClass { SqlState::UNDEFINED_TABLE } else { SqlState::UNDEFINED_OBJECT };
         Err(Error::new(code, format!("{ty} \"{name}\" does not exist")))
+    }
+
+    /// Returns the value of an enum that has this label. A session that does not know the enum returns the label as
+    /// a text, which a cast to the enum resolves later.
+    ///
+    /// # Errors
+    /// 22P02 if the enum has no such label.
+    fn enum_value(&self, _id: EnumId, label: &str) -> Result<Value> {
+        Ok(label.into())
     }
 
     /// Returns the text form of an OID of a `reg*` type, or `None` to print it as a number.
@@ -51,7 +60,7 @@ pub trait DataSource: Session + Send + Sync {
     /// Returns the table of this name, looking through the search path if there is no schema. Names are folded.
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>>;
 
-    /// Returns the type that represents a host type in a cast, such as `text` for an enum.
+    /// Returns the enum that a cast names.
     fn named_type(&self, _name: &str) -> Option<Type> {
         None
     }

@@ -1,6 +1,10 @@
 //! PostgreSQL's types: their OIDs, names and modifiers.
 
-use std::fmt::{self, Display};
+use std::{
+    collections::BTreeSet,
+    fmt::{self, Display},
+    sync::{Mutex, PoisonError},
+};
 
 use sqlparser::ast::{ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo};
 
@@ -53,6 +57,24 @@ pub enum Type {
     Array(&'static Type),
     /// The record `(x, n)` of an element and its position, which `_pg_expandarray` returns.
     Numbered(&'static Type),
+    /// An enum of the host, which knows its name and its labels.
+    Enum(EnumId),
+}
+
+/// Identifies an enum of the host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct EnumId {
+    /// The OID of its type.
+    pub oid: u32,
+    /// Whether clients see it as `text`. It then also converts like `text`, and only its order is an enum's.
+    pub is_text: bool,
+}
+
+impl EnumId {
+    /// Returns the OID of the arrays of the enum with this OID.
+    pub fn array_oid(oid: u32) -> u32 {
+        oid + (1 << 29)
+    }
 }
 
 /// A type, its OID, the OID of its arrays, its name in `pg_type`, its name in SQL, and its length in bytes or -1.
@@ -162,7 +184,12 @@ impl Type {
 
     /// Returns the type's OID.
     pub fn oid(self) -> u32 {
-        if let Type::Array(element) = self { element.entry().2 } else { self.entry().1 }
+        match self {
+            Type::Enum(EnumId { oid, is_text: false }) => oid,
+            Type::Array(Type::Enum(EnumId { oid, is_text: false })) => EnumId::array_oid(*oid),
+            Type::Array(element) => element.entry().2,
+            _ => self.entry().1,
+        }
     }
 
     /// Returns the type's name in `pg_type`. `Display` gives its name in SQL.
@@ -200,12 +227,21 @@ impl Type {
             Type::Array(_) | Type::Int2Vector | Type::OidVector => 'A',
             Type::Record | Type::Numbered(_) | Type::Void => 'P',
             Type::Unknown => 'X',
+            Type::Enum(_) => 'E',
             _ => 'N',
         }
     }
 
     /// Returns the type of arrays of this type, if there are any.
     pub fn array(self) -> Option<Type> {
+        /// Never freed. Databases number their enums alike, so it holds two types for each enum of one database.
+        static ENUMS: Mutex<BTreeSet<&Type>> = Mutex::new(BTreeSet::new());
+        if let Type::Enum(_) = self {
+            let mut known = ENUMS.lock().unwrap_or_else(PoisonError::into_inner);
+            let element: &'static Type = known.get(&self).copied().unwrap_or_else(|| Box::leak(Box::new(self)));
+            known.insert(element);
+            return Some(Type::Array(element));
+        }
         let entry = ENTRIES.iter().find(|entry| entry.0 == self && entry.2 != 0)?;
         Some(Type::Array(&entry.0))
     }
@@ -213,6 +249,21 @@ impl Type {
     /// Returns the type of the elements of an array or a vector.
     pub fn element(self) -> Option<Type> {
         self.static_element().copied()
+    }
+
+    /// Returns the enum of this type, or of its elements.
+    pub fn enum_id(self) -> Option<EnumId> {
+        if let Type::Enum(id) = self.element().unwrap_or(self) { Some(id) } else { None }
+    }
+
+    /// Returns `text` for an enum, `text[]` for an array of one, and any other type as it is.
+    #[must_use]
+    pub fn without_enum(self) -> Type {
+        match self {
+            Type::Enum(_) => Type::Text,
+            Type::Array(Type::Enum(_)) => Type::Array(&Type::Text),
+            _ => self,
+        }
     }
 
     pub(crate) fn static_element(self) -> Option<&'static Type> {
@@ -247,7 +298,13 @@ impl Type {
     }
 
     fn entry(self) -> &'static Entry {
-        let listed = if let Type::Array(_) | Type::Numbered(_) = self { Type::Record } else { self };
+        static ENUM: Entry = Entry(Type::Unknown, 0, 0, "enum", "enum", 4);
+        let listed = match self {
+            Type::Array(_) | Type::Numbered(_) => Type::Record,
+            Type::Enum(EnumId { is_text: true, .. }) => Type::Text,
+            Type::Enum(_) => return &ENUM,
+            _ => self,
+        };
         ENTRIES.iter().find(|entry| entry.0 == listed).expect("every plain type has an entry")
     }
 

@@ -1,9 +1,9 @@
 //! Adds, changes and drops columns.
 
 use super::Dropping;
-use super::column_type::Numbering;
 use super::naming::camel_case;
 use super::schema::{Schema, Slot, check_name, has_dependents, is_required, one_or_list};
+use super::sequence::Numbering;
 use sqlparser::ast::{AlterColumnOperation, ColumnDef, ColumnOption};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{capitalize, snake_case};
@@ -30,10 +30,10 @@ impl Schema {
         columns.insert(at, Slot { sql, path: vec![field.clone()], is_empty: true });
         self.name_columns(table, &field);
         if field_type.is_serial {
-            self.number(table, &name, numbering)?;
+            self.number(table, &name, numbering.clone().serial())?;
         }
         for option in &definition.options {
-            self.column_option((table, &name, &field), &option.option, numbering)?;
+            self.column_option((table, &name, &field), &option.option, numbering.clone())?;
         }
         self.note_values(table, &name, &field);
         Ok(())
@@ -67,8 +67,8 @@ impl Schema {
                 drop_default(self.member(table, &field));
                 Ok(())
             }
-            AlterColumnOperation::AddGenerated { sequence_options, .. } => {
-                self.number(table, column, Numbering::of(sequence_options.as_deref())?)?;
+            AlterColumnOperation::AddGenerated { generated_as, sequence_options } => {
+                self.number(table, column, Numbering::identity(generated_as.as_ref(), sequence_options.as_deref())?)?;
                 self.refuse_numbered_nulls(table, &field);
                 Ok(())
             }
@@ -144,24 +144,6 @@ impl Schema {
         Ok(())
     }
 
-    /// Makes a column `@autoIncrement`.
-    pub(super) fn number(&mut self, table: &str, column: &str, numbering: Numbering) -> Result<()> {
-        let field = self.own_field(table, column)?;
-        if !self.column(table, column)?.sql.ty.is_integer() {
-            return Err(Error::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                "identity column type must be smallint, integer, or bigint",
-            ));
-        }
-        if self.tables[table].foreign_key(column).is_some() {
-            return Err(Error::unsupported("numbering a foreign key"));
-        }
-        drop_default(self.member(table, &field));
-        self.require(table, column)?;
-        self.member(table, &field).directives.insert(0, numbering.directive());
-        Ok(())
-    }
-
     /// Declares the names of a field's columns explicitly, unless they equal the derived ones.
     pub(super) fn name_columns(&mut self, table: &str, field: &str) {
         let entry = &self.tables[table];
@@ -204,8 +186,8 @@ impl Schema {
                 self.member(table, field).field_type.push('!');
             }
             ColumnOption::Default(value) => self.set_default(table, column, value)?,
-            ColumnOption::Generated { generation_expr: None, sequence_options, .. } => {
-                self.number(table, column, Numbering::of(sequence_options.as_deref())?)?;
+            ColumnOption::Generated { generation_expr: None, generated_as, sequence_options, .. } => {
+                self.number(table, column, Numbering::identity(Some(generated_as), sequence_options.as_deref())?)?;
             }
             ColumnOption::DialectSpecific(tokens) if tokens.iter().any(|it| it.to_string().ends_with("INCREMENT")) => {
                 self.number(table, column, numbering)?;
@@ -240,7 +222,10 @@ impl Schema {
     fn note_values(&mut self, table: &str, column: &str, field: &str) {
         let member = self.member(table, field);
         let has_default = member.directive("default").is_some();
-        if member.argument("column", "default").is_some() || member.directive("autoIncrement").is_some() {
+        let is_now = member.argument("default", "now").is_some();
+        let is_drawn = member.argument("column", "default").is_some() || member.directive("autoIncrement").is_some();
+        // A schema change takes the local time in UTC.
+        if is_drawn || is_now && !self.is_zone_utc && self.slot(table, column).sql.ty != engine::Type::TimestampTz {
             let hint = "Add a plain column, fill it with UPDATE, and then set its default.";
             self.require_empty(table, "adding a column with this default", hint);
         }
@@ -256,5 +241,6 @@ fn set_optional(member: &mut Item) {
 pub(super) fn drop_default(member: &mut Item) {
     member.remove_directive("default");
     member.remove_directive("autoIncrement");
+    member.remove_directive("sequence");
     member.set_argument("column", "default", None);
 }

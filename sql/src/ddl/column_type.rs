@@ -1,35 +1,24 @@
 //! Maps PostgreSQL and MySQL column types to field types.
 
-use super::default::{Constant, constant};
 use super::schema::{Schema, unqualified};
 use crate::tables::value::{MODIFIER_OFFSET, scalar_type, type_check};
-use sqlparser::ast::{self, ArrayElemTypeDef, DataType, Expr, SequenceOptions};
+use sqlparser::ast::{self, ArrayElemTypeDef, DataType};
 use vivarium_schema::Input;
-use vivarium_schema::catalog::{ColumnType, Scalar};
+use vivarium_schema::catalog::{ColumnType, DECIMAL_DIGITS_MAX, Scalar};
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type};
-
-/// The longest `varchar` whose check compiles within the limit on regular expressions.
-const LENGTH_MAX: i32 = 1_000;
-/// The maximum number of digits of a Decimal.
-const DIGITS_MAX: i32 = 28;
-/// The number of fractional second digits of every time type.
-const SECOND_PLACES: i32 = 6;
+use vivarium_sql_engine::{Error, NO_MODIFIER, Result, Type};
 
 /// A column type in both SQL and the SDL.
 #[derive(Clone, Debug)]
 pub(super) struct FieldType {
-    /// The column's resulting type, which may differ from the one in the statement.
+    /// `text` for an enum.
     pub(super) ty: Type,
     pub(super) modifier: i32,
     /// A scalar or an enum.
     pub(super) name: String,
     pub(super) is_serial: bool,
+    is_enum: bool,
 }
-
-/// The start value of `@autoIncrement`.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Numbering(Option<i64>);
 
 impl Schema {
     pub(super) fn field_type(&mut self, (table, column): (&str, &str), data_type: &DataType) -> Result<FieldType> {
@@ -44,17 +33,13 @@ impl Schema {
             return Err(Error::unsupported(format_args!("this array in column \"{column}\"")).with_hint("Use jsonb."));
         }
         if dimensions == 1 {
-            if found.ty == Type::Varchar {
-                found = self.unlimited(column);
-            }
             found.ty = found.ty.array().expect("every type of a column has arrays");
         }
         Ok(found)
     }
 
     fn element_type(&mut self, (table, column): (&str, &str), data_type: &DataType) -> Result<FieldType> {
-        let of_enum =
-            |name: String| FieldType { name, ..FieldType::of(Type::Text, NO_MODIFIER).expect("it is String") };
+        let of_enum = |name| FieldType { ty: Type::Text, modifier: NO_MODIFIER, name, is_serial: false, is_enum: true };
         if let DataType::Enum(members, _) = data_type {
             let labels =
                 members.iter().map(|(ast::EnumMember::Name(label) | ast::EnumMember::NamedValue(label, _))| label);
@@ -71,41 +56,27 @@ impl Schema {
             }
         }
         let (ty, modifier) = mysql(data_type).map_or_else(|| Type::from_ast(data_type), |ty| Ok((ty, NO_MODIFIER)))?;
-        let (digits, scale) = ((modifier - MODIFIER_OFFSET) >> 16, (modifier - MODIFIER_OFFSET) & 0xffff);
         match ty {
-            Type::Varchar | Type::Bpchar if modifier - MODIFIER_OFFSET > LENGTH_MAX => Ok(self.unlimited(column)),
-            Type::Varchar | Type::Bpchar if modifier != NO_MODIFIER => FieldType::of(Type::Varchar, modifier),
-            Type::Varchar | Type::Bpchar | Type::Name => FieldType::of(Type::Text, NO_MODIFIER),
-            Type::Numeric if modifier != NO_MODIFIER && (digits > DIGITS_MAX || scale > digits) => {
-                self.notices
-                    .push(format!("column \"{column}\" is numeric without a precision, and holds {DIGITS_MAX} digits"));
-                FieldType::of(ty, NO_MODIFIER)
+            Type::Bpchar if modifier == NO_MODIFIER => {
+                Err(Error::unsupported("bpchar without a length").with_hint("Use char(n), or text."))
             }
-            Type::Numeric => FieldType::of(ty, modifier),
-            Type::Time | Type::Timestamp | Type::TimestampTz if (0..SECOND_PLACES).contains(&modifier) => {
-                self.notices.push(format!("column \"{column}\" keeps microseconds: its times are not rounded"));
-                FieldType::of(ty, NO_MODIFIER)
+            Type::Interval if modifier != NO_MODIFIER => {
+                Err(Error::unsupported("a column of intervals with a precision"))
             }
-            _ => FieldType::of(ty, NO_MODIFIER),
+            _ => FieldType::of(ty, modifier),
         }
-    }
-
-    fn unlimited(&mut self, column: &str) -> FieldType {
-        self.notices
-            .push(format!("column \"{column}\" is text: lengths are limited up to {LENGTH_MAX}, and not in arrays"));
-        FieldType::of(Type::Text, NO_MODIFIER).expect("it is String")
     }
 }
 
 impl FieldType {
     /// Maps a type that is allowed for a column.
     pub(super) fn of(ty: Type, modifier: i32) -> Result<FieldType> {
-        let element = if ty == Type::Varchar { Type::Text } else { ty };
-        let special = ColumnType::ALL.iter().find(|(each, _, scalar)| scalar_type(*scalar, Some(*each)) == element);
+        let element = ty.element().unwrap_or(ty);
         let mut usual = Scalar::ALL.into_iter().filter(|scalar| *scalar != Scalar::Id);
-        let scalar = special.map(|(.., scalar)| *scalar).or_else(|| usual.find(|it| scalar_type(*it, None) == element));
+        let scalar = column_type(element).and_then(ColumnType::scalar);
+        let scalar = scalar.or_else(|| usual.find(|it| scalar_type(*it, None) == element));
         let scalar = scalar.ok_or_else(|| Error::unsupported(format_args!("a column of type {ty}")))?;
-        Ok(FieldType { ty, modifier, name: scalar.name().to_owned(), is_serial: false })
+        Ok(FieldType { ty, modifier, name: scalar.name().to_owned(), is_serial: false, is_enum: false })
     }
 
     /// Sets a field's type and the related directives. A required field stays required.
@@ -115,48 +86,38 @@ impl FieldType {
             Some(_) => format!("[{}]{mark}", self.name),
             None => format!("{}{mark}", self.name),
         };
-        let element = self.ty.element().unwrap_or(self.ty);
-        let special = ColumnType::ALL.iter().find(|(each, _, scalar)| scalar_type(*scalar, Some(*each)) == element);
-        member.set_argument("column", "type", special.map(|(_, name, _)| Input::String((*name).to_owned())));
         member.remove_directive("precision");
-        if element == Type::Numeric && self.modifier != NO_MODIFIER {
-            let packed = i64::from(self.modifier - MODIFIER_OFFSET);
-            let precision = Directive::new("precision").with("digits", Input::Int(packed >> 16));
-            member.directives.push(precision.with("scale", Input::Int(packed & 0xffff)));
+        let (element, modifiers) = (self.ty.element().unwrap_or(self.ty), self.modifiers());
+        let declared = match (element, &modifiers[..]) {
+            _ if self.is_enum => Some(ColumnType::Enum),
+            (Type::Numeric, &[digits, scale]) if digits <= DECIMAL_DIGITS_MAX && scale <= digits => {
+                let precision = Directive::new("precision").with("digits", Input::Int(digits.into()));
+                member.directives.push(precision.with("scale", Input::Int(scale.into())));
+                None
+            }
+            (Type::Numeric | Type::TimestampTz, []) => None,
+            _ => column_type(element),
+        };
+        member.set_argument("column", "type", declared.map(|declared| Input::String(declared.text(&modifiers))));
+        member.directives.extend(type_check(self.ty, NO_MODIFIER).map(|it| Directive::new("check").with("expr", it)));
+    }
+
+    /// The numbers in parentheses after the type.
+    fn modifiers(&self) -> Vec<u32> {
+        let packed = (self.modifier - MODIFIER_OFFSET).cast_unsigned();
+        match self.ty.element().unwrap_or(self.ty) {
+            _ if self.modifier == NO_MODIFIER => Vec::new(),
+            Type::Numeric => vec![packed >> 16, packed & 0xffff],
+            Type::Varchar | Type::Bpchar => vec![packed],
+            _ => vec![self.modifier.cast_unsigned()],
         }
-        member.directives.extend(type_check(self.ty, self.modifier).map(|it| Directive::new("check").with("expr", it)));
     }
 }
 
-impl Numbering {
-    pub(super) fn starting(start: &Expr) -> Result<Numbering> {
-        let number = if let Some(Constant::Text(digits)) = constant(start) { digits.parse().ok() } else { None };
-        number
-            .map(|start| Numbering(Some(start)))
-            .ok_or_else(|| Error::new(SqlState::INVALID_PARAMETER_VALUE, "numbers start at a bigint"))
-    }
-
-    /// Reads the options of an identity.
-    pub(super) fn of(options: Option<&[SequenceOptions]>) -> Result<Numbering> {
-        let mut numbering = Numbering::default();
-        for option in options.unwrap_or_default() {
-            match option {
-                SequenceOptions::StartWith(start, _) => numbering = Numbering::starting(start)?,
-                SequenceOptions::MinValue(Some(start)) => numbering = Numbering::starting(start)?,
-                SequenceOptions::IncrementBy(step, _) if Numbering::starting(step)?.0 != Some(1) => {
-                    return Err(Error::unsupported("an INCREMENT other than 1"));
-                }
-                _ => {}
-            }
-        }
-        Ok(numbering)
-    }
-
-    pub(super) fn directive(self) -> Directive {
-        let mut directive = Directive::new("autoIncrement");
-        directive.set("start", self.0.filter(|start| *start != 1).map(Input::Int));
-        directive
-    }
+/// The type of `@column` that stands for a type, if there is one.
+fn column_type(ty: Type) -> Option<ColumnType> {
+    let stands_for = |each: &ColumnType| each.scalar().is_some_and(|scalar| scalar_type(scalar, Some(*each)) == ty);
+    ColumnType::ALL.into_iter().map(|(each, ..)| each).find(stands_for)
 }
 
 fn serial(name: &str) -> Option<Type> {

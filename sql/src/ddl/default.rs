@@ -1,15 +1,20 @@
 //! Constants and defaults. What `@default` cannot express becomes `@column(default:)`, which only `INSERT` evaluates.
 
 use super::column::drop_default;
-use super::column_type::Numbering;
+use super::default_text::shown;
 use super::enum_type::label;
 use super::naming::is_name;
-use super::schema::{Schema, named_type};
+use super::schema::{Schema, named_type, texts};
+use super::sequence::Numbering;
+use crate::tables::declaration::{no_label, usual_text};
 use crate::tables::names::literal;
 use crate::tables::{input_json, value};
 use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::parser::Parser;
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
+use vivarium_schema::sdl::{escaped, unescaped};
 use vivarium_sql_engine::{Error, Result, SqlState, Type, Utc, Value, object_name};
 
 /// How deep the expression of a default, a check or a generated column nests. The SDL's parser allows little more.
@@ -50,44 +55,91 @@ impl Schema {
             return Ok(());
         }
         drop_default(member);
-        if is_now(expr) && matches!(ty, Type::Timestamp | Type::TimestampTz | Type::Date) {
-            member.directives.push(Directive::new("default").with("now", Input::Bool(true)));
+        let (text, name) = (shown(expr, ty), call(expr).map(|(name, _)| name).unwrap_or_default());
+        let (argument, usual) = match (name.as_str(), ty) {
+            (_, Type::Timestamp | Type::TimestampTz | Type::Date) if is_now(expr) => {
+                ("now", Some("now()").filter(|_| ty == Type::TimestampTz))
+            }
+            (
+                "gen_random_uuid" | "uuid_generate_v4" | "uuid",
+                Type::Uuid | Type::Text | Type::Varchar | Type::Bpchar,
+            ) => ("uuid", Some("gen_random_uuid()")),
+            ("nextval", _) => return self.number(table, column, Numbering::default().serial()),
+            _ => match constant(expr) {
+                Some(constant) => return self.declare_constant((table, column), &constant, Some(text)),
+                None if is_evaluable(expr, DEPTH_MAX) => {
+                    self.notices.push(format!("the default of \"{column}\" is evaluated by INSERT and COPY only"));
+                    ("", None)
+                }
+                None => {
+                    let hint = "A default is made of constants, operators, now(), gen_random_uuid() and the like.";
+                    return Err(Error::unsupported(format_args!("the default of column \"{column}\"")).with_hint(hint));
+                }
+            },
+        };
+        if argument.is_empty() || self.tables[table].foreign_key(column).is_some() {
+            self.member(table, &field).set_argument("column", "default", Some(Input::String(text)));
             return Ok(());
         }
-        let text = match (call(expr), constant(expr)) {
-            (_, Some(constant)) => return self.set_constant(table, column, &constant),
-            (Some((name, _)), _) if name == "nextval" => return self.number(table, column, Numbering::default()),
-            (Some((name, _)), _) if name == "uuid_generate_v4" || name == "uuid" => "gen_random_uuid()".to_owned(),
-            _ if is_evaluable(expr, DEPTH_MAX) => expr.to_string(),
-            _ => {
-                let hint = "A default is made of constants, operators, now(), gen_random_uuid() and the like.";
-                return Err(Error::unsupported(format_args!("the default of column \"{column}\"")).with_hint(hint));
-            }
-        };
-        self.member(table, &field).set_argument("column", "default", Some(Input::String(text)));
+        let mut default = Directive::new("default").with(argument, Input::Bool(true));
+        // `uuid()` is MySQL's.
+        default.set("sql", (usual != Some(text.as_str()) && name != "uuid").then_some(Input::String(text)));
+        self.member(table, &field).directives.push(default);
         Ok(())
     }
 
     pub(super) fn set_constant(&mut self, table: &str, column: &str, constant: &Constant) -> Result<()> {
+        self.declare_constant((table, column), constant, None)
+    }
+
+    /// The default of a column that is not numbered, for [`Schema::set_default`] once its field has changed.
+    pub(super) fn declared_default(&mut self, table: &str, column: &str) -> Option<Expr> {
+        let (field, ty) = (self.own_field(table, column).ok()?, self.column(table, column).ok()?.sql.ty);
+        let member = self.member(table, &field);
+        let text = match texts(member.argument("default", "sql").or(member.argument("column", "default"))).pop() {
+            Some(text) => text,
+            None if member.argument("default", "now") == Some(&Input::Bool(true)) => "now()".to_owned(),
+            None if member.argument("default", "uuid") == Some(&Input::Bool(true)) => "gen_random_uuid()".to_owned(),
+            None => usual_text(&parse(&self.default_text(table, column)?, ty).ok()?, ty)?,
+        };
+        Parser::new(&PostgreSqlDialect {}).try_with_sql(&text).ok()?.parse_expr().ok()
+    }
+
+    /// `declared` is how PostgreSQL shows the constant.
+    fn declare_constant(&mut self, place: (&str, &str), constant: &Constant, declared: Option<String>) -> Result<()> {
+        let (table, column) = place;
         let (field, sql) = (self.own_field(table, column)?, self.column(table, column)?.sql.clone());
-        let value = parse(constant, sql.ty)?.assign(sql.ty, &sql, &Utc)?;
+        let written = parse(constant, sql.ty)?;
+        let value =
+            Some(written.clone().assign(sql.ty, &sql, &Utc)?).filter(|fitted| *fitted != written).unwrap_or(written);
         let input = self.input(table, &field, sql.ty, &value)?;
         drop_default(self.member(table, &field));
-        if input == Input::Null {
+        if value.is_null() {
             return Ok(());
         }
-        if self.tables[table].foreign_key(column).is_some() || !is_literal(&input, DEPTH_MAX) {
-            let text = Input::String(literal(&value.to_text(sql.ty, &Utc)?));
-            self.member(table, &field).set_argument("column", "default", Some(text));
+        if self.tables[table].foreign_key(column).is_some() || input == Input::Null {
+            let text = declared.unwrap_or(literal(&value.to_text(sql.ty, &Utc)?));
+            self.member(table, &field).set_argument("column", "default", Some(Input::String(text)));
             return Ok(());
         }
-        let default = Directive::new("default").with("value", input);
+        let mut default = match is_literal(&input, DEPTH_MAX) {
+            true => Directive::new("default").with("value", escaped(&input)),
+            false => Directive::new("default").with("json", Input::String(input_json(&input).to_string())),
+        };
         let probed =
             self.probe(table, std::slice::from_ref(&field), |item| item.members[1].directives.push(default.clone()));
         probed.map_err(|detail| {
             Error::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid default of column \"{column}\""))
                 .with_detail(detail)
         })?;
+        // The text for an enum is always derived, so that it follows the names of its type and of its values.
+        let type_name = named_type(self.member(table, &field)).to_owned();
+        let is_respelled = matches!(sql.ty.element().unwrap_or(sql.ty), Type::Json | Type::Interval | Type::Bpchar);
+        let is_needed = |text: &String| is_respelled || Some(text) != usual_text(&value, sql.ty).as_ref();
+        default.set(
+            "sql",
+            declared.filter(|text| self.definition(&type_name).is_none() && is_needed(text)).map(Input::String),
+        );
         self.member(table, &field).directives.push(default);
         Ok(())
     }
@@ -96,6 +148,9 @@ impl Schema {
     pub(super) fn default_text(&mut self, table: &str, column: &str) -> Option<Constant> {
         let (field, ty) = (self.own_field(table, column).ok()?, self.column(table, column).ok()?.sql.ty);
         let member = self.member(table, &field).clone();
+        if let Some(Input::String(json)) = member.argument("default", "json").filter(|_| ty.element().is_none()) {
+            return Some(Constant::Text(json.clone()));
+        }
         let values = self.definition(named_type(&member)).map_or(&[][..], |item| &item.members);
         let element = |input: &Input| match input {
             Input::Null => Constant::Null,
@@ -104,7 +159,7 @@ impl Schema {
             Input::String(text) => Constant::Text(text.clone()),
             other => Constant::Text(input_json(other).to_string()),
         };
-        Some(match &vivarium_schema::sdl::unescaped(member.argument("default", "value")?) {
+        Some(match &unescaped(member.argument("default", "value")?) {
             Input::List(items) if ty.element().is_some() => Constant::List(items.iter().map(element).collect()),
             one => element(one),
         })
@@ -125,12 +180,7 @@ impl Schema {
             }
             (Value::Text(text), Some(declared)) => {
                 let found = declared.members.iter().find(|member| label(member) == **text);
-                let refusal = || {
-                    Error::new(
-                        SqlState::INVALID_TEXT_REPRESENTATION,
-                        format!("invalid input value for enum {}: \"{text}\"", declared.name),
-                    )
-                };
+                let refusal = || no_label(&declared.name, text);
                 found.map(|member| Input::Enum(member.name.clone())).ok_or_else(refusal)
             }
             _ => value::to_input(ty, value),
@@ -170,8 +220,10 @@ pub(super) fn constant(expr: &Expr) -> Option<Constant> {
 pub(super) fn is_now(expr: &Expr) -> bool {
     let is_utc = |zone: &Expr| matches!(constant(zone), Some(Constant::Text(zone)) if zone.eq_ignore_ascii_case("utc"));
     let is_plain = |expr: &Expr| {
+        // Without the cast to text, PostgreSQL reads the word once, when the default is declared.
+        let is_late = || shown(expr, Type::Unknown).contains("'now'::text");
         call(expr).is_some_and(|(name, _)| NOW.contains(&name.as_str()))
-            || constant(expr) == Some(Constant::Text("now".into()))
+            || constant(expr) == Some(Constant::Text("now".into())) && is_late()
     };
     match (bare(expr), call(expr)) {
         (Expr::AtTimeZone { timestamp, time_zone }, _) => is_plain(timestamp) && is_utc(time_zone),
@@ -232,8 +284,6 @@ fn is_literal(input: &Input, depth: usize) -> bool {
         Input::Object(members) => {
             depth > 0 && members.iter().all(|(name, it)| is_name(name) && is_literal(it, depth - 1))
         }
-        // In a schema with rules, `@default` would interpret it as a caller variable.
-        Input::String(text) => !text.starts_with('$'),
         _ => true,
     }
 }

@@ -8,6 +8,7 @@ mod column;
 mod column_type;
 mod computed;
 mod default;
+mod default_text;
 mod enum_type;
 mod foreign_key;
 mod index;
@@ -16,6 +17,7 @@ mod naming;
 mod print;
 mod retype;
 mod schema;
+mod sequence;
 mod steps;
 mod table;
 

@@ -33,8 +33,8 @@ impl Schema {
         }
         let (from, old_name) = (old.sql.ty, named_type(self.member(table, field)).to_owned());
         let keeps_labels = old_name == new.name || !(self.has_labels(&old_name) || self.has_labels(&new.name));
-        let is_wider = matches!((from, new.ty), (Type::Int2, Type::Int4 | Type::Int8) | (Type::Int4, Type::Int8))
-            || from == Type::Varchar && new.name == old_name && new.ty == Type::Text;
+        let is_wider = new.name == old_name && is_wider((from, old.sql.modifier), (new.ty, new.modifier))
+            || matches!((from, new.ty), (Type::Int2 | Type::Int4, Type::Int8));
         let is_same = (from, old.sql.modifier, &old_name) == (new.ty, new.modifier, &new.name);
         if !old.is_empty && !is_wider && !is_same {
             // A schema change converts directly from the first type to the last, and would skip the intermediate
@@ -48,7 +48,7 @@ impl Schema {
                 self.note_refusable(table);
             }
         }
-        let default = self.default_text(table, column);
+        let default = self.declared_default(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));
         let is_implied = |it: &Directive| {
             it.name == "check" && it.argument("expr") == implied.as_ref() && it.argument("message").is_none()
@@ -62,7 +62,7 @@ impl Schema {
         for index in self.tables[table].indexes.iter().filter(|index| index.columns.iter().any(|it| it == column)) {
             self.index_paths(table, &index.columns, index.kind)?;
         }
-        default.map_or(Ok(()), |default| self.set_constant(table, column, &default))
+        default.map_or(Ok(()), |default| self.set_default(table, column, &default))
     }
 
     /// Whether this is an enum with a label that differs from the name of its value, by which the SDL converts.
@@ -72,20 +72,33 @@ impl Schema {
     }
 }
 
+/// Whether every value of a type is one of another, and is stored alike.
+fn is_wider((from, old): (Type, i32), (to, new): (Type, i32)) -> bool {
+    use Type::*;
+    let is_longer = new == NO_MODIFIER || old != NO_MODIFIER && new >= old;
+    match (from.element().zip(to.element()).unwrap_or((from, to)), is_longer) {
+        ((Text | Varchar | Bpchar, Text | Varchar) | (Bpchar, Bpchar), true) | ((Int2, Int4), _) => true,
+        ((from @ (Time | Timestamp | TimestampTz), to), true) => from == to,
+        _ => false,
+    }
+}
+
 fn converts_alike(from: Type, (to, modifier): (Type, i32), is_zone_utc: bool) -> bool {
     use Type::*;
     if let (Some(from), Some(to)) = (from.element(), to.element()) {
         return converts_alike(from, (to, modifier), is_zone_utc);
     }
     match (from, to) {
+        // The SDL does not round a time of day.
+        (Time, Time) => false,
         _ if from == to => true,
         // A `real` is stored as the double that was written, and is rounded only when it is read.
         (Float4, _) | (Float8, Float4) => false,
         // The SDL converts 1 to 1.0.
         (Float8, Numeric) => modifier != NO_MODIFIER,
         (Int2 | Int4 | Int8 | Numeric | Float8, Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => true,
-        (Text | Varchar | Int2 | Int4 | Int8 | Numeric | Bool | Uuid | Date, Text | Varchar) => true,
-        (Text | Varchar, Int2 | Int4 | Int8 | Numeric | Float8 | Bool | Uuid | Date) => true,
+        (Text | Varchar | Bpchar | Int2 | Int4 | Int8 | Numeric | Bool | Uuid | Date, Text | Varchar | Bpchar) => true,
+        (Text | Varchar | Bpchar, Int2 | Int4 | Int8 | Numeric | Float8 | Bool | Uuid | Date) => true,
         (Json | Jsonb, Json | Jsonb) | (Date | Timestamp, Date | Timestamp) => true,
         (Date | Timestamp | TimestampTz, Date | Timestamp | TimestampTz) => is_zone_utc,
         _ => false,

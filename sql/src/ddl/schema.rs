@@ -58,6 +58,7 @@ pub(super) struct Entry {
 /// A column.
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
+    /// An enum is `text` here: a new one has no OID yet.
     pub(super) sql: engine::Column,
     /// The names of its field, and of the embedded values around it. Empty for the id.
     pub(super) path: Vec<String>,
@@ -258,7 +259,8 @@ impl Entry {
         let names = |columns: &[usize]| Vec::from_iter(columns.iter().map(|at| table.columns[*at].sql.name.clone()));
         let slot = |column: &tables::Column| {
             let depth = if let Start::Field(path) = &column.start { path.len() } else { 0 };
-            Slot { sql: column.sql.clone(), path: column.filter_path[..depth].to_vec(), is_empty: false }
+            let sql = engine::Column { ty: column.sql.ty.without_enum(), ..column.sql.clone() };
+            Slot { sql, path: column.filter_path[..depth].to_vec(), is_empty: false }
         };
         let check = |check: &tables::Check| {
             let declared = &collection.checks[check.declared?];

@@ -1,9 +1,9 @@
 //! `CREATE`, `ALTER` and `DROP TABLE`, and `COMMENT`.
 
 use super::Dropping;
-use super::column_type::Numbering;
 use super::index::column_names;
 use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
+use super::sequence::Numbering;
 use crate::tables::IndexKind;
 use sqlparser::ast::{
     self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior, Ident,
@@ -41,7 +41,7 @@ impl Schema {
         self.outline.push(item);
         self.name_table(&table);
         let numbering = self.table_options(&table, create)?;
-        create.columns.iter().try_for_each(|column| self.add_column(&table, column, numbering))?;
+        create.columns.iter().try_for_each(|column| self.add_column(&table, column, numbering.clone()))?;
         self.add_constraints(&table, &create.columns, &create.constraints)
     }
 

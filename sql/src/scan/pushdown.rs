@@ -8,10 +8,10 @@ use vivarium_schema::database::interactive::{Query, SortKey};
 use vivarium_schema::filter::{Criterion, Operator, TextOperator};
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::{Catalog, GlobalId, Input};
-use vivarium_sql_engine::{Comparison, Filter, Order, Scan, Value};
+use vivarium_sql_engine::{Comparison, Filter, Order, Scan, Type, Value};
 use vivarium_storage::key::Direction;
 use vivarium_storage::runtime::mutant;
-use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Value as Stored, ValueRef};
 
 /// The maximum number of keys per query. With more, the planner would scan the whole collection.
 const KEYS_MAX: usize = 2_000;
@@ -134,6 +134,14 @@ impl Translator<'_> {
             }
             Filter::Compare(_, Comparison::Equal, value) => Operator::Equal(self.stored(column, value)?),
             Filter::Compare(_, Comparison::NotEqual, value) => Operator::NotEqual(self.stored(column, value)?),
+            // The stored numbers of an enum are not in its order.
+            Filter::Compare(_, comparison, value @ Value::Enum(..)) => {
+                let numbers = self.catalog.enum_type(column.enum_type()?)?.values.iter().map(|each| each.number);
+                let holds = |number: &i64| {
+                    column.to_sql(self.catalog, ValueRef::Int(*number)).is_ok_and(|each| comparison.holds(&each, value))
+                };
+                Operator::In(numbers.filter(holds).map(Stored::Int).collect())
+            }
             _ if !column.is_ordered => return None,
             Filter::Compare(_, Comparison::Less, value) => Operator::Less(self.stored(column, value)?),
             Filter::Compare(_, Comparison::LessOrEqual, value) => Operator::LessOrEqual(self.stored(column, value)?),
@@ -151,7 +159,8 @@ impl Translator<'_> {
         let Content::Value(field) = &column.content else { return None };
         let scalar = match (field.kind, value) {
             (FieldKind::Scalar(scalar), Value::Text(text)) if scalar.representation() == Representation::String => {
-                return Some(Stored::String(text.to_string()));
+                let text = if column.sql.ty == Type::Bpchar { text.trim_end_matches(' ') } else { text };
+                return Some(Stored::String(text.to_owned()));
             }
             (FieldKind::Scalar(_), Value::Int(number)) => return Some(Stored::Int(*number)),
             (FieldKind::Scalar(scalar), _) => scalar,

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, Error, Explained, Result, Row, Scan, Scanned, Session, Signature, SqlState, Table, TextStyle, TimeZone,
-    Type, Value,
+    DataSource, EnumId, Error, Explained, Result, Row, Scan, Scanned, Session, Signature, SqlState, Table, TextStyle,
+    TimeZone, Type, Value,
 };
 
 /// A handle of an open transaction. Cheap to clone.
@@ -103,6 +103,10 @@ impl Session for TableSource {
         self.now
     }
 
+    fn enum_value(&self, id: EnumId, label: &str) -> Result<Value> {
+        self.schema.tables.enum_value(id, label)
+    }
+
     fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
         self.system().object_id(ty, name)
     }
@@ -122,7 +126,7 @@ impl DataSource for TableSource {
     }
 
     fn named_type(&self, name: &str) -> Option<Type> {
-        self.schema.tables.enum_named(name).map(|_| Type::Text)
+        self.schema.tables.enum_named(name).map(|each| Type::Enum(EnumId { oid: each.oid(), is_text: false }))
     }
 
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {

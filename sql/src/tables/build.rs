@@ -136,7 +136,7 @@ impl Sketch {
         let mut column = column(Start::Field(path.iter().map(|each| each.id).collect()), part);
         column.filter_path.splice(..0, path.iter().map(|each| each.name.clone()));
         column.description.clone_from(&field.description);
-        column.insert_default = field.column.as_ref().and_then(|column| column.default.clone());
+        column.insert_default = value::insert_default(field);
         if let Some(collection) = catalog.collection(self.table.collection).filter(|_| outer.is_empty()) {
             value::add_length(&mut column, &collection.checks, field);
         }
@@ -170,6 +170,9 @@ fn column(start: Start, KeyPart { steps, content, filter_path, .. }: KeyPart) ->
         is_ordered,
         insert_default: None,
         filled: Filled::Not,
+        default: None,
+        generated: None,
+        sequence: None,
     }
 }
 

@@ -5,9 +5,11 @@
 
 mod build;
 pub(crate) mod condition;
+pub(crate) mod declaration;
 pub(crate) mod names;
 pub(crate) mod value;
 
+pub use declaration::{Sequence, SequenceKind};
 pub use names::quote;
 pub use value::input_json;
 
@@ -24,7 +26,7 @@ pub const SCHEMA: &str = "public";
 pub struct Tables {
     /// Ascending by name.
     pub tables: Vec<Table>,
-    /// Ascending by name. Their columns are of type `text`.
+    /// Ascending by name.
     pub enums: Vec<Enum>,
 }
 
@@ -90,6 +92,12 @@ pub struct Column {
     pub insert_default: Option<String>,
     /// What the writer fills in.
     pub filled: Filled,
+    /// Its default, as `pg_get_expr` returns it.
+    pub default: Option<String>,
+    /// The expression of a generated column, likewise.
+    pub generated: Option<String>,
+    /// Set for a serial or an identity column.
+    pub sequence: Option<Sequence>,
 }
 
 /// The start of a column's path in a row.
@@ -210,7 +218,9 @@ pub struct Enum {
 impl Tables {
     /// The tables of `visible`, which is `whole` or the catalog of a set of roles that was derived from it.
     pub fn new(whole: &Catalog, visible: &Catalog) -> Tables {
-        build::tables(whole, visible)
+        let mut tables = build::tables(whole, visible);
+        declaration::complete(whole, &mut tables);
+        tables
     }
 
     /// All tables of a catalog.

@@ -2,13 +2,16 @@
 //!
 //! Invariant: input is never rounded or truncated. A value that a field cannot hold is rejected.
 
+use super::declaration::enum_oid;
 use super::names::literal;
 use super::{Column, Content, Filled};
 use serde_json::Value as Json;
-use vivarium_schema::catalog::{Check, ColumnType, Default, EnumValue, Field, FieldKind, Scalar, TypeId};
+use vivarium_schema::catalog::{
+    Check, ColumnType, DECIMAL_DIGITS_MAX, Default, EnumValue, Field, FieldKind, Precision, Scalar, TypeId,
+};
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::{Catalog, GlobalId, Input};
-use vivarium_sql_engine::{Error, Interval, NO_MODIFIER, Result, SqlState, Type, Utc, Value};
+use vivarium_sql_engine::{EnumId, Error, Interval, NO_MODIFIER, Numeric, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, ValueRef};
 
 const DAY_MICROS: i64 = 86_400_000_000;
@@ -29,14 +32,21 @@ impl Column {
                 Ok(GlobalId { collection: *collection, document }.to_string().into())
             }
             (Content::Id(_), _) => Err(self.mistyped()),
-            (Content::Value(field), stored) => match (field.kind, self.sql.ty.element(), stored) {
-                (FieldKind::Embedded(_), ..) => embedded_list(catalog, field, stored, &mut |_, _| false),
-                (_, Some(ty), ValueRef::List(items)) => {
-                    let items = items.iter().map(|item| self.element_to_sql(catalog, field, ty, item));
-                    Ok(Value::array(items.collect::<Result<Vec<_>>>()?))
+            (Content::Value(field), stored) => {
+                let value = match (field.kind, self.sql.ty.element(), stored) {
+                    (FieldKind::Embedded(_), ..) => embedded_list(catalog, field, stored, &mut |_, _| false)?,
+                    (_, Some(ty), ValueRef::List(items)) => {
+                        let items = items.iter().map(|item| self.element_to_sql(catalog, ty, item));
+                        Value::array(items.collect::<Result<Vec<_>>>()?)
+                    }
+                    _ => self.element_to_sql(catalog, self.sql.ty, stored)?,
+                };
+                match field.column_type() {
+                    // These are stored without the spaces and the zeros at their end.
+                    Some((ColumnType::Char | ColumnType::Numeric, _)) => value.assign(self.sql.ty, &self.sql, &Utc),
+                    _ => Ok(value),
                 }
-                _ => self.element_to_sql(catalog, field, self.sql.ty, stored),
-            },
+            }
         }
     }
 
@@ -47,12 +57,13 @@ impl Column {
     /// Class 22 for values that no field can hold: NaN, infinities, years beyond 9999, months in an interval, unknown
     /// labels.
     pub fn to_input(&self, catalog: &Catalog, value: &Value) -> Result<Input> {
-        let (Some(id), Value::Text(text)) = (self.enum_type(), value) else {
+        let (Some(id), Value::Text(text) | Value::Enum(_, text)) = (self.enum_type(), value) else {
             return match value {
                 Value::Array(array) => {
                     array.items.iter().map(|item| self.to_input(catalog, item)).collect::<Result<_>>().map(Input::List)
                 }
-                _ => to_input(self.sql.ty.element().unwrap_or(self.sql.ty), value),
+                Value::Null => Ok(Input::Null),
+                _ => self.for_field(to_input(self.sql.ty.element().unwrap_or(self.sql.ty), value)?),
             };
         };
         let values = catalog.enum_type(id).map_or(&[][..], |each| &each.values);
@@ -79,6 +90,19 @@ impl Column {
                 }
             }
             Content::Id(_) => None,
+        }
+    }
+
+    /// Adapts the input for a value that is not null to what the column's field can hold.
+    fn for_field(&self, input: Input) -> Result<Input> {
+        let Content::Value(field) = &self.content else { return Ok(input) };
+        match (field.kind, field.column_type(), input) {
+            (FieldKind::Scalar(Scalar::Json), _, Input::Null) => Ok(scalar::json_null()),
+            (FieldKind::Scalar(Scalar::Json), None | Some((ColumnType::Json, _)), input) if loses_digits(&input) => {
+                let what = format_args!("a number of more than {DECIMAL_DIGITS_MAX} digits in \"{}\"", self.sql.name);
+                Err(Error::unsupported(what).with_hint("ALTER COLUMN ... TYPE jsonb lets it keep any number."))
+            }
+            (.., input) => Ok(input),
         }
     }
 
@@ -109,19 +133,21 @@ impl Column {
             }
             (FieldKind::Scalar(scalar), _) => {
                 let stored = scalar::coerce(scalar.filtered_as(), None, input).ok()?;
-                self.element_to_sql(catalog, field, ty, stored.scalar()?).ok()
+                self.element_to_sql(catalog, ty, stored.scalar()?).ok()
             }
             _ => None,
         }
     }
 
-    fn element_to_sql(&self, catalog: &Catalog, field: &Field, ty: Type, stored: ValueRef<'_>) -> Result<Value> {
+    fn element_to_sql(&self, catalog: &Catalog, ty: Type, stored: ValueRef<'_>) -> Result<Value> {
         Ok(match (stored, ty) {
             (ValueRef::Null, _) => Value::Null,
             (_, Type::Json | Type::Jsonb) => json_value(ty, stored_json(Scalar::Json, stored))?,
-            (ValueRef::Int(number), Type::Text) => {
-                let FieldKind::Enum(id) = field.kind else { return Err(self.mistyped()) };
-                label(catalog.enum_type(id).and_then(|each| each.value(number)).ok_or_else(|| self.mistyped())?).into()
+            (ValueRef::Int(number), Type::Enum(_)) => {
+                let values = self.enum_type().and_then(|id| catalog.enum_type(id)).map_or(&[][..], |each| &each.values);
+                let (position, value) =
+                    (0..).zip(values).find(|(_, value)| value.number == number).ok_or_else(|| self.mistyped())?;
+                Value::Enum(position, label(value).into())
             }
             (ValueRef::Bool(value), _) => Value::Bool(value),
             (ValueRef::Int(value), Type::Int2) => Value::Int(value).cast(Type::Int8, ty, &Utc)?,
@@ -165,14 +191,16 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
             return Err(beyond(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "NaN or an infinite number"));
         }
         // The shortest text of a `real` is what its writer meant: 0.1, and not 0.10000000149.
-        Value::Float(_) | Value::Numeric(_) => Input::Number(value.to_text(ty, &Utc)?),
+        Value::Float(_) => Input::Number(value.to_text(ty, &Utc)?),
+        Value::Numeric(number) => Input::Number(decimal_digits(number)?),
         Value::Text(json) if ty == Type::Json => {
             let json = serde_json::from_str(json);
             json_input(&json.map_err(|error| {
                 Error::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("invalid input for type json: {error}"))
             })?)
         }
-        Value::Text(text) => Input::String(text.to_string()),
+        Value::Text(text) if ty == Type::Bpchar => Input::String(text.trim_end_matches(' ').to_owned()),
+        Value::Text(text) | Value::Enum(_, text) => Input::String(text.to_string()),
         Value::Bytes(bytes) => text(Scalar::Bytes, ValueRef::Bytes(bytes)),
         Value::Uuid(bytes) => text(Scalar::Uuid, ValueRef::Uuid(DocumentId(*bytes))),
         Value::Date(days) if !DAYS.contains(&i64::from(*days)) => return Err(beyond_years()),
@@ -196,16 +224,48 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
     })
 }
 
+/// The digits of a number that a Decimal can hold, if need be without the zeros at its end.
+fn decimal_digits(number: &Numeric) -> Result<String> {
+    let fitting = |number: &Numeric| Some(number.to_string()).filter(|digits| scalar::exact(digits).is_some());
+    fitting(number).or_else(|| fitting(&number.trimmed())).ok_or_else(|| {
+        Error::unsupported(format_args!("storing a number of more than {DECIMAL_DIGITS_MAX} digits"))
+            .with_hint("Round it, or give the column a scale.")
+    })
+}
+
+/// Whether a JSON value has a number that neither a Decimal nor a double holds.
+fn loses_digits(input: &Input) -> bool {
+    match input {
+        Input::List(items) => items.iter().any(loses_digits),
+        Input::Object(members) => members.iter().any(|(_, member)| loses_digits(member)),
+        Input::Number(digits) if scalar::exact(digits).is_none() => {
+            let exact = |digits: &str| digits.parse().ok().map(Value::Numeric);
+            let nearest = digits.parse::<f64>().ok().and_then(|float| exact(&format!("{float:e}")));
+            nearest.is_none() || nearest != exact(digits)
+        }
+        _ => false,
+    }
+}
+
 /// The type and the modifier of a column.
 pub(super) fn sql_type(content: &Content) -> (Type, i32) {
     let Content::Value(field) = content else { return (Type::Text, NO_MODIFIER) };
-    let ty = match (field.kind, field.column.as_ref().and_then(|column| column.column_type)) {
-        (FieldKind::Embedded(_), _) => return (Type::Jsonb, NO_MODIFIER),
-        (FieldKind::Scalar(scalar), column_type) => scalar_type(scalar, column_type),
+    let (column_type, modifiers) = field.column_type().unzip();
+    let ty = match field.kind {
+        FieldKind::Embedded(_) => return (Type::Jsonb, NO_MODIFIER),
+        FieldKind::Scalar(scalar) => scalar_type(scalar, column_type),
+        FieldKind::Enum(id) => Type::Enum(EnumId { oid: enum_oid(id), is_text: column_type.is_none() }),
         _ => Type::Text,
     };
-    let modifier = field.precision.and_then(|precision| i32::try_from(precision.digits << 16 | precision.scale).ok());
-    (field.list.and(ty.array()).unwrap_or(ty), modifier.map_or(NO_MODIFIER, |modifier| modifier + MODIFIER_OFFSET))
+    let modifier = match (field.precision, modifiers.unwrap_or_default()) {
+        (Some(Precision { digits, scale }), _) | (_, &[digits, scale]) => {
+            (digits << 16 | scale).cast_signed() + MODIFIER_OFFSET
+        }
+        (_, &[length]) if ty.category() == 'S' => length.cast_signed() + MODIFIER_OFFSET,
+        (_, &[places]) => places.cast_signed(),
+        _ => NO_MODIFIER,
+    };
+    (field.list.and_then(|_| ty.array()).unwrap_or(ty), modifier)
 }
 
 /// The type of a scalar's column.
@@ -216,18 +276,20 @@ pub(crate) fn scalar_type(scalar: Scalar, column_type: Option<ColumnType>) -> Ty
         (Some(ColumnType::Timestamp), _) => Type::Timestamp,
         (Some(ColumnType::Time), _) => Type::Time,
         (Some(ColumnType::Json), _) => Type::Json,
-        (None, Representation::String) => Type::Text,
-        (None, Representation::Boolean) => Type::Bool,
-        (None, Representation::Int32) => Type::Int4,
-        (None, Representation::Int64) => Type::Int8,
-        (None, Representation::Float) => Type::Float8,
-        (None, Representation::Decimal) => Type::Numeric,
-        (None, Representation::DateTime) => Type::TimestampTz,
-        (None, Representation::Date) => Type::Date,
-        (None, Representation::Duration) => Type::Interval,
-        (None, Representation::Uuid) => Type::Uuid,
-        (None, Representation::Bytes) => Type::Bytea,
-        (None, Representation::Json) => Type::Jsonb,
+        (Some(ColumnType::Varchar), _) => Type::Varchar,
+        (Some(ColumnType::Char), _) => Type::Bpchar,
+        (_, Representation::String) => Type::Text,
+        (_, Representation::Boolean) => Type::Bool,
+        (_, Representation::Int32) => Type::Int4,
+        (_, Representation::Int64) => Type::Int8,
+        (_, Representation::Float) => Type::Float8,
+        (_, Representation::Decimal) => Type::Numeric,
+        (_, Representation::DateTime) => Type::TimestampTz,
+        (_, Representation::Date) => Type::Date,
+        (_, Representation::Duration) => Type::Interval,
+        (_, Representation::Uuid) => Type::Uuid,
+        (_, Representation::Bytes) => Type::Bytea,
+        (_, Representation::Json) => Type::Jsonb,
     }
 }
 
@@ -236,14 +298,13 @@ pub(super) fn comparisons(content: &Content) -> (bool, bool) {
     let Content::Value(field) = content else { return (true, false) };
     match (sql_type(content).0, field.kind) {
         (Type::Array(_) | Type::Json | Type::Jsonb | Type::Float4 | Type::Time, _) => (false, false),
-        (Type::Bool | Type::Uuid | Type::Bytea, _) | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => {
-            (true, false)
-        }
+        (Type::Bool | Type::Uuid | Type::Bytea | Type::Bpchar, _)
+        | (_, FieldKind::Enum(_) | FieldKind::Scalar(Scalar::Id)) => (true, false),
         _ => (true, true),
     }
 }
 
-/// The `@check` filter that keeps GraphQL writes within the range of an SQL type.
+/// The `@check` filter that keeps GraphQL writes within the range of an SQL type. Earlier releases declared `varchar` so.
 pub(crate) fn type_check(ty: Type, modifier: i32) -> Option<Input> {
     let regex = |pattern: String| vec![("regex".to_owned(), Input::String(pattern))];
     Some(Input::Object(match ty {
@@ -275,17 +336,32 @@ pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Fille
     let now = || Filled::Default(if column.sql.ty == Type::Date { "CURRENT_DATE" } else { "now()" }.to_owned());
     match (&field.default, field.auto_increment) {
         (_, Some(start)) => Filled::Numbered(start),
-        (Some(Default::Now), _) => now(),
+        (Some(Default::Now | Default::Uuid), _) => insert_default(field).map_or_else(now, Filled::Default),
         (Some(Default::Value(input)), _) => {
-            let is_one_of_list = field.list.is_some() && !matches!(input, Input::List(_));
-            let input = if is_one_of_list { &Input::List(vec![input.clone()]) } else { input };
-            column.literal(catalog, input).map_or(Filled::Otherwise, Filled::Default)
+            let text = default_value(catalog, column, field, input).and_then(|it| it.to_text(column.sql.ty, &Utc).ok());
+            text.map_or(Filled::Otherwise, |text| Filled::Default(literal(&text)))
         }
         (Some(Default::Caller(_)), _) => Filled::Otherwise,
         (None, None) if field.updated_at => now(),
         (None, None) if field.computed.is_some() => Filled::Otherwise,
         (None, None) => Filled::Not,
     }
+}
+
+/// The default that an `INSERT` evaluates itself. A time depends on the session's zone, which the writer does not know.
+pub(super) fn insert_default(field: &Field) -> Option<String> {
+    match field.default {
+        Some(Default::Uuid) => Some("gen_random_uuid()".to_owned()),
+        Some(Default::Now) => field.column.as_ref()?.declared.clone(),
+        _ => field.column.as_ref()?.default.clone(),
+    }
+}
+
+/// The value of a `@default(value:)`.
+pub(super) fn default_value(catalog: &Catalog, column: &Column, field: &Field, input: &Input) -> Option<Value> {
+    let is_one_of_list = field.list.is_some() && !matches!(input, Input::List(_));
+    let input = if is_one_of_list { &Input::List(vec![input.clone()]) } else { input };
+    column.input_to_sql(catalog, field, input)
 }
 
 /// The text of an enum's value in SQL.

@@ -4,6 +4,7 @@
 
 mod access;
 mod aggregation;
+mod column_type;
 mod conversion;
 mod expression;
 mod foreign_key;
@@ -17,6 +18,7 @@ mod table;
 pub use crate::scalar::{Precision, Scalar};
 pub use access::{AccessOperation, Account, BucketRule, ME, Restrictions, Rule};
 pub use aggregation::{Aggregation, KeyForm};
+pub use column_type::{ColumnType, DECIMAL_DIGITS_MAX};
 pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
 pub use foreign_key::{ForeignKey, foreign_keys};
@@ -25,7 +27,7 @@ pub use lifetime::{History, Ttl};
 pub use names::is_create_input;
 pub use names::{capitalize, snake_case};
 pub use natural_key::natural_key;
-pub use table::{ColumnMapping, ColumnType, TableMapping};
+pub use table::{ColumnMapping, SequenceKind, SequenceMapping, TableMapping};
 
 use crate::Input;
 use serde::{Deserialize, Serialize};
@@ -333,6 +335,8 @@ pub enum Default {
     Value(Input),
     /// `now: true`: the transaction's time.
     Now,
+    /// `uuid: true`: a random UUID.
+    Uuid,
     /// A parameter such as `$user.id`. A caller that lacks it has no default.
     Caller(String),
 }

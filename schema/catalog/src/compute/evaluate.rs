@@ -15,7 +15,7 @@ use vivarium_storage::{Document, Value};
 pub(super) fn value(field: &Field, expression: &Expression, document: Document<'_>) -> Result<Value, String> {
     let FieldKind::Scalar(scalar) = field.kind else { unreachable!("computed fields are scalars") };
     let value = evaluate(expression, document)?;
-    Ok(match (scalar, value) {
+    let value = match (scalar, value) {
         (Scalar::Int, Value::Int(number)) if i32::try_from(number).is_err() => {
             return Err(format!("{number} does not fit an Int: declare the field as BigInt"));
         }
@@ -23,7 +23,8 @@ pub(super) fn value(field: &Field, expression: &Expression, document: Document<'
         (Scalar::Decimal, Value::Decimal(number)) => precise(field, number)?,
         (Scalar::Float, number @ (Value::Int(_) | Value::Decimal(_))) => float(number_as_float(&number))?,
         (_, value) => value,
-    })
+    };
+    field.fit(value)
 }
 
 fn precise(field: &Field, number: Decimal) -> Result<Value, String> {

@@ -83,6 +83,10 @@ fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
         (_, ValueRef::Null) => Input::Null,
         (_, ValueRef::Bool(value)) => Input::Bool(value),
         (_, ValueRef::String(text)) => Input::String(text.to_owned()),
+        (FieldKind::Scalar(Scalar::Json), ValueRef::Record(_)) => Input::Null,
+        (FieldKind::Scalar(Scalar::Json), ValueRef::Bytes(digits)) => {
+            Input::Number(String::from_utf8_lossy(digits).into_owned())
+        }
         (FieldKind::Enum(id), ValueRef::Int(number)) => {
             let value = catalog.enum_type(id).and_then(|each| each.value(number));
             value.map_or(Input::Int(number), |value| Input::Enum(value.name.clone()))
@@ -116,7 +120,7 @@ fn to_input(catalog: &Catalog, kind: FieldKind, value: ValueRef<'_>) -> Input {
 /// Coerces an input to a field's type.
 fn from_input(catalog: &Catalog, field: &Field, input: &Input) -> Result<Value, String> {
     match field.kind {
-        FieldKind::Scalar(kind) => scalar_from_input(kind, field.precision, input),
+        FieldKind::Scalar(kind) => field.fit(scalar_from_input(kind, field.precision, input)?),
         FieldKind::Enum(id) => {
             let each = catalog.enum_type(id).ok_or("The type does not exist.")?;
             let named = text(input).and_then(|name| each.value_named(&name).map(|value| Value::Int(value.number)));

@@ -28,6 +28,8 @@ pub struct DocumentMigrator<'a> {
     nulls_required: bool,
     /// For `@default(now: true)`.
     now_micros: i64,
+    /// For `@default(uuid: true)`.
+    runtime: Option<runtime::Runtime>,
     lost: Mutex<LostValues>,
 }
 
@@ -47,8 +49,15 @@ impl<'a> DocumentMigrator<'a> {
             lossy: migration.lossy,
             nulls_required: false,
             now_micros,
+            runtime: None,
             lost: Mutex::default(),
         }
+    }
+
+    /// Lets it draw the UUIDs of defaults.
+    #[must_use]
+    pub fn drawing(self, runtime: &runtime::Runtime) -> DocumentMigrator<'a> {
+        DocumentMigrator { runtime: Some(runtime.clone()), ..self }
     }
 
     /// A migrator for [`DocumentMigrator::old_document`].
@@ -297,6 +306,11 @@ impl<'a> DocumentMigrator<'a> {
                 }
                 Ok(None)
             }
+            (FieldKind::Scalar(_), _) if field.column_type().is_some_and(|(_, modifiers)| !modifiers.is_empty()) => {
+                let fits = field.fit(value.to_value());
+                let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
+                Ok((!is_identical(value, &fits)).then_some(fits))
+            }
             (FieldKind::Scalar(Scalar::Decimal), ValueRef::Decimal(decimal)) => {
                 let fits = scalar::coerce(Scalar::Decimal, field.precision, &Input::String(decimal.to_string()));
                 let fits = fits.map_err(|sentence| format!("does not fit in {}: {sentence}", field.name))?;
@@ -323,7 +337,7 @@ impl<'a> DocumentMigrator<'a> {
     /// The value for a required field that is null.
     fn filled(&self, field: &Field, written: WrittenMicros) -> Result<Value, String> {
         match &field.default {
-            _ if field.updated_at => Ok(Value::DateTime(written)),
+            _ if field.updated_at => field.fit(Value::DateTime(written)),
             Some(Default::Value(input)) => {
                 self.input(field, input).ok_or_else(|| format!("has no {}, and its default does not fit.", field.name))
             }
@@ -331,7 +345,12 @@ impl<'a> DocumentMigrator<'a> {
                 let days = self.now_micros.div_euclid(MICROS_A_DAY);
                 Ok(Value::Date(i32::try_from(days).unwrap_or(i32::MAX)))
             }
-            Some(Default::Now) => Ok(Value::DateTime(self.now_micros)),
+            Some(Default::Now) => field.fit(Value::DateTime(self.now_micros)),
+            Some(Default::Uuid) => self
+                .runtime
+                .as_ref()
+                .map(|runtime| field.random_uuid(runtime))
+                .ok_or_else(|| format!("has no {}, and a UUID is drawn only for the records of today.", field.name)),
             Some(Default::Caller(parameter)) => Err(format!(
                 "has no {}, and {parameter} fills new records only: declare the field as optional, and fill it first.",
                 field.name
@@ -363,7 +382,7 @@ impl<'a> DocumentMigrator<'a> {
     fn single(&self, field: &Field, input: &Input) -> Option<Value> {
         match (field.kind, input) {
             (_, Input::Null) => Some(Value::Null),
-            (FieldKind::Scalar(scalar), _) => scalar::coerce(scalar, field.precision, input).ok(),
+            (FieldKind::Scalar(scalar), _) => field.fit(field.coerce(scalar, input).ok()?).ok(),
             (FieldKind::Enum(id), Input::Enum(name)) => {
                 let value = self.catalog.enum_type(id).and_then(|each: &EnumType| each.value_named(name))?;
                 Some(Value::Int(value.number))

@@ -1,10 +1,13 @@
 //! The JSON scalar: native JSON in inputs and outputs, stored as a tree of values.
 //!
-//! Numbers keep their digits where 64 bits or a Decimal hold them; others become the nearest double.
+//! Numbers keep their digits where 64 bits or a Decimal hold them; others become the nearest double, or in a `jsonb`
+//! column `Bytes` with their digits. An empty `Record` is a `null` that SQL wrote, which is a value there.
 
 use super::{found, number};
 use crate::Input;
+use crate::input::CoercedScalar;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use vivarium_storage::{Value, ValueRef};
 
 /// Maximum nesting of lists and objects, because readers recurse.
@@ -15,10 +18,34 @@ pub const JSON_VALUES_MAX: usize = 200_000;
 
 pub(super) fn coerce_json(input: &Input) -> Result<Value, String> {
     let mut left = JSON_VALUES_MAX;
-    coerce_at(input, JSON_DEPTH_MAX, &mut left)
+    coerce_at(input, coerce_number, JSON_DEPTH_MAX, &mut left)
 }
 
-fn coerce_at(input: &Input, depth_left: usize, left: &mut usize) -> Result<Value, String> {
+/// As the JSON scalar coerces, but every number keeps its digits.
+pub(crate) fn coerce_exact_json(input: &Input) -> Result<Value, String> {
+    let exact = |digits: &str| match number::exact(digits) {
+        Some(value) => Some(Value::Decimal(value)),
+        None => digits.parse::<serde_json::Number>().ok().map(|_| Value::Bytes(digits.as_bytes().to_vec())),
+    };
+    let mut left = JSON_VALUES_MAX;
+    match input {
+        Input::Coerced(null) if null.source == Input::Null => Ok(null.value.clone()),
+        _ => coerce_at(input, exact, JSON_DEPTH_MAX, &mut left),
+    }
+}
+
+/// JSON's `null` as the whole value of a field, which then is not null itself.
+pub fn json_null() -> Input {
+    let (scalar, value) = (super::Scalar::Json.name(), Value::Record(Vec::new()));
+    Input::Coerced(Arc::new(CoercedScalar { scalar, value, source: Input::Null }))
+}
+
+fn coerce_at(
+    input: &Input,
+    number: fn(&str) -> Option<Value>,
+    depth_left: usize,
+    left: &mut usize,
+) -> Result<Value, String> {
     *left = left.checked_sub(1).ok_or_else(|| format!("JSON takes at most {JSON_VALUES_MAX} values in one field."))?;
     let deeper = || depth_left.checked_sub(1).ok_or_else(|| format!("JSON nests at most {JSON_DEPTH_MAX} deep."));
     match input.source() {
@@ -26,12 +53,16 @@ fn coerce_at(input: &Input, depth_left: usize, left: &mut usize) -> Result<Value
         Input::Null => Ok(Value::Null),
         Input::Bool(value) => Ok(Value::Bool(*value)),
         Input::Int(value) => Ok(Value::Int(*value)),
-        Input::Number(digits) => coerce_number(digits).ok_or_else(|| format!("JSON has no number {}.", found(input))),
+        Input::Number(digits) => number(digits).ok_or_else(|| format!("JSON has no number {}.", found(input))),
         Input::String(text) => Ok(Value::String(text.clone())),
         Input::Enum(name) => Err(format!("JSON has no enum values: write {name} as a string.")),
         Input::List(items) => {
             let depth_left = deeper()?;
-            items.iter().map(|item| coerce_at(item, depth_left, left)).collect::<Result<_, _>>().map(Value::List)
+            items
+                .iter()
+                .map(|item| coerce_at(item, number, depth_left, left))
+                .collect::<Result<_, _>>()
+                .map(Value::List)
         }
         Input::Object(fields) => {
             let depth_left = deeper()?;
@@ -41,7 +72,7 @@ fn coerce_at(input: &Input, depth_left: usize, left: &mut usize) -> Result<Value
                 if !seen.insert(name.as_str()) {
                     return Err(format!("A JSON object names each field once, but {name} appears twice."));
                 }
-                entries.push((name.clone(), coerce_at(value, depth_left, left)?));
+                entries.push((name.clone(), coerce_at(value, number, depth_left, left)?));
             }
             Ok(Value::Map(entries))
         }
@@ -110,7 +141,7 @@ pub(super) fn write(value: ValueRef<'_>, out: &mut Vec<u8>) {
             out.push(b':');
             write(value, out);
         }),
-        // A JSON field never holds an embedded value, whose field names are only in the catalog.
+        ValueRef::Bytes(digits) => out.extend_from_slice(digits),
         ValueRef::Record(_) => out.extend_from_slice(b"null"),
         value => super::write_json(super::Scalar::String, value, out),
     }

@@ -15,8 +15,9 @@ use std::sync::Arc;
 use vivarium_storage::{Value, ValueRef, Version};
 
 pub use bucket::Bucket;
-pub use json::json_text;
+pub(crate) use json::coerce_exact_json;
 pub use json::{JSON_DEPTH_MAX, JSON_VALUES_MAX};
+pub use json::{json_null, json_text};
 pub use number::Precision;
 pub use number::{exact, is_integer as is_whole};
 pub use table::{Definition, Operators};

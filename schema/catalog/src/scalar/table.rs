@@ -341,7 +341,7 @@ impl Representation {
             Self::Duration => matches!(value, ValueRef::Duration(_)),
             Self::Uuid => matches!(value, ValueRef::Uuid(_)),
             Self::Bytes => matches!(value, ValueRef::Bytes(_)),
-            Self::Json => !matches!(value, ValueRef::Record(_)),
+            Self::Json => !matches!(value, ValueRef::Record(members) if members.iter().next().is_some()),
         }
     }
 

@@ -7,13 +7,12 @@ use super::report::Report;
 use super::shape::{FieldAt, FieldShape, Shape, Shapes};
 use crate::Input;
 use crate::access::Parameter;
-use crate::catalog::{Default, Precision, Scalar};
+use crate::catalog::{DECIMAL_DIGITS_MAX, Default, Precision, Scalar};
 use crate::scalar;
 use apollo_compiler::Node;
 use apollo_compiler::ast::Value;
 
-/// Digits that a Decimal holds without rounding.
-const PRECISION_DIGITS_MAX: i64 = 28;
+const PRECISION_DIGITS_MAX: i64 = DECIMAL_DIGITS_MAX as i64;
 
 /// Checks that a field's directives suit its type and each other.
 pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) {
@@ -134,31 +133,41 @@ fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUs
         report.add(each.place("expr"), "not-supported-yet", message);
         return;
     }
-    match (each.value("value").is_some(), each.is_true("now")) {
-        (true, true) => {
-            report.add(
-                each.place("now"),
-                "behaviour-conflict",
-                format!("{name} has two defaults, \"value\" and \"now\": keep one of them."),
-            );
+    let values = ["value", "json"].into_iter().filter(|argument| each.value(argument).is_some());
+    let mut given = values.chain(["now", "uuid"].into_iter().filter(|argument| each.is_true(argument)));
+    let is_one_of =
+        |scalars: &[Scalar]| field.list.is_none() && scalars.iter().any(|it| field.kind == Shape::Scalar(*it));
+    let (argument, message) = match (given.next(), given.next()) {
+        (Some(first), Some(second)) => {
+            let message = format!("{name} has two defaults, \"{first}\" and \"{second}\": keep one of them.");
+            report.add(each.place(second), "behaviour-conflict", message);
+            return;
         }
-        (false, false) => {
-            let message = format!(
+        (None, _) => (
+            "",
+            format!(
                 "@default of {name} has no value: write @default(value: ...), or @default(now: true) for a DateTime."
-            );
-            report.add(each.place(""), "default", message);
+            ),
+        ),
+        (Some("now"), _) if !is_one_of(&[Scalar::DateTime, Scalar::Date]) => {
+            ("now", format!("@default(now: true) is a time: {name} must be a DateTime or a Date."))
         }
-        (false, true)
-            if !(field.list.is_none() && matches!(field.kind, Shape::Scalar(Scalar::DateTime | Scalar::Date))) =>
-        {
-            report.add(
-                each.place("now"),
-                "default",
-                format!("@default(now: true) is a time: {name} must be a DateTime or a Date."),
-            );
+        (Some("uuid"), _) if !is_one_of(&[Scalar::Uuid, Scalar::String]) => {
+            ("uuid", format!("@default(uuid: true) is a random UUID: {name} must be a UUID or a String."))
         }
-        _ => {}
-    }
+        (Some("json"), _) if field.kind != Shape::Scalar(Scalar::Json) || json_default(field, each).is_none() => {
+            ("json", format!("@default(json:) takes the text of a value other than null, and {name} must be JSON."))
+        }
+        _ => return,
+    };
+    report.add(each.place(argument), "default", message);
+}
+
+/// The value of `@default(json:)`, if it is valid. Unlike a literal, it can have members with any name.
+fn json_default(field: &FieldShape<'_>, each: DirectiveUse<'_>) -> Option<Input> {
+    let input = Input::from_json(&mut serde_json::from_str(each.text("json")?).ok()?);
+    let fits = input != Input::Null && (field.list.is_none() || matches!(input, Input::List(_)));
+    (fits && scalar::coerce(Scalar::Json, None, &input).is_ok()).then_some(input)
 }
 
 /// A field's `@precision`, already validated.
@@ -175,7 +184,10 @@ pub(super) fn default(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>)
     if each.is_true("now") {
         return Some(Default::Now);
     }
-    let written = each.value("value")?;
+    if each.is_true("uuid") {
+        return Some(Default::Uuid);
+    }
+    let Some(written) = each.value("value") else { return json_default(field, each).map(Default::Value) };
     caller_default(shapes, at).or_else(|| check_value(shapes, at, written, report).map(Default::Value))
 }
 

@@ -2,7 +2,7 @@
 
 use super::{document, extension};
 use crate::Input;
-use crate::catalog::{Catalog, Check, Field, FieldKind, Rule};
+use crate::catalog::{Catalog, Check, ColumnType, Default, Field, FieldKind, Rule};
 
 /// Whether it has `@deprecated`, which those releases drop; a type extension, which their DDL cannot edit; or the
 /// `length` of a text in a check or a rule, which they cannot compile.
@@ -10,7 +10,7 @@ pub fn is_extended(catalog: &Catalog) -> bool {
     let uses = |fields: &[Field], checks: &[Check], rules: &[Rule]| {
         let rules = rules.iter().chain(fields.iter().flat_map(|field| &field.rules));
         let mut filters = checks.iter().map(|check| &check.predicate).chain(rules.flat_map(Rule::conditions));
-        fields.iter().any(|field| field.deprecated.is_some())
+        fields.iter().any(|field| field.deprecated.is_some() || has_declaration(field))
             || filters.any(|filter| measures_text(catalog, fields, filter))
     };
     catalog.collections.iter().any(|each| uses(&each.fields, &each.checks, &each.rules))
@@ -18,6 +18,14 @@ pub fn is_extended(catalog: &Catalog) -> bool {
         || catalog.enums.iter().flat_map(|each| &each.values).any(|value| value.deprecated.is_some())
         || catalog.abstract_types.iter().flat_map(|each| &each.fields).any(|field| field.deprecated.is_some())
         || document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))
+}
+
+/// Whether a field has a type, a default or a sequence of SQL that those releases do not know.
+fn has_declaration(field: &Field) -> bool {
+    use ColumnType::{Json, Real, SmallInt, Time, Timestamp};
+    !matches!(field.column_type(), None | Some((SmallInt | Real | Timestamp | Time | Json, [])))
+        || field.default == Some(Default::Uuid)
+        || field.column.as_ref().is_some_and(|column| column.declared.is_some() || column.sequence.is_some())
 }
 
 /// Whether a filter of the type with these fields, or one in a list, has `length` on a text.

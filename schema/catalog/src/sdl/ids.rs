@@ -144,6 +144,7 @@ fn assign_computed(shapes: &Shapes<'_>, at: ObjectAt, previous: &Catalog, number
 fn same_type(field: &FieldShape<'_>, known: &catalog::Field) -> bool {
     matches!((field.kind, known.kind), (Shape::Scalar(new), FieldKind::Scalar(old)) if new == old)
         && known.precision == super::default::precision(field)
+        && !is_refitted(field, known)
 }
 
 fn take_field(next: &mut u16, shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) -> FieldId {
@@ -218,7 +219,13 @@ fn is_rewritten(field: &FieldShape<'_>, known: &catalog::Field) -> bool {
     let is_filled = field.required && !known.required && has_default;
     let is_rescaled =
         super::default::precision(field).is_some_and(|new| known.precision.is_none_or(|old| old.scale != new.scale));
-    (is_filled || is_rescaled) && !mutant("backfill-overwrites-served-values")
+    (is_filled || is_rescaled || is_refitted(field, known)) && !mutant("backfill-overwrites-served-values")
+}
+
+/// Whether a new `@column(type:)` rounds, trims or rescales values of the old field.
+fn is_refitted(field: &FieldShape<'_>, known: &catalog::Field) -> bool {
+    let declared = field.uses.one("column").and_then(|each| catalog::ColumnType::parse(each.text("type")?));
+    declared.is_some_and(|(ty, modifiers)| ty.narrows(&modifiers, known))
 }
 
 /// Whether the old field's stored values can be read as the new field's.

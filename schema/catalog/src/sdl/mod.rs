@@ -11,6 +11,7 @@ mod bucket;
 mod build;
 mod caller_value;
 mod carry_over;
+mod column_type;
 mod computed;
 mod condition;
 mod default;

@@ -2,11 +2,12 @@
 //!
 //! Invariant: no name is given twice, and every key that a reference shows ends at values, within [`KEY_DEPTH_MAX`] steps.
 
+use super::column_type;
 use super::directive::DirectiveUse;
 use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, Shapes};
-use crate::catalog::{Catalog, Collection, ColumnMapping, ColumnType, Field, FieldKind, TableMapping};
+use crate::catalog::{Catalog, Collection, ColumnMapping, Field, FieldKind, TableMapping};
 use crate::did_you_mean;
 use apollo_compiler::parser::SourceSpan;
 use std::collections::BTreeSet;
@@ -184,7 +185,13 @@ fn column(
         }
         mapping.link_table = each.text("name").map(|name| tables.take(name, each.place("name"), report));
     }
-    let Some(each) = uses.one("column") else { return uses.one("table").map(|_| mapping) };
+    mapping.declared = ["default", "computed"].iter().find_map(|name| uses.one(name)?.text("sql")).map(str::to_owned);
+    if let Some(each) = uses.one("sequence") {
+        let name = each.text("name").map(|name| tables.take(name, each.place("name"), report));
+        mapping.sequence = Some(column_type::sequence(field, &coordinate, name, each, report));
+    }
+    let is_used = uses.one("table").is_some() || mapping != ColumnMapping::default();
+    let Some(each) = uses.one("column") else { return is_used.then_some(mapping) };
     if matches!(field.kind, FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. }) {
         let message = format!("{coordinate} is the side of a relation that has no column: move @column to the other.");
         report.add(each.place(""), "column", message);
@@ -194,7 +201,7 @@ fn column(
     let scope = if links { &mut link_columns } else { columns };
     let names = each.texts("name").unwrap_or_default();
     mapping.names = names.into_iter().map(|(name, place)| scope.take(name, place, report)).collect();
-    mapping.column_type = column_type(field, &coordinate, each, report);
+    column_type::read(field, &coordinate, each, &mut mapping, report);
     mapping.default = each.text("default").map(str::to_owned);
     let is_filled = field.default.is_some() || field.auto_increment.is_some() || !field.is_written();
     let is_spread = links || matches!(field.kind, FieldKind::Embedded(_)) && field.list.is_none();
@@ -214,22 +221,6 @@ fn column(
         _ => {}
     }
     Some(mapping)
-}
-
-fn column_type(field: &Field, coordinate: &str, each: DirectiveUse<'_>, report: &mut Report<'_>) -> Option<ColumnType> {
-    let given = each.text("type")?;
-    let message = match ColumnType::ALL.iter().find(|(_, name, _)| *name == given) {
-        Some((found, _, scalar)) if field.kind == FieldKind::Scalar(*scalar) => return Some(*found),
-        Some((_, _, scalar)) => {
-            format!("The type {given} is for fields of {}, which {coordinate} is not.", scalar.name())
-        }
-        None => format!(
-            "\"type\" of @column is one of {}. Other types follow from the field: remove it.",
-            ColumnType::ALL.map(|(_, name, _)| name).join(", ")
-        ),
-    };
-    report.add(each.place("type"), "column", message);
-    None
 }
 
 /// Checks that a field has as many names as columns, and that only one side of a relation names its links.

@@ -6,7 +6,7 @@ use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
 use crate::login::normalize_login;
 use crate::view::{IndexRef, LinkIndexes, View};
-use crate::{Input, TransactionError, scalar};
+use crate::{Input, TransactionError};
 use std::cmp::Ordering;
 use vivarium_storage::{Document, DocumentId, ValueRef};
 
@@ -132,7 +132,7 @@ fn is_same_one(catalog: &Catalog, field: &Field, stored: ValueRef<'_>, given: &I
     match field.kind {
         FieldKind::Scalar(scalar) => {
             // As in an index, decimals that differ only in trailing zeros are equal.
-            let given = scalar::coerce(scalar, field.precision, given);
+            let given = field.coerce(scalar, given).and_then(|given| field.fit(given));
             given.is_ok_and(|given| given.compare_ref(&stored) == Ordering::Equal)
         }
         FieldKind::Enum(id) => enum_value(catalog, id, given, &InputPath::Root(&[]))

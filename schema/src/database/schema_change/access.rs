@@ -28,7 +28,7 @@ pub(super) async fn check_applicable(
         feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
     }
     if crate::sdl::is_extended(target) {
-        let reason = "Older releases do not understand @deprecated, type extensions, or the length of a text.";
+        let reason = "Older releases do not understand @deprecated, type extensions, the length of a text, or these declarations of SQL.";
         feature_level::require(node, transaction, FeatureLevel::EXTENDED_SDL, reason).await.map_err(refused)?;
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::{Binder, Bound, Typed};
 use crate::{
-    Column, Error, NO_MODIFIER, Result, SqlState, Type,
+    Column, EnumId, Error, NO_MODIFIER, Result, SqlState, Type,
     plan::{Expr, Node, Op},
     value::cast::{Coercion, check_assignable, coercion, convert, is_free, no_cast},
 };
@@ -18,6 +18,12 @@ pub(crate) fn common_type(types: &[Type]) -> Option<Type> {
 /// Returns the type in which values of `types` are compared.
 pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
     let is_textual = |ty: &Type| ty.is_string() || matches!(ty, Type::Char | Type::Unknown);
+    if let Some(Type::Enum(id)) = types.iter().find(|ty| matches!(ty, Type::Enum(EnumId { is_text: true, .. })))
+        && types.iter().all(|ty| is_textual(ty) || matches!(ty, Type::Enum(other) if other.oid == id.oid))
+    {
+        // A text that is no label equals no value of an enum that clients see as text, but has no place in its order.
+        return Ok(Type::Enum(EnumId { is_text: matches!(operator, "=" | "<>"), ..*id }));
+    }
     match common_type(types) {
         _ if types.iter().all(is_textual) && (!types.contains(&Type::Bpchar) || types.contains(&Type::Char)) => {
             Ok(Type::Text)
@@ -47,12 +53,16 @@ pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
 
 impl Binder<'_> {
     /// Converts with any cast. The caller has checked that the context allows it.
-    pub(super) fn coerce(&mut self, Typed { expr, mut ty, .. }: Typed, to: Type) -> Result<Expr> {
+    pub(super) fn coerce(&mut self, Typed { mut expr, mut ty, .. }: Typed, to: Type) -> Result<Expr> {
         if let (Op::Parameter(at), Type::Unknown) = (&expr.op, ty) {
             if self.parameters[*at] == Type::Unknown {
                 self.parameters[*at] = to;
             }
             ty = self.parameters[*at];
+        }
+        // A parameter may have been read outside a transaction, where the labels of an enum are unknown.
+        if matches!(expr.op, Op::Parameter(_)) && ty.enum_id().is_some() {
+            expr = Expr::new(Op::Cast(ty.without_enum(), ty), [expr]);
         }
         coercion(ty, to).ok_or_else(|| no_cast(ty, to))?;
         Ok(match expr.as_constant() {

@@ -56,6 +56,9 @@ pub(crate) fn coercion(from: Type, to: Type) -> Option<Coercion> {
     Some(match (from, to) {
         _ if from == to => Implicit,
         (Unknown, _) | (Numbered(_), Record) | (Char, Text) | (Time, Interval) => Implicit,
+        (Enum(from), Enum(to)) if from.oid == to.oid || from.is_text && to.is_text => Implicit,
+        (Enum(id), _) if id.is_text => coercion(Text, to)?,
+        (_, Enum(id)) if id.is_text => coercion(from, Text)?.max(Assignment),
         (Date, Timestamp | TimestampTz) | (Timestamp, TimestampTz) | (Text | Varchar, RegClass) => Implicit,
         _ if from.is_number() && to.is_number() => {
             if width(from) < width(to) {
@@ -85,6 +88,7 @@ pub(crate) fn is_free(from: Type, to: Type) -> bool {
     use Type::*;
     match (from, to) {
         (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) | (Text | Varchar | Name | Char, Text | Varchar) => true,
+        (Enum(from), Enum(to)) => from.oid == to.oid,
         (Array(_) | Int2Vector | OidVector, Array(to)) => from.element().is_some_and(|from| is_free(from, *to)),
         _ => from == to || (from.is_oid() && (to.is_oid() || to == Int8)),
     }
@@ -106,11 +110,11 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
         return Ok(value);
     }
     Ok(match (value, to) {
-        (Value::Text(text), _) => {
+        (Value::Text(text) | Value::Enum(_, text), _) => {
             Value::from_text(if from == Type::Bpchar { text.trim_end_matches(' ') } else { &text }, to, session)?
         }
-        (Value::Bool(bool), _) if to.is_string() => bool.to_string().into(),
-        (value, _) if to.is_string() || to == Type::Json => {
+        (Value::Bool(bool), _) if to.without_enum().is_string() => Value::from_text(&bool.to_string(), to, session)?,
+        (value, _) if to.without_enum().is_string() || to == Type::Json => {
             Value::from_text(&value.to_text(from, session)?, to, session)?
         }
         (Value::Bool(bool), _) => Value::Int(bool.into()),

@@ -46,6 +46,8 @@ pub enum Value {
     Numeric(Numeric),
     /// `text`, `varchar`, `bpchar`, `name`, `"char"`, `json`, `unknown` and `void`.
     Text(Arc<str>),
+    /// A value of an enum: its position in the declaration, and its label.
+    Enum(u32, Arc<str>),
     /// `bytea`.
     Bytes(Arc<[u8]>),
     /// `uuid`.
@@ -119,7 +121,7 @@ impl Value {
         size_of::<Value>()
             + match self {
                 Value::Numeric(number) => number.size(),
-                Value::Text(text) => 16 + text.len(),
+                Value::Text(text) | Value::Enum(_, text) => 16 + text.len(),
                 Value::Bytes(bytes) => 16 + bytes.len(),
                 Value::Jsonb(json) => json::size(json),
                 Value::Array(array) => 24 + row_size(&array.items),
@@ -196,7 +198,8 @@ impl Value {
             Value::Jsonb(_) => 11,
             Value::Array(_) => 12,
             Value::Record(_) => 13,
-            Value::Null => 14,
+            Value::Enum(..) => 14,
+            Value::Null => 15,
         }
     }
 }
@@ -213,6 +216,7 @@ impl Ord for Value {
             }
             (Value::Numeric(left), Value::Numeric(right)) => left.cmp(right),
             (Value::Text(left), Value::Text(right)) => left.cmp(right),
+            (Value::Enum(left, one), Value::Enum(right, other)) => left.cmp(right).then_with(|| one.cmp(other)),
             (Value::Bytes(left), Value::Bytes(right)) => left.cmp(right),
             (Value::Uuid(left), Value::Uuid(right)) => left.cmp(right),
             (Value::Date(left), Value::Date(right)) => left.cmp(right),
@@ -249,7 +253,7 @@ impl Hash for Value {
             // Adding zero turns -0 into 0.
             Value::Float(float) => (float + 0.0).to_bits().hash(state),
             Value::Numeric(number) => number.hash(state),
-            Value::Text(text) => text.hash(state),
+            Value::Text(text) | Value::Enum(_, text) => text.hash(state),
             Value::Bytes(bytes) => bytes.hash(state),
             Value::Uuid(bytes) => bytes.hash(state),
             Value::Date(days) => days.hash(state),

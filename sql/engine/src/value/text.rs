@@ -42,6 +42,7 @@ impl Value {
                 let items = text.split_whitespace().map(|item| Value::from_text(item, element, session)?.as_int());
                 Value::vector(items.collect::<Result<Vec<_>>>()?)
             }
+            Type::Enum(id) => session.enum_value(id, text)?,
             Type::Array(element) => parse_array(text, *element, session)?,
             Type::Record | Type::Numbered(_) => return Err(Error::unsupported("input of a record")),
             _ => Value::from(match text.parse::<u32>() {
@@ -75,7 +76,7 @@ impl Value {
                 _ => float_text(*float, ty),
             },
             Value::Numeric(number) => number.to_string(),
-            Value::Text(text) => text.to_string(),
+            Value::Text(text) | Value::Enum(_, text) => text.to_string(),
             Value::Bytes(bytes) => format!("\\x{}", to_hex(bytes)),
             Value::Uuid(bytes) => [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| to_hex(&bytes[part])).join("-"),
             Value::Date(days) => datetime::date_text(*days)?,

@@ -28,6 +28,9 @@ impl Differ<'_> {
         let [before, after] = [old, field].map(|each| each.column.as_deref().cloned().unwrap_or_default());
         if (&before.names, &before.link_table) != (&after.names, &after.link_table) {
             self.add(coordinate, Safety::Breaking, "Changes its name in SQL: statements that use it have to change.");
+        } else if after.column_type.is_some_and(|ty| ty.narrows(&after.modifiers, old)) {
+            let text = "Narrows its SQL type: times are rounded; refused if another value does not fit.";
+            self.add(coordinate, Safety::NeedsBackfill, text);
         } else if before != after {
             self.add(coordinate, Safety::Safe, "Changes @column. Stored values stay.");
         }

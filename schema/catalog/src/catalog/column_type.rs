@@ -1,0 +1,185 @@
+//! `@column(type:)`: the SQL type of a field, and what its length or precision demands of the field's values.
+//!
+//! Invariant: every stored value has passed [`Field::fit`], whichever API wrote it.
+
+use super::{Field, FieldKind, Scalar};
+use crate::{Input, scalar};
+use serde::{Deserialize, Serialize};
+use vivarium_storage::runtime::{Runtime, mutant};
+use vivarium_storage::{DocumentId, Value};
+
+/// The digits that every Decimal can hold.
+pub const DECIMAL_DIGITS_MAX: u32 = 28;
+/// PostgreSQL's bounds.
+const LENGTH_MAX: u32 = 10_485_760;
+const NUMERIC_DIGITS_MAX: u32 = 1_000;
+const SECOND_PLACES_MAX: u32 = 6;
+/// The year 2000, around which PostgreSQL rounds halves away from zero.
+const ROUNDING_ORIGIN_MICROS: i64 = 946_684_800_000_000;
+/// The beginning of the year 10000, which no DateTime reaches.
+const END_MICROS: i64 = 253_402_300_800_000_000;
+
+/// An SQL type that says more than the field's own type. Catalogs contain the variant names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "named after the SQL types")]
+pub enum ColumnType {
+    SmallInt,
+    Real,
+    Timestamp,
+    Time,
+    Json,
+    TimestampTz,
+    Varchar,
+    Char,
+    Numeric,
+    /// Keeps numbers of any length.
+    Jsonb,
+    /// The type of the field's enum, and not `text`.
+    Enum,
+}
+
+impl ColumnType {
+    /// Every type, with its name in `@column(type:)` and the scalar that holds its values.
+    pub const ALL: [(ColumnType, &str, Option<Scalar>); 11] = [
+        (ColumnType::SmallInt, "smallint", Some(Scalar::Int)),
+        (ColumnType::Real, "real", Some(Scalar::Float)),
+        (ColumnType::Numeric, "numeric", Some(Scalar::Decimal)),
+        (ColumnType::Varchar, "varchar", Some(Scalar::String)),
+        (ColumnType::Char, "char", Some(Scalar::String)),
+        (ColumnType::Timestamp, "timestamp", Some(Scalar::DateTime)),
+        (ColumnType::TimestampTz, "timestamptz", Some(Scalar::DateTime)),
+        (ColumnType::Time, "time", Some(Scalar::String)),
+        (ColumnType::Json, "json", Some(Scalar::Json)),
+        (ColumnType::Jsonb, "jsonb", Some(Scalar::Json)),
+        (ColumnType::Enum, "enum", None),
+    ];
+
+    /// Reads a type with its modifiers, such as `numeric(38,2)`. `None` if it is unknown, or does not take those.
+    pub fn parse(text: &str) -> Option<(ColumnType, Vec<u32>)> {
+        let (name, modifiers) = match text.split_once('(') {
+            Some((name, rest)) => {
+                let numbers = rest.strip_suffix(')')?.split(',').map(|number| number.trim().parse().ok());
+                (name, numbers.collect::<Option<Vec<u32>>>()?)
+            }
+            None => (text, Vec::new()),
+        };
+        let (found, ..) = ColumnType::ALL.into_iter().find(|(_, each, _)| *each == name)?;
+        let fits = match (found, &modifiers[..]) {
+            (ColumnType::Varchar | ColumnType::Char, [length]) => (1..=LENGTH_MAX).contains(length),
+            (ColumnType::Timestamp | ColumnType::TimestampTz | ColumnType::Time, [places]) => {
+                *places <= SECOND_PLACES_MAX
+            }
+            (ColumnType::Numeric, [digits, scale]) => {
+                (1..=NUMERIC_DIGITS_MAX).contains(digits) && *scale <= NUMERIC_DIGITS_MAX
+            }
+            (found, modifiers) => modifiers.is_empty() && !matches!(found, ColumnType::Char | ColumnType::Numeric),
+        };
+        fits.then_some((found, modifiers))
+    }
+
+    /// The inverse of [`ColumnType::parse`].
+    pub fn text(self, modifiers: &[u32]) -> String {
+        let (_, name, _) = self.row();
+        let numbers = Vec::from_iter(modifiers.iter().map(u32::to_string)).join(",");
+        if modifiers.is_empty() { name.to_owned() } else { format!("{name}({numbers})") }
+    }
+
+    /// The scalar that holds its values; `None` for an enum.
+    pub fn scalar(self) -> Option<Scalar> {
+        self.row().2
+    }
+
+    /// Whether fields of this kind can have it.
+    pub fn suits(self, kind: FieldKind) -> bool {
+        self.scalar().map_or(matches!(kind, FieldKind::Enum(_)), |scalar| kind == FieldKind::Scalar(scalar))
+    }
+
+    /// Whether [`Field::fit`] could refuse or change a value of `old`, if it had this type with these modifiers.
+    pub fn narrows(self, modifiers: &[u32], old: &Field) -> bool {
+        match (modifiers, old.column_type()) {
+            ([], _) => false,
+            ([new], Some((was, [old]))) if self == was => new < old,
+            (_, old) => old != Some((self, modifiers)),
+        }
+    }
+
+    fn row(self) -> (ColumnType, &'static str, Option<Scalar>) {
+        ColumnType::ALL.into_iter().find(|(each, ..)| *each == self).expect("every type is listed")
+    }
+}
+
+impl Field {
+    /// Its `@column(type:)`, with the modifiers.
+    pub fn column_type(&self) -> Option<(ColumnType, &[u32])> {
+        let column = self.column.as_ref()?;
+        Some((column.column_type?, &column.modifiers))
+    }
+
+    /// Coerces an input to the field's scalar, which is `scalar`. [`Field::fit`] comes next.
+    ///
+    /// # Errors
+    /// As [`scalar::coerce`].
+    pub fn coerce(&self, scalar: Scalar, input: &Input) -> Result<Value, String> {
+        match self.column_type() {
+            Some((ColumnType::Jsonb, _)) => scalar::coerce_exact_json(input),
+            _ => scalar::coerce(scalar, self.precision, input),
+        }
+    }
+
+    /// A value, or an element of a list, as the field's SQL type keeps it: a time is rounded, and a text loses the
+    /// spaces at its end that do not count.
+    ///
+    /// # Errors
+    /// A message, if it is too long or has too many digits.
+    pub fn fit(&self, value: Value) -> Result<Value, String> {
+        let Some((ty, modifiers)) = self.column_type().filter(|_| !mutant("column-type-not-enforced")) else {
+            return Ok(value);
+        };
+        let refusal = |what: &str| Err(format!("Its SQL type {} takes {what}.", ty.text(modifiers)));
+        match (value, modifiers) {
+            (Value::DateTime(micros), [places]) => Ok(Value::DateTime(rounded(micros, *places))),
+            (Value::String(time), [places]) if ty == ColumnType::Time => {
+                let fraction = time.split_once('.').map_or("", |(_, fraction)| fraction.trim_end_matches('0'));
+                if fraction.len() > *places as usize {
+                    return refusal(&format!("at most {places} digits after the point"));
+                }
+                Ok(Value::String(time))
+            }
+            (Value::String(mut text), [length]) => {
+                let significant = text.trim_end_matches(' ').len();
+                let end = text.char_indices().nth(*length as usize).map_or(text.len(), |(end, _)| end);
+                if significant > end {
+                    return refusal(&format!("at most {length} characters"));
+                }
+                text.truncate(if ty == ColumnType::Char { significant } else { end });
+                Ok(Value::String(text))
+            }
+            (Value::Decimal(number), [digits, scale]) => {
+                let mut number = number.normalize();
+                let length = number.mantissa().unsigned_abs().checked_ilog10().map_or(0, |log| log + 1);
+                if number.scale() > *scale || length > 0 && length + scale > digits + number.scale() {
+                    return refusal(&format!("at most {digits} digits, {scale} of them after the point"));
+                }
+                // As many zeros as a Decimal has room for.
+                number.rescale((*scale).min(DECIMAL_DIGITS_MAX));
+                Ok(Value::Decimal(number))
+            }
+            (value, _) => Ok(value),
+        }
+    }
+
+    /// A value for `@default(uuid: true)`.
+    pub fn random_uuid(&self, runtime: &Runtime) -> Value {
+        let bits = u128::from(runtime.random()) << 64 | u128::from(runtime.random());
+        let uuid = uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid();
+        match self.kind {
+            FieldKind::Scalar(Scalar::Uuid) => Value::Uuid(DocumentId(uuid.into_bytes())),
+            _ => Value::String(uuid.to_string()),
+        }
+    }
+}
+
+fn rounded(micros: i64, places: u32) -> i64 {
+    let (unit, offset) = (10i64.pow(SECOND_PLACES_MAX - places), micros - ROUNDING_ORIGIN_MICROS);
+    (ROUNDING_ORIGIN_MICROS + offset.signum() * ((offset.abs() + unit / 2) / unit * unit)).min(END_MICROS - unit)
+}
