@@ -1,20 +1,22 @@
-//! The functions that describe objects, and name lookup for the `reg*` types. All return null for a missing object.
+//! The functions that describe objects. All return null for a missing object.
 
 use super::SystemCatalog;
-use super::objects::{INFORMATION_SCHEMA, Kind, NAMESPACES, PG_CATALOG, PUBLIC, Relation, Rule, USER_OID};
-use super::pg_catalog::procedures;
-use crate::tables::{SCHEMA, quote};
-use sqlparser::dialect::PostgreSqlDialect;
-use sqlparser::parser::Parser;
-use sqlparser::tokenizer::Token;
+use super::objects::{Kind, PUBLIC_OID, Relation, Rule, Shape};
+use super::pg_catalog::PUBLIC_DESCRIPTION;
+use crate::tables::{IndexKind, quote};
 use vivarium_sql_engine::Type::{self, Bool, Int4, Int8, Name, Oid, RegClass, Text};
-use vivarium_sql_engine::{Column, Error, Result, Returns, Signature, SqlState, Value, object_name, parse_type};
-
-/// Longer than two quoted names with a dot between them.
-const NAME_BYTES_MAX: usize = 2_000;
+use vivarium_sql_engine::{Column, Error, Result, Returns, Row, Signature, SqlState, Value};
 
 /// The number and the name of the only encoding.
 const UTF8: (i64, &str) = (6, "UTF8");
+
+/// How a definition is written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Style {
+    Plain,
+    /// With fewer parentheses and schemas.
+    Pretty,
+}
 
 type Overloads = &'static [&'static [Type]];
 
@@ -40,6 +42,7 @@ impl SystemCatalog {
             |columns: &[(&str, Type)]| Returns::Rows(columns.iter().map(|(it, ty)| Column::new(*it, *ty)).collect());
         let (overloads, returns): (Overloads, _) = match name {
             "pg_partition_ancestors" => (&[&[RegClass]], rows(&[("relid", RegClass)])),
+            "pg_options_to_table" => (&[&[Type::Array(&Text)]], rows(&[("option_name", Text), ("option_value", Text)])),
             "pg_get_keywords" => (&[&[]], rows(&[("word", Text), ("catcode", Type::Char), ("catdesc", Text)])),
             _ => match signature(name) {
                 Some((overloads, ty)) => (overloads, Returns::Value(ty)),
@@ -50,7 +53,7 @@ impl SystemCatalog {
         overloads.iter().map(signature).collect()
     }
 
-    /// Calls one of [`SystemCatalog::functions`] that returns a value. The set-returning ones always return no rows.
+    /// Calls one of [`SystemCatalog::functions`] that returns a value.
     ///
     /// # Errors
     /// 42P01 or 42703 for an argument that names no table or column.
@@ -62,22 +65,27 @@ impl SystemCatalog {
         let (objects, oid) = (self.objects(), u32::try_from(int(0)).unwrap_or(0));
         let relation = objects.relations.get(&oid);
         let attribute = || relation?.attribute(i16::try_from(int(1)).ok()?);
-        let is_pretty = arguments.last() == Some(&Value::Bool(true));
+        let style = if arguments.last() == Some(&Value::Bool(true)) { Style::Pretty } else { Style::Plain };
         Ok(match name {
             "format_type" => self.format_type(oid, i32::try_from(int(1)).unwrap_or(-1)).into(),
             "pg_get_expr" => arguments[0].clone(),
-            "pg_get_constraintdef" => self.constraint_definition(oid, is_pretty).into(),
+            "pg_get_constraintdef" => self.constraint_definition(oid, style).into(),
             "pg_get_indexdef" if int(1) > 0 => attribute().map(|attribute| quote(&attribute.sql.name)).into(),
-            "pg_get_indexdef" => {
-                let schema = if is_pretty { String::new() } else { format!("{SCHEMA}.") };
-                relation.and_then(|index| objects.index_definition(index, &schema)).into()
+            "pg_get_indexdef" => relation.and_then(|index| self.index_definition(index, style)).into(),
+            "pg_get_userbyid" => {
+                self.role_name(oid).map_or_else(|| format!("unknown (OID={oid})"), str::to_owned).into()
             }
-            "pg_get_userbyid" if oid == USER_OID => self.session_user.name.as_str().into(),
-            "pg_get_userbyid" => format!("unknown (OID={oid})").into(),
+            "acldefault" => self.default_rights(text(&arguments[0]), u32::try_from(int(1)).unwrap_or(0))?,
+            "current_schema" => self.search_path.listed().next().into(),
+            "current_schemas" if arguments == [Value::Bool(true)] => {
+                Value::array(self.search_path.searched().map(Value::text))
+            }
+            "current_schemas" => Value::array(self.search_path.listed().map(Value::text)),
             "pg_get_serial_sequence" => self.serial_sequence(text(&arguments[0]), text(&arguments[1]))?.into(),
             "obj_description" => self.description(oid, arguments.get(1).map(text)).into(),
             "col_description" => attribute().and_then(|attribute| attribute.description.as_deref()).into(),
-            "pg_table_is_visible" => relation.map(|relation| relation.namespace != INFORMATION_SCHEMA).into(),
+            "pg_table_is_visible" => relation.map(|relation| self.is_visible(relation)).into(),
+            "pg_type_is_visible" => self.is_type_visible(oid).into(),
             "getdatabaseencoding" => UTF8.1.into(),
             "pg_encoding_to_char" => if int(0) == UTF8.0 { UTF8.1 } else { "" }.into(),
             "pg_char_to_encoding" => {
@@ -95,65 +103,28 @@ impl SystemCatalog {
         })
     }
 
-    /// Resolves `'name'::ty` to an OID.
-    ///
-    /// # Errors
-    /// 42P01, 3F000 or 42704 if no object has that name, and 42602 if the name is invalid.
-    pub fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
-        if let Some((found, _)) = parse_type(name).ok().filter(|_| ty == Type::RegType) {
-            return Ok(found.oid());
-        }
-        let (objects, path) = (self.objects(), path(name)?);
-        let (last, schemas) = path.split_last().ok_or_else(invalid_name)?;
-        let searched = match schemas {
-            [] => vec![PG_CATALOG, PUBLIC],
-            [.., schema] => NAMESPACES.into_iter().filter(|namespace| namespace.name == schema).collect(),
+    /// Calls one of [`SystemCatalog::functions`] that returns rows. All but one list objects that do not exist here.
+    pub fn call_rows(name: &str, arguments: &[Value]) -> Vec<Row> {
+        let ("pg_options_to_table", [Value::Array(options)]) = (name, arguments) else { return Vec::new() };
+        let row = |option: &Value| match text(option).split_once('=') {
+            Some((name, value)) => vec![name.into(), value.into()],
+            None => vec![option.clone(), Value::Null],
         };
-        let (found, code, what) = match ty {
-            RegClass => (
-                searched.iter().find_map(|it| Some(objects.relation_named(*it, last)?.oid)),
-                SqlState::UNDEFINED_TABLE,
-                "relation",
-            ),
-            Type::RegType => {
-                let mut enums = objects.enums.iter().filter(|_| searched.contains(&PUBLIC));
-                (
-                    enums.find(|(_, at)| self.tables.enums[**at].name == *last).map(|(oid, _)| *oid),
-                    SqlState::UNDEFINED_OBJECT,
-                    "type",
-                )
-            }
-            Type::RegNamespace => {
-                (NAMESPACES.iter().find(|it| it.name == last).map(|it| it.oid), SqlState::INVALID_SCHEMA_NAME, "schema")
-            }
-            Type::RegRole => {
-                ((*last == self.session_user.name).then_some(USER_OID), SqlState::UNDEFINED_OBJECT, "role")
-            }
-            Type::RegProc => (
-                procedures().find(|(_, name)| name == last).map(|(oid, _)| oid),
-                SqlState::UNDEFINED_FUNCTION,
-                "function",
-            ),
-            _ => (None, SqlState::UNDEFINED_OBJECT, "object"),
-        };
-        found.ok_or_else(|| Error::new(code, format!("{what} \"{}\" does not exist", path.join("."))))
+        options.items.iter().map(row).collect()
     }
 
-    /// The text form of an OID of a `reg*` type.
-    pub fn object_name(&self, ty: Type, oid: u32) -> Option<String> {
-        match ty {
-            RegClass => self.objects().relations.get(&oid).map(Relation::reference),
-            Type::RegType => self.objects().enums.get(&oid).map(|at| quote(&self.tables.enums[*at].name)),
-            Type::RegNamespace => NAMESPACES.iter().find(|it| it.oid == oid).map(|it| it.name.to_owned()),
-            Type::RegRole => (oid == USER_OID).then(|| quote(&self.session_user.name)),
-            Type::RegProc => procedures().find(|(each, _)| *each == oid).map(|(_, name)| name),
-            _ => None,
-        }
+    /// `CREATE INDEX`, as `pg_get_indexdef` returns it.
+    pub(super) fn index_definition(&self, index: &Relation, style: Style) -> Option<String> {
+        let Kind::Index { table, declared, .. } = &index.kind else { return None };
+        let table = &self.objects().relations[table];
+        let on = if style == Style::Pretty { self.reference(table) } else { table.full_name() };
+        let unique = if declared.kind <= IndexKind::Unique { "UNIQUE " } else { "" };
+        Some(format!("CREATE {unique}INDEX {} ON {on} USING btree ({})", quote(&index.name), index.column_list()))
     }
 
     /// Whether the role has this privilege on at least some rows of a table.
     pub(super) fn allows(&self, relation: &Relation, privilege: &str) -> bool {
-        let Kind::Table(at) = relation.kind else { return privilege == "SELECT" };
+        let Kind::Table { at, .. } = relation.kind else { return privilege == "SELECT" };
         let table = &self.tables.tables[at];
         match privilege {
             "SELECT" => true,
@@ -190,25 +161,57 @@ impl SystemCatalog {
             .unwrap_or_else(|| if oid == 0 { "-" } else { "???" }.into())
     }
 
-    fn constraint_definition(&self, oid: u32, is_pretty: bool) -> Option<String> {
+    fn constraint_definition(&self, oid: u32, style: Style) -> Option<String> {
         let objects = self.objects();
-        Some(match &objects.constraints.get(&oid)?.rule {
-            Rule::Key { index, is_primary: true } => {
-                format!("PRIMARY KEY ({})", objects.relations[index].column_list())
+        let constraint = objects.constraints.get(&oid)?;
+        Some(match &constraint.rule {
+            Rule::Key { index, declared } => {
+                let kind = if declared.kind == IndexKind::Primary { "PRIMARY KEY" } else { "UNIQUE" };
+                format!("{kind} ({})", objects.relations[index].column_list())
             }
-            Rule::Key { index, .. } => format!("UNIQUE ({})", objects.relations[index].column_list()),
-            Rule::Reference { definition, .. } => definition.clone(),
-            Rule::Check { condition, pretty } => format!("CHECK ({})", if is_pretty { pretty } else { condition }),
+            Rule::Reference { declared, .. } => {
+                let Kind::Table { at, .. } = objects.relations[&constraint.table].kind else { return None };
+                declared.definition(&self.tables.tables[at])
+            }
+            Rule::Check(check) => {
+                let condition = if style == Style::Pretty { &check.pretty } else { &check.condition };
+                format!("CHECK ({})", self.requalified(condition))
+            }
         })
     }
 
     fn description(&self, oid: u32, class: Option<&str>) -> Option<&str> {
         let objects = self.objects();
-        match (objects.relations.get(&oid), objects.enums.get(&oid), class) {
+        match (objects.relations.get(&oid), objects.types.get(&oid).map(|each| &each.shape), class) {
             (Some(relation), _, None | Some("pg_class")) => relation.description.as_deref(),
-            (_, Some(at), None | Some("pg_type")) => self.tables.enums[*at].description.as_deref(),
+            (_, Some(Shape::Enum { at, .. }), None | Some("pg_type")) => self.tables.enums[*at].description.as_deref(),
+            (_, _, None | Some("pg_namespace")) => (oid == PUBLIC_OID).then_some(PUBLIC_DESCRIPTION),
             _ => None,
         }
+    }
+
+    /// The rights on a new object of a kind.
+    fn default_rights(&self, kind: &str, owner: u32) -> Result<Value> {
+        let (of_everyone, of_owner) = match kind {
+            "c" => ("", ""),
+            "r" => ("", "arwdDxt"),
+            "s" => ("", "rwU"),
+            "d" => ("Tc", "CTc"),
+            "f" => ("X", "X"),
+            "l" | "T" => ("U", "U"),
+            "L" => ("", "rw"),
+            "n" => ("", "UC"),
+            "t" => ("", "C"),
+            "F" | "S" => ("", "U"),
+            "p" => ("", "sA"),
+            _ => {
+                return Err(Error::new(SqlState::INTERNAL_ERROR, format!("unrecognized objtype abbreviation: {kind}")));
+            }
+        };
+        let owner = self.role_name(owner).map_or_else(|| owner.to_string(), quote);
+        let granted =
+            [("", of_everyone), (owner.as_str(), of_owner)].into_iter().filter(|(_, rights)| !rights.is_empty());
+        Ok(Value::array(granted.map(|(grantee, rights)| Value::text(format!("{grantee}={rights}/{owner}")))))
     }
 
     fn serial_sequence(&self, table: &str, column: &str) -> Result<Option<String>> {
@@ -222,7 +225,7 @@ impl SystemCatalog {
         };
         let number = relation.attributes.iter().find(|it| it.sql.name == column).ok_or_else(missing)?.number;
         let is_it = |it: &&Relation| matches!(it.kind, Kind::Sequence { table, column, .. } if (table, column) == (relation.oid, number));
-        Ok(relations.values().find(is_it).map(|sequence| format!("{SCHEMA}.{}", quote(&sequence.name))))
+        Ok(relations.values().find(is_it).map(Relation::full_name))
     }
 }
 
@@ -234,6 +237,9 @@ fn signature(name: &str) -> Option<(Overloads, Type)> {
         "pg_get_constraintdef" | "pg_get_viewdef" | "pg_get_triggerdef" | "pg_get_ruledef" => (OF_OID_PRETTY, Text),
         "pg_get_indexdef" => (&[&[Oid], &[Oid, Int4, Bool]], Text),
         "pg_get_userbyid" => (OF_OID, Name),
+        "acldefault" => (&[&[Type::Char, Oid]], Type::Array(&Text)),
+        "current_schema" => (&[&[]], Name),
+        "current_schemas" => (&[&[Bool]], Type::Array(&Name)),
         "pg_get_serial_sequence" => (&[&[Text, Text]], Text),
         "pg_get_functiondef"
         | "pg_get_function_result"
@@ -281,19 +287,4 @@ fn signature(name: &str) -> Option<(Overloads, Type)> {
 
 fn text(value: &Value) -> &str {
     if let Value::Text(text) = value { text } else { "" }
-}
-
-/// The parts of a name that may be qualified and quoted.
-fn path(name: &str) -> Result<Vec<String>> {
-    if name.len() > NAME_BYTES_MAX {
-        return Err(invalid_name());
-    }
-    let mut parser = Parser::new(&PostgreSqlDialect {}).try_with_sql(name).map_err(|_| invalid_name())?;
-    let parsed = parser.parse_object_name(false).map_err(|_| invalid_name())?;
-    parser.expect_token(&Token::EOF).map_err(|_| invalid_name())?;
-    object_name(&parsed)
-}
-
-fn invalid_name() -> Error {
-    Error::new(SqlState::INVALID_NAME, "invalid name syntax")
 }

@@ -2,7 +2,8 @@
 
 use super::SystemCatalog;
 use super::layout::Rows;
-use super::objects::{Attribute, Constraint, Kind, NAMESPACES, Namespace, PUBLIC, Relation, Rule, sequence_max};
+use super::objects::{Attribute, Constraint, DATABASE_OWNER, Kind, PUBLIC_OID, Relation, Rule, sequence_max};
+use crate::tables::IndexKind;
 use crate::tables::value::MODIFIER_OFFSET;
 use vivarium_schema::catalog::OnDelete;
 use vivarium_sql_engine::Type;
@@ -11,9 +12,10 @@ pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
     let (objects, session_user) = (catalog.objects(), &catalog.session_user);
     let mut writer = Writer { catalog, rows };
     match view {
-        "schemata" => NAMESPACES.iter().for_each(|namespace| {
+        "schemata" => objects.namespaces.iter().for_each(|(name, oid)| {
             let row = writer.rows.add().set("catalog_name", &*session_user.database);
-            row.set("schema_name", namespace.name).set("schema_owner", &*session_user.name);
+            row.set("schema_name", &**name);
+            row.set("schema_owner", if *oid == PUBLIC_OID { DATABASE_OWNER.1 } else { &*session_user.name });
         }),
         "tables" => objects.tables().for_each(|table| writer.table(table)),
         "columns" => objects.tables().for_each(|table| table.columns().for_each(|it| writer.column(table, it))),
@@ -29,14 +31,14 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     /// Sets `PREFIX_catalog`, `PREFIX_schema` and `PREFIX_name`.
-    fn name(&mut self, prefix: &str, namespace: Namespace, name: &str) -> &mut Rows {
+    fn name(&mut self, prefix: &str, schema: &str, name: &str) -> &mut Rows {
         self.rows.set(&format!("{prefix}_catalog"), &*self.catalog.session_user.database);
-        self.rows.set(&format!("{prefix}_schema"), namespace.name).set(&format!("{prefix}_name"), name)
+        self.rows.set(&format!("{prefix}_schema"), schema).set(&format!("{prefix}_name"), name)
     }
 
     fn add_for(&mut self, table: &Relation) -> &mut Rows {
         self.rows.add();
-        self.name("table", table.namespace, &table.name)
+        self.name("table", &table.schema, &table.name)
     }
 
     fn table(&mut self, table: &Relation) {
@@ -57,7 +59,8 @@ impl Writer<'_> {
         let (catalog, ty) = (self.catalog, attribute.sql.ty);
         let row =
             self.add_for(table).set("column_name", &*attribute.sql.name).set("ordinal_position", attribute.number);
-        row.set("dtd_identifier", attribute.number.to_string()).set("column_default", attribute.default.as_deref());
+        row.set("dtd_identifier", attribute.number.to_string());
+        row.set("column_default", attribute.default.as_ref().map(|default| catalog.requalified(&default.text)));
         row.set("is_nullable", yes(!attribute.not_null)).set("is_updatable", yes(catalog.allows(table, "UPDATE")));
         row.set("data_type", if ty.element().is_some() { "ARRAY".to_owned() } else { ty.to_string() });
         row.set("udt_catalog", &*catalog.session_user.database).set("udt_name", ty.name());
@@ -94,20 +97,20 @@ impl Writer<'_> {
         match (view, &constraint.rule) {
             ("table_constraints", rule) => {
                 let (kind, nulls_distinct) = match rule {
-                    Rule::Key { is_primary: true, .. } => ("PRIMARY KEY", None),
+                    Rule::Key { declared, .. } if declared.kind == IndexKind::Primary => ("PRIMARY KEY", None),
                     Rule::Key { .. } => ("UNIQUE", Some("YES")),
                     Rule::Reference { .. } => ("FOREIGN KEY", None),
-                    Rule::Check { .. } => ("CHECK", None),
+                    Rule::Check(_) => ("CHECK", None),
                 };
                 self.add_for(table).set("constraint_type", kind).set("nulls_distinct", nulls_distinct);
-                self.name("constraint", PUBLIC, name);
+                self.name("constraint", &table.schema, name);
             }
             ("key_column_usage", Rule::Key { .. } | Rule::Reference { .. }) => {
                 for (at, (position, number)) in (1..).zip(&constraint.columns).enumerate() {
                     let there = self.position_in_key(&constraint.rule, at);
                     let row = self.add_for(table).set("column_name", column_name(table, number));
                     row.set("ordinal_position", position).set("position_in_unique_constraint", there);
-                    self.name("constraint", PUBLIC, name);
+                    self.name("constraint", &table.schema, name);
                 }
             }
             ("constraint_column_usage", rule) => {
@@ -117,22 +120,22 @@ impl Writer<'_> {
                 };
                 for number in columns {
                     self.add_for(table).set("column_name", column_name(table, number));
-                    self.name("constraint", PUBLIC, name);
+                    self.name("constraint", &table.schema, name);
                 }
             }
-            ("referential_constraints", Rule::Reference { index, on_delete, .. }) => {
-                let on_delete = match on_delete {
+            ("referential_constraints", Rule::Reference { index, declared, .. }) => {
+                let on_delete = match declared.on_delete {
                     OnDelete::Restrict => "NO ACTION",
                     OnDelete::Cascade => "CASCADE",
                     OnDelete::SetNull => "SET NULL",
                 };
                 self.rows.add().set("update_rule", "NO ACTION").set("delete_rule", on_delete);
-                self.name("constraint", PUBLIC, name);
-                self.name("unique_constraint", PUBLIC, &relations[index].name);
+                self.name("constraint", &table.schema, name);
+                self.name("unique_constraint", &relations[index].schema, &relations[index].name);
             }
-            ("check_constraints", Rule::Check { condition, .. }) => {
-                self.rows.add().set("check_clause", format!("({condition})"));
-                self.name("constraint", PUBLIC, name);
+            ("check_constraints", Rule::Check(check)) => {
+                self.rows.add().set("check_clause", format!("({})", self.catalog.requalified(&check.condition)));
+                self.name("constraint", &table.schema, name);
             }
             _ => {}
         }

@@ -81,6 +81,10 @@ fn read(text: &str) -> Vec<Layout> {
             layout.table.columns.push(Column::new(name, ty));
         }
     }
+    for layout in layouts.iter_mut().filter(|layout| !layout.is_view) {
+        layout.table.columns.push(Column { hidden: true, ..Column::new("tableoid", Type::Oid) });
+        layout.blank.push(layout.oid.into());
+    }
     layouts.sort_by(|one, other| (&one.table.schema, &one.table.name).cmp(&(&other.table.schema, &other.table.name)));
     layouts
 }

@@ -5,10 +5,14 @@
 mod functions;
 mod information_schema;
 mod layout;
+mod lookup;
 mod objects;
+mod operator_class;
 mod pg_catalog;
+mod pg_depend;
+mod pg_type;
 
-use crate::tables::Tables;
+use crate::tables::{PG_CATALOG, SearchPath, Tables};
 use layout::{Layout, Rows};
 use objects::Objects;
 use std::sync::{Arc, OnceLock};
@@ -25,10 +29,11 @@ pub struct SessionUser {
     pub is_admin: bool,
 }
 
-/// The system catalogs of one session and one schema version. Each part is built on first use.
+/// The system catalogs of one session, one search path and one schema version. Each part is built on first use.
 pub struct SystemCatalog {
     tables: Arc<Tables>,
     session_user: SessionUser,
+    search_path: SearchPath,
     objects: OnceLock<Objects>,
     /// One for each of [`Layout::all`].
     rows: Vec<OnceLock<Vec<Row>>>,
@@ -36,14 +41,14 @@ pub struct SystemCatalog {
 
 impl SystemCatalog {
     /// The catalogs of a role's tables.
-    pub fn new(tables: Arc<Tables>, session_user: SessionUser) -> SystemCatalog {
+    pub fn new(tables: Arc<Tables>, session_user: SessionUser, search_path: SearchPath) -> SystemCatalog {
         let rows = Layout::all().iter().map(|_| OnceLock::new()).collect();
-        SystemCatalog { tables, session_user, objects: OnceLock::new(), rows }
+        SystemCatalog { tables, session_user, search_path, objects: OnceLock::new(), rows }
     }
 
-    /// A table of the catalogs. Without a schema it is one of `pg_catalog`, which comes first in every search path.
-    pub fn table(&self, schema: Option<&str>, name: &str) -> Option<engine::Table> {
-        let at = Layout::position(schema.unwrap_or(objects::PG_CATALOG.name), name)?;
+    /// A table of the catalogs.
+    pub fn table(&self, schema: &str, name: &str) -> Option<engine::Table> {
+        let at = Layout::position(schema, name)?;
         let rows = u64::try_from(self.rows(at).len()).ok();
         Some(engine::Table { rows, ..Layout::all()[at].table.clone() })
     }
@@ -72,7 +77,7 @@ impl SystemCatalog {
         self.rows[at].get_or_init(|| {
             let layout = &Layout::all()[at];
             let mut rows = Rows::new(layout);
-            if layout.table.schema == objects::PG_CATALOG.name {
+            if layout.table.schema == PG_CATALOG {
                 pg_catalog::fill(self, &layout.table.name, &mut rows);
             } else {
                 information_schema::fill(self, &layout.table.name, &mut rows);

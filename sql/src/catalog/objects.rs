@@ -1,62 +1,68 @@
-//! Tables, indexes, sequences, constraints and types, each with an OID.
+//! Schemas, tables, indexes, sequences, constraints and types, each with an OID.
 //!
 //! Invariant: the OID of a table or an enum derives from its ID, and survives schema changes. Others are sequential.
 
 use super::layout::Layout;
 use crate::tables::names::{self, Scope};
-use crate::tables::{Column, Filled, Index, IndexKind, SCHEMA, Table, Tables, quote};
+use crate::tables::{
+    Check, Column, Enum, Filled, ForeignKey, INFORMATION_SCHEMA, Index, IndexKind, PG_CATALOG, SCHEMA, Table, Tables,
+    quote,
+};
 use std::collections::BTreeMap;
-use vivarium_schema::catalog::OnDelete;
 use vivarium_sql_engine::{self as engine, Type};
 
-/// A schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Namespace {
-    pub(super) oid: u32,
-    pub(super) name: &'static str,
-}
-
-pub(super) const PG_CATALOG: Namespace = Namespace { oid: 11, name: "pg_catalog" };
-pub(super) const PUBLIC: Namespace = Namespace { oid: 2200, name: SCHEMA };
-pub(super) const INFORMATION_SCHEMA: Namespace = Namespace { oid: 13_000, name: "information_schema" };
-pub(super) const NAMESPACES: [Namespace; 3] = [PG_CATALOG, PUBLIC, INFORMATION_SCHEMA];
-
-/// The only role.
+pub(super) const PG_CATALOG_OID: u32 = 11;
+pub(super) const PUBLIC_OID: u32 = 2200;
+const INFORMATION_SCHEMA_OID: u32 = 13_000;
+/// The only role that can sign in.
 pub(super) const USER_OID: u32 = 10;
+/// The owner of `public`, as in PostgreSQL. For any other, `pg_dump` writes statements that change that schema.
+pub(super) const DATABASE_OWNER: (u32, &str) = (6171, "pg_database_owner");
 pub(super) const DATABASE_OID: u32 = 5;
 /// PostgreSQL's first OID for user objects. Clients use it to recognise system objects.
 const FIRST_OID: u32 = 16_384;
 /// Far above the OIDs derived from IDs, and within the `int` in which JDBC stores OIDs.
 const FIRST_COUNTED_OID: u32 = 1 << 30;
+/// Shown as the default of a record's id, which the server generates. ORMs then omit the column, and PostgreSQL can
+/// load a dump.
+const ID_DEFAULT: &str = "(gen_random_uuid())::text";
 
+#[derive(Default)]
 pub(super) struct Objects {
+    /// The OID of each schema.
+    pub(super) namespaces: BTreeMap<String, u32>,
     pub(super) relations: BTreeMap<u32, Relation>,
     pub(super) constraints: BTreeMap<u32, Constraint>,
-    /// Each enum's position in [`Tables::enums`], by OID.
-    pub(super) enums: BTreeMap<u32, usize>,
-    by_name: BTreeMap<(u32, String), u32>,
-    next_oid: u32,
+    pub(super) types: BTreeMap<u32, HostType>,
+    /// Both by [`names::key`].
+    relation_oids: BTreeMap<String, u32>,
+    type_oids: BTreeMap<String, u32>,
+    counted: u32,
 }
 
 /// A row of `pg_class`.
 pub(super) struct Relation {
     pub(super) oid: u32,
+    pub(super) schema: String,
     pub(super) name: String,
-    pub(super) namespace: Namespace,
     pub(super) kind: Kind,
     pub(super) attributes: Vec<Attribute>,
     pub(super) description: Option<String>,
 }
 
 pub(super) enum Kind {
-    /// With its position in [`Tables::tables`].
-    Table(usize),
+    /// `at` is its position in [`Tables::tables`].
+    Table {
+        at: usize,
+        row_type: u32,
+    },
     SystemTable,
     SystemView,
     Index {
         table: u32,
         columns: Vec<i16>,
-        kind: IndexKind,
+        is_constraint: bool,
+        declared: Index,
     },
     Sequence {
         table: u32,
@@ -67,16 +73,21 @@ pub(super) enum Kind {
 }
 
 /// A row of `pg_attribute`.
-#[derive(Clone)]
 pub(super) struct Attribute {
     /// From 1; negative for a hidden column.
     pub(super) number: i16,
     pub(super) sql: engine::Column,
     pub(super) not_null: bool,
-    pub(super) default: Option<String>,
+    pub(super) default: Option<AttributeDefault>,
     /// The start value, if it is an identity column.
     pub(super) identity: Option<i64>,
     pub(super) description: Option<String>,
+}
+
+/// A row of `pg_attrdef`.
+pub(super) struct AttributeDefault {
+    pub(super) oid: u32,
+    pub(super) text: String,
 }
 
 /// A row of `pg_constraint`.
@@ -88,23 +99,48 @@ pub(super) struct Constraint {
 }
 
 pub(super) enum Rule {
-    Key { index: u32, is_primary: bool },
-    Reference { target: u32, columns: Vec<i16>, index: u32, on_delete: OnDelete, definition: String },
-    Check { condition: String, pretty: String },
+    Key { index: u32, declared: Index },
+    Reference { target: u32, columns: Vec<i16>, index: u32, declared: ForeignKey },
+    Check(Check),
+}
+
+/// A row of `pg_type` that the engine does not know.
+pub(super) struct HostType {
+    pub(super) schema: String,
+    pub(super) name: String,
+    pub(super) shape: Shape,
+}
+
+pub(super) enum Shape {
+    /// `at` is its position in [`Tables::enums`].
+    Enum {
+        at: usize,
+        array: u32,
+    },
+    Array {
+        element: u32,
+    },
+    Row {
+        table: u32,
+    },
 }
 
 impl Objects {
     pub(super) fn new(tables: &Tables) -> Objects {
-        let (relations, constraints, by_name) = Default::default();
-        let enums = tables.enums.iter().enumerate().map(|(at, each)| (FIRST_OID + 3 * each.id + 2, at)).collect();
-        let mut objects = Objects { relations, constraints, enums, by_name, next_oid: FIRST_COUNTED_OID };
+        let mut objects = Objects::default();
+        let built_in =
+            [(PG_CATALOG, PG_CATALOG_OID), (SCHEMA, PUBLIC_OID), (INFORMATION_SCHEMA, INFORMATION_SCHEMA_OID)];
+        objects.namespaces.extend(built_in.map(|(name, oid)| (name.to_owned(), oid)));
+        for name in &tables.schemas {
+            let oid = objects.take_oid();
+            objects.namespaces.insert(name.clone(), oid);
+        }
         Layout::all().iter().for_each(|layout| objects.add_system_table(layout));
+        tables.enums.iter().enumerate().for_each(|(at, each)| objects.add_enum(at, each));
         let mut scope = Scope::default();
         for table in &tables.tables {
-            [&table.name]
-                .into_iter()
-                .chain(table.indexes.iter().map(|it| &it.name))
-                .for_each(|it| drop(scope.take(it)));
+            let own = [&table.name].into_iter().chain(table.indexes.iter().map(|index| &index.name));
+            own.for_each(|name| drop(scope.take(&names::key(&table.schema, name))));
         }
         for (at, table) in tables.tables.iter().enumerate() {
             objects.add_table(at, table, &mut scope);
@@ -113,31 +149,42 @@ impl Objects {
         objects
     }
 
-    pub(super) fn relation_named(&self, namespace: Namespace, name: &str) -> Option<&Relation> {
-        self.relations.get(self.by_name.get(&(namespace.oid, name.to_owned()))?)
+    pub(super) fn relation_named(&self, schema: &str, name: &str) -> Option<&Relation> {
+        self.relations.get(self.relation_oids.get(&names::key(schema, name))?)
+    }
+
+    pub(super) fn type_named(&self, schema: &str, name: &str) -> Option<u32> {
+        self.type_oids.get(&names::key(schema, name)).copied()
     }
 
     /// The tables and views.
     pub(super) fn tables(&self) -> impl Iterator<Item = &Relation> {
-        self.relations.values().filter(|it| matches!(it.kind, Kind::Table(_) | Kind::SystemTable | Kind::SystemView))
-    }
-
-    /// `CREATE INDEX`, as `pg_get_indexdef` returns it.
-    pub(super) fn index_definition(&self, index: &Relation, schema: &str) -> Option<String> {
-        let Kind::Index { table, kind, .. } = &index.kind else { return None };
-        let unique = if *kind <= IndexKind::Unique { "UNIQUE " } else { "" };
-        let (name, table) = (quote(&index.name), quote(&self.relations[table].name));
-        Some(format!("CREATE {unique}INDEX {name} ON {schema}{table} USING btree ({})", index.column_list()))
+        self.relations
+            .values()
+            .filter(|it| matches!(it.kind, Kind::Table { .. } | Kind::SystemTable | Kind::SystemView))
     }
 
     fn take_oid(&mut self) -> u32 {
-        self.next_oid += 1;
-        self.next_oid
+        self.counted += 1;
+        FIRST_COUNTED_OID + self.counted
     }
 
     fn add(&mut self, relation: Relation) {
-        self.by_name.insert((relation.namespace.oid, relation.name.clone()), relation.oid);
+        self.relation_oids.insert(names::key(&relation.schema, &relation.name), relation.oid);
         self.relations.insert(relation.oid, relation);
+    }
+
+    /// An enum of the SDL can have the name of a table. The type that was added first keeps it.
+    fn add_type(&mut self, oid: u32, schema: &str, name: String, shape: Shape) {
+        self.type_oids.entry(names::key(schema, &name)).or_insert(oid);
+        self.types.insert(oid, HostType { schema: schema.to_owned(), name, shape });
+    }
+
+    fn add_enum(&mut self, at: usize, each: &Enum) {
+        let oid = FIRST_OID + 3 * each.id + 2;
+        let array = self.take_oid();
+        self.add_type(oid, &each.schema, each.name.clone(), Shape::Enum { at, array });
+        self.add_type(array, &each.schema, format!("_{}", each.name), Shape::Array { element: oid });
     }
 
     fn add_constraint(&mut self, table: &Table, name: &str, columns: &[usize], rule: Rule) {
@@ -147,56 +194,77 @@ impl Objects {
     }
 
     fn add_system_table(&mut self, layout: &Layout) {
+        let shown = layout.table.columns.iter().filter(|sql| !sql.hidden);
         self.add(Relation {
             oid: layout.oid,
+            schema: layout.table.schema.clone(),
             name: layout.table.name.clone(),
-            namespace: if layout.table.schema == PG_CATALOG.name { PG_CATALOG } else { INFORMATION_SCHEMA },
             kind: if layout.is_view { Kind::SystemView } else { Kind::SystemTable },
-            attributes: layout.table.columns.iter().enumerate().map(|(at, sql)| Attribute::plain(at, sql)).collect(),
+            attributes: shown.enumerate().map(|(at, sql)| Attribute::plain(at, sql)).collect(),
             description: None,
         });
     }
 
     fn add_table(&mut self, at: usize, table: &Table, scope: &mut Scope) {
-        let attributes = Vec::from_iter(table.columns.iter().enumerate().map(|(at, it)| Attribute::of(at, it)));
+        let (oid, row_type) = (table_oid(table), self.take_oid());
+        let attributes = Vec::from_iter(table.columns.iter().enumerate().map(|(at, it)| self.attribute(at, it)));
         for attribute in &attributes {
             let Some(start) = attribute.identity else { continue };
-            let name = scope.take(&names::constraint(&table.name, [attribute.sql.name.as_str()], "seq"));
-            let kind =
-                Kind::Sequence { table: table_oid(table), column: attribute.number, ty: attribute.sql.ty, start };
-            let oid = self.take_oid();
-            self.add(Relation { oid, name, namespace: PUBLIC, kind, attributes: Vec::new(), description: None });
+            let name = names::constraint(&table.name, [attribute.sql.name.as_str()], "seq");
+            let name = names::split(&scope.take(&names::key(&table.schema, &name))).1.to_owned();
+            let kind = Kind::Sequence { table: oid, column: attribute.number, ty: attribute.sql.ty, start };
+            let (oid, schema) = (self.take_oid(), table.schema.clone());
+            self.add(Relation { oid, schema, name, kind, attributes: Vec::new(), description: None });
         }
-        table.indexes.iter().for_each(|index| self.add_index(table, index));
+        let declared = table.indexes.iter().filter(|index| index.kind <= IndexKind::Plain);
+        declared.for_each(|index| self.add_index(table, index));
         for check in &table.checks {
-            let rule = Rule::Check { condition: check.condition.clone(), pretty: check.pretty.clone() };
-            self.add_constraint(table, &check.name, &check.columns, rule);
+            self.add_constraint(table, &check.name, &check.columns, Rule::Check(check.clone()));
         }
-        let (oid, name, description) = (table_oid(table), table.name.clone(), table.description.clone());
-        self.add(Relation { oid, name, namespace: PUBLIC, kind: Kind::Table(at), attributes, description });
+        self.add_type(row_type, &table.schema, table.name.clone(), Shape::Row { table: oid });
+        let ([schema, name], description) = (table.path(), table.description.clone());
+        self.add(Relation { oid, schema, name, kind: Kind::Table { at, row_type }, attributes, description });
+    }
+
+    fn attribute(&mut self, at: usize, column: &Column) -> Attribute {
+        let default = match (&column.filled, &column.insert_default) {
+            // PostgreSQL shows a literal in quotes with its type.
+            (Filled::Default(text), _) if text.starts_with('\'') => Some(format!("{text}::{}", column.sql.ty)),
+            (Filled::Default(text), _) | (_, Some(text)) => Some(text.clone()),
+            (Filled::Id, _) if !column.sql.hidden => Some(ID_DEFAULT.to_owned()),
+            _ => None,
+        };
+        let default = default.map(|text| AttributeDefault { oid: self.take_oid(), text });
+        let identity = if let Filled::Numbered(start) = column.filled { Some(start) } else { None };
+        let (not_null, description) = (!column.nullable, column.description.clone());
+        Attribute { not_null, default, identity, description, ..Attribute::plain(at, &column.sql) }
     }
 
     fn add_index(&mut self, table: &Table, index: &Index) {
-        let oid = self.take_oid();
+        let (oid, is_constraint) = (self.take_oid(), index.kind <= IndexKind::Unique);
         let columns = index.columns.iter().enumerate();
         self.add(Relation {
             oid,
+            schema: table.schema.clone(),
             name: index.name.clone(),
-            namespace: PUBLIC,
-            kind: Kind::Index { table: table_oid(table), columns: numbers(&index.columns), kind: index.kind },
+            kind: Kind::Index {
+                table: table_oid(table),
+                columns: numbers(&index.columns),
+                is_constraint,
+                declared: index.clone(),
+            },
             attributes: columns.map(|(at, column)| Attribute::plain(at, &table.columns[*column].sql)).collect(),
             description: None,
         });
-        if index.kind <= IndexKind::Unique {
-            let rule = Rule::Key { index: oid, is_primary: index.kind == IndexKind::Primary };
-            self.add_constraint(table, &index.name, &index.columns, rule);
+        if is_constraint {
+            self.add_constraint(table, &index.name, &index.columns, Rule::Key { index: oid, declared: index.clone() });
         }
     }
 
     /// Adds the foreign keys whose target table and key are visible to the role.
     fn add_foreign_keys(&mut self, tables: &Tables, table: &Table) {
         for key in &table.foreign_keys {
-            let rule = tables.table(&key.target_table).and_then(|target| {
+            let rule = tables.of_collection(key.target).and_then(|target| {
                 let columns: Vec<usize> =
                     key.target_columns.iter().map(|it| target.position(it)).collect::<Option<_>>()?;
                 let is_over = |index: &&Index| {
@@ -206,9 +274,8 @@ impl Objects {
                 Some(Rule::Reference {
                     target: table_oid(target),
                     columns: numbers(&columns),
-                    index: self.relation_named(PUBLIC, &index.name)?.oid,
-                    on_delete: key.on_delete,
-                    definition: key.definition(table),
+                    index: self.relation_named(&target.schema, &index.name)?.oid,
+                    declared: key.clone(),
                 })
             });
             if let Some(rule) = rule {
@@ -219,12 +286,9 @@ impl Objects {
 }
 
 impl Relation {
-    /// Its name as written in a statement.
-    pub(super) fn reference(&self) -> String {
-        match self.namespace {
-            INFORMATION_SCHEMA => format!("{}.{}", self.namespace.name, self.name),
-            _ => quote(&self.name),
-        }
+    /// Its schema and its name, as written in a statement.
+    pub(super) fn full_name(&self) -> String {
+        format!("{}.{}", quote(&self.schema), quote(&self.name))
     }
 
     pub(super) fn attribute(&self, number: i16) -> Option<&Attribute> {
@@ -245,20 +309,6 @@ impl Attribute {
     fn plain(at: usize, sql: &engine::Column) -> Attribute {
         let number = if sql.hidden { -1 } else { number(at) };
         Attribute { number, sql: sql.clone(), not_null: false, default: None, identity: None, description: None }
-    }
-
-    fn of(at: usize, column: &Column) -> Attribute {
-        let default = match (&column.filled, &column.insert_default) {
-            // PostgreSQL shows a literal in quotes with its type.
-            (Filled::Default(text), _) if text.starts_with('\'') => Some(format!("{text}::{}", column.sql.ty)),
-            (Filled::Default(text), _) | (_, Some(text)) => Some(text.clone()),
-            // This function does not exist, but it tells an ORM that the server generates the key.
-            (Filled::Id, _) if !column.sql.hidden => Some("generated_id()".to_owned()),
-            _ => None,
-        };
-        let identity = if let Filled::Numbered(start) = column.filled { Some(start) } else { None };
-        let (not_null, description) = (!column.nullable, column.description.clone());
-        Attribute { not_null, default, identity, description, ..Attribute::plain(at, &column.sql) }
     }
 }
 

@@ -1,9 +1,10 @@
 //! `CREATE`, `ALTER` and `DROP TYPE`, for enums.
 
 use super::Dropping;
+use super::namespace::schema_argument;
 use super::naming::value_name;
 use super::schema::{Schema, check_name, has_dependents, named_type, texts, unqualified};
-use crate::tables::names::Scope;
+use crate::tables::names::{self, Scope};
 use sqlparser::ast::{self, AlterTypeAddValuePosition as Position, AlterTypeOperation, ObjectName};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
@@ -39,7 +40,7 @@ impl Schema {
         let type_name = self.enum_type(&name)?;
         match &alter.operation {
             AlterTypeOperation::Rename(rename) => {
-                let new = identifier(&rename.new_name);
+                let new = names::key(names::split(&name).0, &identifier(&rename.new_name));
                 self.refuse_type(&new)?;
                 name_enum(self.definition_mut(&type_name), &new);
                 self.enums.remove(&name);
@@ -116,7 +117,7 @@ impl Schema {
         if self.enums.contains_key(name) {
             return Err(Error::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists")));
         }
-        check_name(name)
+        self.require_place(name)
     }
 }
 
@@ -136,8 +137,10 @@ fn add_value(item: &mut Item, at: usize, label: &str) -> Result<()> {
     Ok(())
 }
 
-fn name_enum(item: &mut Item, name: &str) {
-    item.set_argument("sql", "name", (snake_case(&item.name) != name).then(|| Input::String(name.to_owned())));
+fn name_enum(item: &mut Item, key: &str) {
+    let name = Input::String(names::split(key).1.to_owned());
+    item.set_argument("sql", "name", (snake_case(&item.name) != key).then_some(name));
+    item.set_argument("sql", "schema", schema_argument(key));
 }
 
 fn name_value(value: &mut Item, label: &str) {

@@ -13,6 +13,7 @@ mod enum_type;
 mod foreign_key;
 mod index;
 mod links;
+mod namespace;
 mod naming;
 mod print;
 mod retype;
@@ -23,6 +24,7 @@ mod table;
 
 pub use print::print;
 
+use crate::tables::names;
 use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
@@ -96,8 +98,8 @@ impl Draft {
     /// The error that PostgreSQL would return, or 0A000 with a hint. The draft is then unchanged.
     pub fn apply(&mut self, statement: &Statement) -> Result<DdlResult> {
         let mut schema = self.schema.clone();
-        let tag = apply(&mut schema, statement)?;
-        let notices = std::mem::take(&mut schema.notices);
+        let tag = apply(&mut schema, statement).map_err(namespace::readable)?;
+        let notices = schema.notices.drain(..).map(|notice| names::readable(&notice)).collect();
         self.schema = schema;
         Ok(DdlResult { tag, notices })
     }
@@ -144,6 +146,7 @@ pub fn is_ddl(statement: &Statement) -> bool {
                 | S::Comment { .. }
                 | S::Drop { .. }
                 | S::CreateSchema { .. }
+                | S::AlterSchema(_)
         )
 }
 
@@ -168,26 +171,22 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
                 ObjectType::Table => schema.drop_tables(names, options).map(|()| "DROP TABLE"),
                 ObjectType::Index => schema.drop_indexes(names, options).map(|()| "DROP INDEX"),
                 ObjectType::Type => schema.drop_types(names, options).map(|()| "DROP TYPE"),
+                ObjectType::Schema => schema.drop_namespaces(names, options).map(|()| "DROP SCHEMA"),
                 ObjectType::View if *if_exists => Ok(schema.skip_drop("view", "DROP VIEW")),
                 ObjectType::Sequence if *if_exists => Ok(schema.skip_drop("sequence", "DROP SEQUENCE")),
                 other => Err(Error::unsupported(format_args!("DROP {other}"))),
             }
         }
         Statement::CreateSchema { schema_name, if_not_exists, .. } => {
-            if *if_not_exists && schema_name.to_string().trim_matches('"').eq_ignore_ascii_case(crate::tables::SCHEMA) {
-                schema.notices.push("schema \"public\" already exists, skipping".to_owned());
-                return Ok("CREATE SCHEMA");
-            }
-            Err(Error::unsupported("CREATE SCHEMA").with_hint(ONE_SCHEMA))
+            schema.create_namespace(schema_name, *if_not_exists).map(|()| "CREATE SCHEMA")
         }
+        Statement::AlterSchema(alter) => schema.alter_namespace(alter).map(|()| "ALTER SCHEMA"),
         other => Err(match advice(other) {
             Some((what, hint)) => Error::unsupported(what).with_hint(hint),
             None => Error::unsupported("this statement"),
         }),
     }
 }
-
-const ONE_SCHEMA: &str = "All tables are in the schema public. Keep sets of tables apart in databases.";
 
 /// The name of an unsupported statement, and a hint at an alternative.
 fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {

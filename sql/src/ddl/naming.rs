@@ -2,6 +2,7 @@
 //! API.
 
 use super::schema::{Schema, collection, named_type, texts};
+use crate::tables::names::split;
 use std::collections::BTreeSet;
 use vivarium_schema::Input;
 use vivarium_schema::catalog::capitalize;
@@ -33,13 +34,15 @@ const IRREGULAR: [(&str, &str); 14] = [
 impl Schema {
     /// The type of a new table, with only its id.
     pub(super) fn new_collection(&mut self, table: &str) -> Result<Item> {
-        let stem = singular(&capitalize(&camel_case(table, "table")));
+        let stem = singular(&capitalize(&camel_case(split(table).1, "table")));
         self.new_definition(&stem, "Record", named_collection)
     }
 
     /// A new enum, without values.
     pub(super) fn new_enum(&mut self, name: &str) -> Result<Item> {
-        self.new_definition(&capitalize(&camel_case(name, "enum")), "Enum", |name| Item::definition("enum", name))
+        self.new_definition(&capitalize(&camel_case(split(name).1, "enum")), "Enum", |name| {
+            Item::definition("enum", name)
+        })
     }
 
     /// The first free name in `wanted` for a new field of a type, or else the last one with a number appended.
@@ -106,7 +109,7 @@ impl Schema {
             entry.type_name.clone_from(&new);
             let item = self.outline.definitions.iter_mut().find(|item| item.name == old);
             if let Some(item) = item.filter(|_| entry.links.is_none()) {
-                item.set_argument("table", "name", Some(Input::String(table.clone())));
+                item.set_argument("table", "name", Some(Input::String(split(table).1.to_owned())));
             }
         }
         self.definition_mut(old).rename(&new);

@@ -3,8 +3,8 @@
 //! Invariant: the names start as those of [`Tables`], and every edit keeps them in sync with the text.
 
 use super::steps::Fill;
-use super::{Emptiness, ONE_SCHEMA, invalid_schema};
-use crate::tables::{self, IndexKind, SCHEMA, Start, Table, Tables};
+use super::{Emptiness, invalid_schema};
+use crate::tables::{self, IndexKind, Start, Table, Tables, names};
 use sqlparser::ast::ObjectName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use vivarium_storage::CollectionId;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Schema {
     pub(super) outline: Outline,
+    /// By [`names::key`], which is how all of `ddl` names a table or an enum.
     pub(super) tables: BTreeMap<String, Entry>,
     /// The SDL's name of each enum, by its name in SQL.
     pub(super) enums: BTreeMap<String, String>,
@@ -101,11 +102,13 @@ impl Schema {
             collection.operations.list = true;
             collection.indexes.iter_mut().for_each(|index| index.ready = true);
         }
-        let Tables { tables, enums } = Tables::of(&listed);
-        let enum_name = |each: &tables::Enum| Some((each.name.clone(), catalog.enum_type(each.id)?.name.clone()));
+        let Tables { tables, enums, .. } = Tables::of(&listed);
+        let enum_name = |each: &tables::Enum| {
+            Some((names::key(&each.schema, &each.name), catalog.enum_type(each.id)?.name.clone()))
+        };
         Ok(Schema {
             outline,
-            tables: tables.iter().map(|table| (table.name.clone(), Entry::of(catalog, table))).collect(),
+            tables: tables.iter().map(|it| (names::key(&it.schema, &it.name), Entry::of(catalog, it))).collect(),
             is_zone_utc: true,
             enums: enums.iter().filter_map(enum_name).collect(),
             ..Schema::default()
@@ -192,20 +195,22 @@ impl Schema {
 
     /// Rejects `what` if the table turns out to have rows.
     pub(super) fn require_empty(&mut self, table: &str, what: &str, hint: &str) {
-        let error = Error::unsupported(format_args!("{what} while \"{table}\" has rows")).with_hint(hint);
+        let error = Error::unsupported(names::readable(&format!("{what} while \"{table}\" has rows"))).with_hint(hint);
         self.must_be_empty.extend(self.tables[table].stored.map(|collection| Emptiness { collection, error }));
     }
 
     /// Tables and indexes share one namespace.
     pub(super) fn has_relation(&self, name: &str) -> bool {
-        self.tables.contains_key(name) || self.tables.values().any(|entry| entry.index(name).is_some())
+        let (schema, own) = names::split(name);
+        let mut beside = self.tables.iter().filter(|(table, _)| names::split(table).0 == schema);
+        self.tables.contains_key(name) || beside.any(|(_, entry)| entry.index(own).is_some())
     }
 
     pub(super) fn refuse_taken(&self, name: &str) -> Result<()> {
         if self.has_relation(name) {
             return Err(Error::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists")));
         }
-        check_name(name)
+        self.require_place(name)
     }
 
     pub(super) fn refuse_constraint(&self, table: &str, name: &str) -> Result<()> {
@@ -276,7 +281,10 @@ impl Entry {
         let reference = |key: &tables::ForeignKey| ReferenceEntry {
             name: key.name.clone(),
             columns: names(&key.columns),
-            target: key.target_table.clone(),
+            target: names::key(
+                catalog.collection(key.target).and_then(|it| it.table_schema()).unwrap_or(tables::SCHEMA),
+                &key.target_table,
+            ),
             target_columns: key.target_columns.clone(),
         };
         Entry {
@@ -338,7 +346,7 @@ pub(super) fn list(texts: &[String]) -> Input {
     Input::List(texts.iter().cloned().map(Input::String).collect())
 }
 
-/// The name of a table, an index or a type, without its schema.
+/// The key of a table, an index or a type.
 pub(super) fn unqualified(name: &ObjectName) -> Result<String> {
     unqualified_path(&object_name(name)?)
 }
@@ -346,9 +354,7 @@ pub(super) fn unqualified(name: &ObjectName) -> Result<String> {
 pub(super) fn unqualified_path(path: &[String]) -> Result<String> {
     match path {
         [name] => Ok(name.clone()),
-        [schema, name] if schema == SCHEMA => Ok(name.clone()),
-        [schema, _] => Err(Error::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{schema}\" does not exist"))
-            .with_hint(ONE_SCHEMA)),
+        [schema, name] => Ok(names::key(schema, name)),
         _ => Err(Error::syntax("improper qualified name")),
     }
 }

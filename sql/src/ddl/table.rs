@@ -13,6 +13,9 @@ use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState, Type, hint, identifier, object_name};
 
+use super::namespace::schema_argument;
+use crate::tables::names;
+
 /// The SDL's limit on types.
 const TYPES_MAX: usize = 1_000;
 
@@ -57,7 +60,7 @@ impl Schema {
                 Operation::RenameTable {
                     table_name: ast::RenameTableNameKind::To(name) | ast::RenameTableNameKind::As(name),
                 } => {
-                    table = self.rename_table(&table, unqualified(name)?)?;
+                    table = self.rename_table(&table, names::key(names::split(&table).0, &unqualified(name)?))?;
                 }
                 other => self.alter(&table, other)?,
             }
@@ -295,16 +298,17 @@ impl Schema {
 
     /// Spells out a table's name unless it is the derived one.
     fn name_table(&mut self, table: &str) {
-        let (entry, name) = (self.tables[table].clone(), Some(Input::String(table.to_owned())));
+        let (entry, name) = (self.tables[table].clone(), Some(Input::String(names::split(table).1.to_owned())));
         match &entry.links {
             Some(field) => self.member(table, field).set_argument("table", "name", name),
             None => {
-                let is_derived = snake_case(&self.root_names(&entry.type_name).1) == table;
+                let is_derived = snake_case(&self.root_names(&entry.type_name).1) == names::split(table).1;
                 let item = self.item(table);
                 // The name reads best in front of the key.
                 let key = item.argument("table", "key").cloned();
                 item.set_argument("table", "key", None);
                 item.set_argument("table", "name", name.filter(|_| !is_derived));
+                item.set_argument("table", "schema", schema_argument(table));
                 item.set_argument("table", "key", key);
             }
         }

@@ -11,7 +11,7 @@ pub(crate) use rows::TableScan;
 pub(crate) use source::TableSource;
 
 use crate::port::lock;
-use crate::tables::{SCHEMA, Table, Tables};
+use crate::tables::{SearchPath, Table, Tables};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -26,10 +26,12 @@ const CACHED_MAX: usize = 64;
 /// How long a table's size is cached. Computing it takes longer than a lookup by key.
 const SIZE_AGE_MAX: Duration = Duration::from_secs(1);
 
-/// What one role sees of one version of a database's schema.
+/// What one role sees of one version of a database's schema, through one search path.
 pub(crate) struct Schema {
     pub catalog: Arc<Catalog>,
     pub tables: Arc<Tables>,
+    /// Only schemas that exist.
+    pub search_path: SearchPath,
     sizes: Mutex<BTreeMap<CollectionId, (Instant, u64)>>,
 }
 
@@ -41,15 +43,16 @@ impl SchemaCache {
     /// The schema of a transaction's caller. Plans stay valid as long as it is the same `Arc`.
     pub fn of(&self, transaction: &Interactive) -> Arc<Schema> {
         let catalog = transaction.catalog();
+        let search_path = SearchPath::default();
         let mut cached = lock(&self.0);
-        let found = cached.iter().position(|schema| Arc::ptr_eq(&schema.catalog, catalog));
+        let found = cached.iter().position(|it| Arc::ptr_eq(&it.catalog, catalog) && it.search_path == search_path);
         let schema = match found.and_then(|at| cached.remove(at)) {
             Some(schema) => schema,
             None => {
                 drop(cached);
                 let tables = Arc::new(Tables::new(transaction.whole_catalog(), catalog));
                 cached = lock(&self.0);
-                Arc::new(Schema { catalog: catalog.clone(), tables, sizes: Mutex::default() })
+                Arc::new(Schema { catalog: catalog.clone(), tables, search_path, sizes: Mutex::default() })
             }
         };
         // No other transaction has an uncommitted schema.
@@ -66,7 +69,8 @@ impl Schema {
     pub fn table(&self, name: &[impl AsRef<str>]) -> Result<&Table> {
         let parts: Vec<&str> = name.iter().map(AsRef::as_ref).collect();
         let found = match parts[..] {
-            [name] | [SCHEMA, name] => self.tables.table(name),
+            [name] => self.search_path.find(None, |schema| self.tables.table_in(schema, name)),
+            [schema, name] => self.tables.table_in(schema, name),
             _ => None,
         };
         found.ok_or_else(|| {

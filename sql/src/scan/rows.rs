@@ -19,7 +19,7 @@ const TARGETS_AT_ONCE: usize = 1_000;
 pub(crate) struct TableScan {
     pub is_ordered: bool,
     source: TableSource,
-    table: String,
+    table: [String; 2],
     columns: Vec<usize>,
     parts: VecDeque<interactive::Scan>,
 }
@@ -35,7 +35,7 @@ impl TableScan {
         Ok(TableScan {
             is_ordered: pushdown.has_order && parts.iter().all(interactive::Scan::is_ordered),
             source: source.clone(),
-            table: table.name.clone(),
+            table: table.path(),
             columns: scan.columns.clone(),
             parts,
         })
@@ -55,7 +55,7 @@ impl TableScan {
             self.parts.pop_front();
             return Ok((!self.parts.is_empty()).then(Vec::new));
         }
-        let table = source.schema.table(&[&self.table])?;
+        let table = source.schema.table(&self.table)?;
         let Some(links) = table.links else { return source.rows(table, &self.columns, &records).map(Some) };
         let linked =
             source.wait(async |transaction| transaction.links((table.collection, links.field), &records).await)?;

@@ -4,7 +4,7 @@ use super::{Schema, TableScan};
 use crate::catalog::SystemCatalog;
 use crate::port::lock;
 use crate::session::{Context, functions};
-use crate::tables::{self, SCHEMA};
+use crate::tables::{self, INFORMATION_SCHEMA, PG_CATALOG};
 use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
@@ -80,7 +80,7 @@ impl TableSource {
             Ok(self.schema.size(table.collection, || transaction.estimate(table.collection)))
         };
         Ok(Table {
-            schema: SCHEMA.to_owned(),
+            schema: table.schema.clone(),
             name: table.name.clone(),
             columns: table.columns.iter().map(|column| column.sql.clone()).collect(),
             key: table.primary_key().map(|key| key.columns.clone()).unwrap_or_default(),
@@ -118,11 +118,11 @@ impl Session for TableSource {
 
 impl DataSource for TableSource {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
-        if let Some(table) = self.system().table(schema, name) {
-            return Ok(Some(table));
-        }
-        let own = self.schema.tables.table(name).filter(|_| schema.is_none_or(|schema| schema == SCHEMA));
-        own.map(|table| self.describe(table)).transpose()
+        let look = |schema: &str| match self.schema.tables.table_in(schema, name) {
+            Some(table) => Some(self.describe(table)),
+            None => self.system().table(schema, name).map(Ok),
+        };
+        self.schema.search_path.find(schema, look).transpose()
     }
 
     fn named_type(&self, name: &str) -> Option<Type> {
@@ -130,21 +130,21 @@ impl DataSource for TableSource {
     }
 
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
-        if table.schema != SCHEMA {
+        if is_system(table) {
             let scanned = self.system().scan(table, scan, || self.context.settings().all());
-            return Ok(scanned.expect("a table outside the schema of collections is one of the catalogs"));
+            return Ok(scanned.expect("a table of a system schema is one of the catalogs"));
         }
-        let table = self.schema.table(&[&table.name])?;
+        let table = self.schema.table(&[&table.schema, &table.name])?;
         self.check_row_security(table)?;
         let scan = TableScan::new(self, table, scan)?;
         Ok(Scanned { ordered: scan.is_ordered, batches: Box::new(scan) })
     }
 
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {
-        if table.schema != SCHEMA {
+        if is_system(table) {
             return Ok(Explained { ordered: scan.order.is_empty(), description: "system catalog".to_owned() });
         }
-        TableScan::new(self, self.schema.table(&[&table.name])?, scan)?.explain()
+        TableScan::new(self, self.schema.table(&[&table.schema, &table.name])?, scan)?.explain()
     }
 
     fn functions(&self, name: &str) -> Vec<Signature> {
@@ -157,9 +157,8 @@ impl DataSource for TableSource {
         self.context.call(name, arguments)?.map_or_else(|| self.system().call(name, arguments), Ok)
     }
 
-    /// The catalogs' set-returning functions list kinds of objects that do not exist here.
-    fn call_rows(&self, _: &str, _: &[Value]) -> Result<Vec<Row>> {
-        Ok(Vec::new())
+    fn call_rows(&self, name: &str, arguments: &[Value]) -> Result<Vec<Row>> {
+        Ok(SystemCatalog::call_rows(name, arguments))
     }
 
     fn random(&self) -> u64 {
@@ -169,4 +168,8 @@ impl DataSource for TableSource {
     fn check(&self) -> Result<()> {
         self.context.check()
     }
+}
+
+fn is_system(table: &Table) -> bool {
+    [PG_CATALOG, INFORMATION_SCHEMA].contains(&table.schema.as_str())
 }

@@ -106,7 +106,10 @@ impl Context {
         let new = || {
             let is_admin = !schema.catalog.is_restricted;
             let session_user = SessionUser { database: self.database_name.clone(), name: self.user.clone(), is_admin };
-            (schema.clone(), Arc::new(SystemCatalog::new(schema.tables.clone(), session_user)))
+            (
+                schema.clone(),
+                Arc::new(SystemCatalog::new(schema.tables.clone(), session_user, schema.search_path.clone())),
+            )
         };
         cached.get_or_insert_with(new).1.clone()
     }

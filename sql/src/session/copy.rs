@@ -9,7 +9,7 @@ use super::{Session, SessionStep};
 use crate::port::message::{Fields, Message, ROW_BYTES_MAX};
 use crate::port::wire::{SessionError, violation};
 use crate::scan::{Schema, TableSource};
-use crate::tables::{SCHEMA, Table, quote};
+use crate::tables::{Table, quote};
 use crate::write::{Cells, Insert, Memory, positions};
 use sqlparser::ast::{self, CopySource, CopyTarget};
 use std::rc::Rc;
@@ -24,7 +24,7 @@ pub(super) struct Copy {
 
 enum Direction {
     Out(Query),
-    In { table: String, columns: Vec<usize>, insert: Box<Insert> },
+    In { table: [String; 2], columns: Vec<usize>, insert: Box<Insert> },
 }
 
 impl Copy {
@@ -50,12 +50,10 @@ impl Copy {
                 if !to {
                     let format = format(columns.iter().map(|at| table.columns[*at].sql.name.as_str()).collect())?;
                     let insert = Box::new(Insert::of_table(table, binder)?);
-                    return Ok(Copy {
-                        format,
-                        direction: Direction::In { table: table.name.clone(), columns, insert },
-                    });
+                    return Ok(Copy { format, direction: Direction::In { table: table.path(), columns, insert } });
                 }
-                let text = format!("SELECT {} FROM {SCHEMA}.{}", table.column_list(&columns), quote(&table.name));
+                let [schema, name] = table.path().map(|part| quote(&part));
+                let text = format!("SELECT {} FROM {schema}.{name}", table.column_list(&columns));
                 let [ast::Statement::Query(query)] = &parse(&text)?[..] else { unreachable!("its names are quoted") };
                 binder.query(query)?
             }
@@ -188,7 +186,7 @@ impl Session<'_> {
         let Plan::Copy(copy @ Copy { direction: Direction::In { table, columns, insert }, .. }) = &*plan else {
             unreachable!("the plan matches its statement")
         };
-        let table = source.schema.table(&[table])?;
+        let table = source.schema.table(table)?;
         let rows = copy.read(data, table, columns, &source)?;
         let count = insert.copy(&source, table, &self.execution(&source, Vec::new()), rows)?;
         self.complete_simple(&StatementResult::done(format!("COPY {count}")), 0)

@@ -14,8 +14,7 @@ pub(crate) fn signatures(name: &str) -> Vec<Signature> {
     let (overloads, returns): (&[&[Type]], Type) = match name {
         "version" => (&[&[]], Type::Text),
         "current_user" | "session_user" | "current_role" | "user" => (&[&[]], Type::Name),
-        "current_database" | "current_catalog" | "current_schema" => (&[&[]], Type::Name),
-        "current_schemas" => (&[&[Type::Bool]], Type::Array(&Type::Name)),
+        "current_database" | "current_catalog" => (&[&[]], Type::Name),
         "current_setting" => (&[&[Type::Text], &[Type::Text, Type::Bool]], Type::Text),
         "set_config" => (&[&[Type::Text, Type::Text, Type::Bool]], Type::Text),
         "pg_backend_pid" => (&[&[]], Type::Int4),
@@ -40,10 +39,6 @@ impl Context {
             ("version", _) => Value::text(format!("PostgreSQL {SERVER_VERSION} on {}", std::env::consts::ARCH)),
             ("current_user" | "session_user" | "current_role" | "user", _) => Value::text(self.user.as_str()),
             ("current_database" | "current_catalog", _) => Value::text(self.database_name.as_str()),
-            ("current_schema", _) => Value::text("public"),
-            ("current_schemas", [Value::Bool(with_implicit)]) => {
-                Value::array(["pg_catalog", "public"].into_iter().skip(usize::from(!with_implicit)).map(Value::text))
-            }
             ("current_setting", [Value::Text(name), may_be_missing @ ..]) => match self.settings().get(name) {
                 Err(_) if is_true(may_be_missing.first()) => Value::Null,
                 found => Value::text(found?.1),
@@ -63,7 +58,7 @@ impl Context {
             ("pg_is_in_recovery", _) => Value::Bool(false),
             ("pg_sleep", [Value::Float(seconds)]) => self.sleep(*seconds).map(|()| Value::text(""))?,
             ("pg_advisory_unlock_all", _) => Value::text(""),
-            ("current_schemas" | "current_setting" | "pg_sleep", _) => Value::Null,
+            ("current_setting" | "pg_sleep", _) => Value::Null,
             _ => return Ok(None),
         }))
     }

@@ -136,6 +136,10 @@ impl Session<'_> {
             Set::SingleAssignment { scope: modifier, hivevar: false, variable, values } => {
                 let value = match &values[..] {
                     [value] if is_default(value) => None,
+                    names if object_name(variable)? == ["search_path"] => {
+                        let quoted = names.iter().map(|name| Ok(crate::tables::quote(&text(name)?)));
+                        Some(quoted.collect::<Result<Vec<_>>>()?.join(", "))
+                    }
                     values => Some(values.iter().map(text).collect::<Result<Vec<_>>>()?.join(", ")),
                 };
                 let is_local = *modifier == Some(ast::ContextModifier::Local);

@@ -2,8 +2,8 @@
 
 use super::names::{self, Scope, WantedName};
 use super::{
-    Column, Content, Enum, Filled, ForeignKey, Index, IndexKind, Links, LookupStep, Start, Table, Tables, condition,
-    value,
+    Column, Content, Enum, Filled, ForeignKey, Index, IndexKind, Links, LookupStep, SCHEMA, Start, Table, Tables,
+    condition, value,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
@@ -36,10 +36,10 @@ pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
         sketches.extend(collection.fields.iter().filter_map(|field| links(whole, collection, field)));
     }
     let mut relations = Scope::default();
-    let table_names = relations.assign(&Vec::from_iter(sketches.iter().map(|sketch| sketch.name.clone())));
+    let table_names = relations.assign(&Vec::from_iter(sketches.iter().map(|it| it.name.within(&it.table.schema))));
     let mut tables = Vec::new();
     for (Sketch { mut table, columns, .. }, name) in sketches.into_iter().zip(table_names) {
-        table.name = name;
+        names::split(&name).1.clone_into(&mut table.name);
         for (column, name) in table.columns.iter_mut().zip(Scope::default().assign(&columns)) {
             column.sql.name = name;
         }
@@ -51,12 +51,17 @@ pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
         table.checks = condition::checks(whole, table);
     }
     let mut tables: Vec<Table> = tables.into_iter().filter_map(|table| restricted(visible, table)).collect();
-    tables.sort_by(|one, other| one.name.cmp(&other.name));
-    Tables { enums: enums(whole, visible, &tables), tables }
+    tables.sort_by(|one, other| (&one.name, &one.schema).cmp(&(&other.name, &other.schema)));
+    let enums = enums(whole, visible, &tables);
+    let used: BTreeSet<&String> = tables.iter().map(|it| &it.schema).chain(enums.iter().map(|it| &it.schema)).collect();
+    let schemas =
+        whole.sql_schemas.iter().filter(|name| !visible.is_restricted || used.contains(name)).cloned().collect();
+    Tables { schemas, tables, enums }
 }
 
 fn sketch(name: WantedName, collection: &Collection, description: Option<&String>) -> Sketch {
     let table = Table {
+        schema: collection.table_schema().unwrap_or(SCHEMA).to_owned(),
         name: String::new(),
         collection: collection.id,
         links: None,
@@ -395,12 +400,16 @@ fn fields_along<'c>(visible: &'c Catalog, collection: &'c Collection, column: &C
 
 /// All enums; for a role, those of its columns.
 fn enums(whole: &Catalog, visible: &Catalog, tables: &[Table]) -> Vec<Enum> {
-    let wanted = whole.enums.iter().map(|each| WantedName::new(each.sql_name.as_ref(), || snake_case(&each.name)));
+    let wanted = whole.enums.iter().map(|each| {
+        let name = WantedName::new(each.sql_name.as_ref(), || snake_case(&each.name));
+        name.within(each.sql_schema.as_deref().unwrap_or(SCHEMA))
+    });
     let names = Scope::default().assign(&Vec::from_iter(wanted));
     let used: BTreeSet<_> = tables.iter().flat_map(|table| &table.columns).filter_map(Column::enum_type).collect();
     let named = whole.enums.iter().zip(names).filter(|(each, _)| !visible.is_restricted || used.contains(&each.id));
     let mut enums = Vec::from_iter(named.map(|(each, name)| Enum {
-        name,
+        schema: names::split(&name).0.to_owned(),
+        name: names::split(&name).1.to_owned(),
         id: each.id,
         labels: each.values.iter().map(|value| value::label(value).to_owned()).collect(),
         description: each.description.clone(),

@@ -7,10 +7,12 @@ mod build;
 pub(crate) mod condition;
 pub(crate) mod declaration;
 pub(crate) mod names;
+mod search_path;
 pub(crate) mod value;
 
 pub use declaration::{Sequence, SequenceKind};
 pub use names::quote;
+pub use search_path::{BUILT_IN_SCHEMAS, INFORMATION_SCHEMA, PG_CATALOG, SearchPath};
 pub use value::input_json;
 
 use vivarium_schema::Catalog;
@@ -18,13 +20,15 @@ use vivarium_schema::catalog::{Field, OnDelete, Operations, TypeId};
 use vivarium_sql_engine as engine;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
-/// The schema that holds all tables.
+/// The schema of the tables and enums that name no other.
 pub const SCHEMA: &str = "public";
 
 /// The tables that one role sees.
 #[derive(Clone, Debug, Default)]
 pub struct Tables {
-    /// Ascending by name.
+    /// The schemas that are not built in; for a role, those of its tables and enums.
+    pub schemas: Vec<String>,
+    /// Ascending by name and schema.
     pub tables: Vec<Table>,
     /// Ascending by name.
     pub enums: Vec<Enum>,
@@ -33,6 +37,8 @@ pub struct Tables {
 /// The records of a collection, or the links of a many-to-many relation.
 #[derive(Clone, Debug)]
 pub struct Table {
+    /// The schema that holds it.
+    pub schema: String,
     /// Its name in SQL.
     pub name: String,
     /// The collection of the records; for a link table, the one that has the field [`Links::field`].
@@ -205,6 +211,8 @@ pub struct Check {
 /// An enum type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enum {
+    /// The schema that holds it.
+    pub schema: String,
     /// Its name in SQL.
     pub name: String,
     /// Its ID in the catalog.
@@ -228,9 +236,15 @@ impl Tables {
         Tables::new(catalog, catalog)
     }
 
-    /// A table by its name.
+    /// A table of `public` by its name.
     pub fn table(&self, name: &str) -> Option<&Table> {
-        self.tables.binary_search_by(|table| table.name.as_str().cmp(name)).ok().map(|at| &self.tables[at])
+        self.table_in(SCHEMA, name)
+    }
+
+    /// A table by its schema and its name.
+    pub fn table_in(&self, schema: &str, name: &str) -> Option<&Table> {
+        let found = self.tables.binary_search_by(|it| (it.name.as_str(), it.schema.as_str()).cmp(&(name, schema)));
+        found.ok().map(|at| &self.tables[at])
     }
 
     /// The table of a collection's records.
@@ -245,6 +259,11 @@ impl Tables {
 }
 
 impl Table {
+    /// Its schema and its name, which identify it whatever the search path.
+    pub fn path(&self) -> [String; 2] {
+        [self.schema.clone(), self.name.clone()]
+    }
+
     /// The position of a column.
     pub fn position(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|column| column.sql.name == name)

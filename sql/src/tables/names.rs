@@ -1,12 +1,35 @@
 //! SQL names: how they are derived, made unique and quoted.
 
-use super::IndexKind;
+use super::{IndexKind, SCHEMA};
 use std::collections::BTreeSet;
 pub use vivarium_sql_engine::quote_identifier as quote;
 
 /// A text as a literal of SQL.
 pub(crate) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Separates a schema from a name in a key. No name contains it.
+const SEPARATOR: char = '\0';
+
+/// One text that identifies an object among those of all schemas. In `public` it is the object's name.
+pub(crate) fn key(schema: &str, name: &str) -> String {
+    if schema == SCHEMA { name.to_owned() } else { format!("{schema}{SEPARATOR}{name}") }
+}
+
+/// The schema and the name of a [`key`].
+pub(crate) fn split(key: &str) -> (&str, &str) {
+    key.split_once(SEPARATOR).unwrap_or((SCHEMA, key))
+}
+
+/// A message with the keys in it as `schema.name`.
+pub(crate) fn readable(message: &str) -> String {
+    message.replace(SEPARATOR, ".")
+}
+
+/// The quoted name of an object, with its schema unless that is `public`.
+pub(crate) fn qualified(schema: &str, name: &str) -> String {
+    if schema == SCHEMA { quote(name) } else { format!("{}.{}", quote(schema), quote(name)) }
 }
 
 /// Quoted names with commas between them.
@@ -16,7 +39,7 @@ pub(crate) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
 
 /// PostgreSQL's default name for a constraint or an index: `posts_author_id_fkey`.
 pub(crate) fn constraint<'a>(table: &'a str, columns: impl IntoIterator<Item = &'a str>, suffix: &'a str) -> String {
-    Vec::from_iter([table].into_iter().chain(columns).chain([suffix])).join("_")
+    Vec::from_iter([split(table).1].into_iter().chain(columns).chain([suffix])).join("_")
 }
 
 /// As [`constraint`], for an index.
@@ -58,6 +81,11 @@ pub(super) struct WantedName {
 impl WantedName {
     pub(super) fn new(given: Option<&String>, derived: impl FnOnce() -> String) -> WantedName {
         WantedName { is_given: given.is_some(), name: given.cloned().unwrap_or_else(derived) }
+    }
+
+    /// The same as a [`key`], so that it clashes only with names of its schema.
+    pub(super) fn within(&self, schema: &str) -> WantedName {
+        WantedName { name: key(schema, &self.name), is_given: self.is_given }
     }
 }
 

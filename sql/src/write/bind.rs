@@ -48,7 +48,7 @@ impl Write {
             _ => return Ok(None),
         };
         let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
-        Ok(Some(Write { table: table.name.clone(), action, returning }))
+        Ok(Some(Write { table: table.path(), action, returning }))
     }
 }
 

@@ -111,7 +111,7 @@ impl Target<'_> {
                 format!("permission denied for table {}", foreign_key.target_table),
             )
         };
-        let target = self.source.schema.tables.table(&foreign_key.target_table).ok_or_else(denied)?;
+        let target = self.source.schema.tables.of_collection(foreign_key.target).ok_or_else(denied)?;
         let columns = foreign_key.target_columns.iter().map(|name| target.position(name)).chain([target.id_column]);
         let columns: Vec<usize> = columns.collect::<Option<_>>().ok_or_else(denied)?;
         let equal = |(at, value): (&usize, Value)| Filter::Compare(*at, Comparison::Equal, value);

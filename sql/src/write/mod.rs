@@ -26,7 +26,7 @@ pub(crate) type Cells = Vec<Option<Value>>;
 
 /// A bound statement that writes one table.
 pub(crate) struct Write {
-    table: String,
+    table: [String; 2],
     action: Action,
     returning: Option<Vec<Expression>>,
 }
@@ -66,14 +66,14 @@ impl Write {
             Action::Delete(query) => ("Delete", Some(query)),
         };
         let below = query.map(|query| execution.explain(query)).transpose()?.unwrap_or_default();
-        Ok([format!("{verb} on {}", self.table)]
+        Ok([format!("{verb} on {}", self.table[1])]
             .into_iter()
             .chain(below.iter().map(|line| format!("  {line}")))
             .collect())
     }
 
     pub fn run(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
-        let target = Target { source, table: source.schema.table(&[&self.table])? };
+        let target = Target { source, table: source.schema.table(&self.table)? };
         let (verb, count, rows) = match &self.action {
             Action::Insert(insert) => {
                 let written = insert.write(&target, execution, insert.rows(target.table, execution)?)?;

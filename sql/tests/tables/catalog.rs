@@ -5,7 +5,7 @@ use sqlparser::ast::Statement;
 use std::sync::Arc;
 use vivarium_schema::Catalog;
 use vivarium_sql::catalog::{SessionUser, SystemCatalog};
-use vivarium_sql::tables::Tables;
+use vivarium_sql::tables::{SearchPath, Tables};
 use vivarium_sql_engine::{
     DataSource, Explained, Result, Scan, Scanned, Session, Signature, Table, TimeZone, Type, Value, parse, prepare,
 };
@@ -29,7 +29,7 @@ impl Session for Catalogs {
 
 impl DataSource for Catalogs {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
-        Ok(self.0.table(schema, name))
+        Ok(SearchPath::default().find(schema, |schema| self.0.table(schema, name)))
     }
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
         Ok(self.0.scan(table, scan, Vec::new).expect("there are no other tables"))
@@ -53,7 +53,7 @@ impl DataSource for Catalogs {
 
 fn catalogs(whole: &Catalog, visible: &Catalog) -> Arc<Catalogs> {
     let session_user = SessionUser { database: "main".into(), name: "ann".into(), is_admin: !visible.is_restricted };
-    Arc::new(Catalogs(SystemCatalog::new(Arc::new(Tables::new(whole, visible)), session_user)))
+    Arc::new(Catalogs(SystemCatalog::new(Arc::new(Tables::new(whole, visible)), session_user, SearchPath::default())))
 }
 
 /// Each row as its values between bars; or the SQLSTATE.
@@ -101,7 +101,11 @@ fn objects_are_described() {
         (
             "SELECT column_name, data_type, column_default FROM information_schema.columns
              WHERE table_name = 'orders' AND column_default IS NOT NULL ORDER BY ordinal_position",
-            &["id|text|generated_id()", "status|text|'NEW'::text", "placed_at|timestamp with time zone|now()"],
+            &[
+                "id|text|(gen_random_uuid())::text",
+                "status|text|'NEW'::text",
+                "placed_at|timestamp with time zone|now()",
+            ],
         ),
         (
             "SELECT seqstart FROM pg_sequence WHERE seqrelid = pg_get_serial_sequence('orders', 'number')::regclass",

@@ -59,6 +59,9 @@ pub struct Catalog {
     /// `@bucket`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub buckets: Vec<BucketRule>,
+    /// `@sqlSchema`: the SQL schemas other than `public`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sql_schemas: Vec<String>,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -190,6 +193,9 @@ pub struct EnumType {
     /// `@sql`: the name of its type in SQL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql_name: Option<String>,
+    /// `@sql`: the schema of that type, unless it is `public`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sql_schema: Option<String>,
     /// The next number for a value.
     pub next_value: i64,
 }

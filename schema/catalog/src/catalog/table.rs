@@ -12,6 +12,9 @@ use vivarium_storage::FieldId;
 pub struct TableMapping {
     /// Overrides the default name, the plural in snake case.
     pub name: Option<String>,
+    /// The SQL schema of the table and of its link tables, unless it is `public`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema: Option<String>,
     /// The fields of the primary key in place of `id`. Empty for a table without one.
     pub key: Option<Vec<FieldId>>,
 }
@@ -75,6 +78,11 @@ impl SequenceKind {
 }
 
 impl Collection {
+    /// The schema of `@table(schema:)`; `None` for `public`.
+    pub fn table_schema(&self) -> Option<&str> {
+        self.table.as_ref()?.schema.as_deref()
+    }
+
     /// The fields of `@table(key:)`; `None` where `id` is the key.
     pub fn table_key(&self) -> Option<&[FieldId]> {
         self.table.as_ref()?.key.as_deref()

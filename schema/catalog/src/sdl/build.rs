@@ -286,6 +286,7 @@ impl Builder<'_, '_> {
                 })
                 .collect(),
             sql_name: None,
+            sql_schema: None,
             next_value: numbers.next_value,
         })
         .collect()

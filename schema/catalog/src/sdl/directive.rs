@@ -207,8 +207,13 @@ const RULES: &[Rule] = &[
     now(
         "table",
         &[Location::Object, Location::Field],
-        &[("name", ArgumentType::Text, false), ("key", ArgumentType::Texts, false)],
+        &[
+            ("name", ArgumentType::Text, false),
+            ("schema", ArgumentType::Text, false),
+            ("key", ArgumentType::Texts, false),
+        ],
     ),
+    repeatable("sqlSchema", &[Location::Schema], &[("name", ArgumentType::Text, true)]),
     now(
         "column",
         &[Location::Field],
@@ -219,7 +224,11 @@ const RULES: &[Rule] = &[
             ("references", ArgumentType::Texts, false),
         ],
     ),
-    now("sql", &[Location::Enum, Location::EnumValue], &[("name", ArgumentType::Text, true)]),
+    now(
+        "sql",
+        &[Location::Enum, Location::EnumValue],
+        &[("name", ArgumentType::Text, true), ("schema", ArgumentType::Text, false)],
+    ),
     now("deprecated", &[Location::Field, Location::EnumValue], &[("reason", ArgumentType::Text, false)]),
     repeatable(
         "condition",

@@ -33,6 +33,7 @@ pub(super) struct Document<'a> {
     pub(super) interfaces: Vec<Interface<'a>>,
     pub(super) unions: Vec<Union<'a>>,
     pub(super) buckets: Vec<DirectiveUse<'a>>,
+    pub(super) sql_schemas: Vec<DirectiveUse<'a>>,
 }
 
 /// An interface.
@@ -165,7 +166,9 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
                 }
             }
             Definition::SchemaExtension(schema) if schema.root_operations.is_empty() => {
-                sorted.buckets.extend(directive::read(&schema.directives, Location::Schema, report).all("bucket"));
+                let uses = directive::read(&schema.directives, Location::Schema, report);
+                sorted.buckets.extend(uses.all("bucket"));
+                sorted.sql_schemas.extend(uses.all("sqlSchema"));
             }
             other => refuse(other, report),
         }

@@ -17,6 +17,7 @@ pub fn is_extended(catalog: &Catalog) -> bool {
         || catalog.embedded.iter().any(|each| uses(&each.fields, &each.checks, &[]))
         || catalog.enums.iter().flat_map(|each| &each.values).any(|value| value.deprecated.is_some())
         || catalog.abstract_types.iter().flat_map(|each| &each.fields).any(|field| field.deprecated.is_some())
+        || !catalog.sql_schemas.is_empty()
         || document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))
 }
 

@@ -30,6 +30,7 @@ pub mod redeclare;
 mod relation;
 mod report;
 mod shape;
+mod sql_schema;
 mod table;
 
 pub use caller_value::{editable_text, escaped, stored_warnings, unescaped};

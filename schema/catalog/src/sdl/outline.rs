@@ -89,6 +89,11 @@ impl Item {
         Item { keyword: keyword.to_owned(), name: name.to_owned(), head, open, close, ..Item::default() }
     }
 
+    /// `extend schema`, to which the caller must add a directive.
+    pub fn schema_extension() -> Item {
+        Item { keyword: "extend".to_owned(), head: "extend schema".to_owned(), ..Item::default() }
+    }
+
     /// A field; without a type, a value of an enum. The caller must validate both.
     pub fn member(name: &str, field_type: &str) -> Item {
         let head = if field_type.is_empty() { name.to_owned() } else { format!("{name}: ") };
@@ -280,6 +285,12 @@ impl Reader<'_> {
             }
             ast::Definition::EnumTypeDefinition(each) if !each.values.is_empty() => {
                 each.values.iter().map(|value| (value.value.as_str(), &value.directives)).collect()
+            }
+            ast::Definition::SchemaExtension(schema) if schema.root_operations.is_empty() => {
+                self.at += 2;
+                item.head = self.take();
+                item.directives = self.directives(&schema.directives);
+                return item;
             }
             _ => {
                 let end = definition.location().map_or(self.sdl.len(), |span| span.end_offset());

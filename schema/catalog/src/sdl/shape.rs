@@ -24,6 +24,7 @@ pub(super) struct Shapes<'a> {
     pub(super) enums: &'a [Enum<'a>],
     pub(super) abstract_types: Vec<AbstractTypeShape<'a>>,
     pub(super) buckets: &'a [DirectiveUse<'a>],
+    pub(super) sql_schemas: &'a [DirectiveUse<'a>],
 }
 
 /// An object type.
@@ -96,8 +97,13 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         document.objects.iter().enumerate().map(|(at, object)| (object.definition.name.as_str(), at)).collect();
     let enums: BTreeMap<&str, usize> =
         document.enums.iter().enumerate().map(|(at, each)| (each.definition.name.as_str(), at)).collect();
-    let mut shapes =
-        Shapes { objects: Vec::new(), enums: &document.enums, abstract_types: Vec::new(), buckets: &document.buckets };
+    let mut shapes = Shapes {
+        objects: Vec::new(),
+        enums: &document.enums,
+        abstract_types: Vec::new(),
+        buckets: &document.buckets,
+        sql_schemas: &document.sql_schemas,
+    };
     for object in &document.objects {
         let name = &object.definition.name;
         let collection = object.is_collection().then(|| collection_shape(object, report));

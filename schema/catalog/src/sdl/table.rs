@@ -10,8 +10,10 @@ use super::shape::{FieldAt, Shapes};
 use crate::catalog::{Catalog, Collection, ColumnMapping, Field, FieldKind, TableMapping};
 use crate::did_you_mean;
 use apollo_compiler::parser::SourceSpan;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, FieldId};
+
+use super::sql_schema;
 
 /// PostgreSQL truncates names to 63 bytes; longer ones are kept whole, up to this.
 const NAME_BYTES_MAX: usize = 255;
@@ -22,7 +24,9 @@ const KEY_COLUMNS_MAX: usize = 32;
 
 /// Adds the mappings to `catalog`.
 pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
-    let mut tables = Names::new("table");
+    catalog.sql_schemas = sql_schema::declared(shapes.sql_schemas, report);
+    let mut tables = BTreeMap::new();
+    let mut schemas = vec![None; shapes.objects.len()];
     for (at, shape) in shapes.objects.iter().enumerate() {
         let Some(each) = shape.object.uses.one("table") else { continue };
         if shape.collection.is_none() {
@@ -32,12 +36,16 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         }
         let collection = catalog.collections.iter_mut().find(|each| each.id == ids.collection(at));
         let collection = collection.expect("the catalog has what was declared");
-        let name = each.text("name").map(|name| tables.take(name, each.place("name"), report));
-        collection.table = Some(TableMapping { name, key: key(collection, each, "key", report) });
+        schemas[at] = sql_schema::named(&catalog.sql_schemas, each, report);
+        let scope = tables.entry(schemas[at].clone()).or_insert_with(|| Names::new("table"));
+        let name = each.text("name").map(|name| scope.take(name, each.place("name"), report));
+        collection.table =
+            Some(TableMapping { name, schema: schemas[at].clone(), key: key(collection, each, "key", report) });
     }
     let mut columns: Vec<Names> = shapes.objects.iter().map(|_| Names::new("column")).collect();
     for at in shapes.places() {
-        let mapping = column(catalog, (shapes, ids), at, (&mut tables, &mut columns[at.0]), report);
+        let scope = tables.entry(schemas[at.0].clone()).or_insert_with(|| Names::new("table"));
+        let mapping = column(catalog, (shapes, ids), at, (scope, &mut columns[at.0]), report);
         field_mut(catalog, shapes, ids, at).column = mapping.map(Box::new);
     }
     if report.count() == 0 {
@@ -179,7 +187,7 @@ fn column(
     let links = matches!(field.kind, FieldKind::ManyToMany { .. });
     let mut mapping = ColumnMapping::default();
     if let Some(each) = uses.one("table") {
-        if !links || each.value("key").is_some() {
+        if !links || each.value("key").or(each.value("schema")).is_some() {
             let message = "On a field, @table names the table of a many-to-many relation, and takes only \"name\".";
             report.add(each.place(""), "table", message);
         }
@@ -270,7 +278,7 @@ fn key_columns(catalog: &Catalog, collection: CollectionId, references: &[FieldI
 }
 
 fn enums(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Report<'_>) {
-    let mut types = Names::new("type");
+    let mut types = BTreeMap::new();
     for (shape, numbers) in shapes.enums.iter().zip(&ids.enums) {
         let declared = catalog.enums.iter_mut().find(|each| each.id == numbers.id);
         let declared = declared.expect("the catalog has what was declared");
@@ -278,11 +286,17 @@ fn enums(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, report: &mut Rep
             let each = uses.one("sql")?;
             Some(names.take(each.text("name")?, each.place("name"), report))
         };
-        declared.sql_name = given(&shape.uses, &mut types, report);
+        declared.sql_schema =
+            shape.uses.one("sql").and_then(|each| sql_schema::named(&catalog.sql_schemas, each, report));
+        let scope = types.entry(declared.sql_schema.clone()).or_insert_with(|| Names::new("type"));
+        declared.sql_name = given(&shape.uses, scope, report);
         let plain = declared.values.iter().zip(&shape.value_uses).filter(|(_, uses)| uses.one("sql").is_none());
         let mut labels = Names { what: "label", taken: plain.map(|(value, _)| value.name.clone()).collect() };
         for (value, uses) in declared.values.iter_mut().zip(&shape.value_uses) {
             value.sql_name = given(uses, &mut labels, report);
+            if let Some(each) = uses.one("sql").filter(|each| each.value("schema").is_some()) {
+                report.add(each.place("schema"), "sql-name", "A value has no schema: move \"schema\" to the enum.");
+            }
         }
     }
 }

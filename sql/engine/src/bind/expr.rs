@@ -290,6 +290,9 @@ impl Binder<'_> {
         };
         let (name, args) = match subscript {
             ast::Subscript::Index { index } if typed.ty == Type::Jsonb => ("->", vec![typed, self.expr(index)?]),
+            ast::Subscript::Index { index } if typed.ty == Type::Name => {
+                ("name[]", vec![typed, bound(Some(index), 0)?])
+            }
             _ if typed.ty.element().is_none() => {
                 return Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("cannot subscript type {}", typed.ty)));
             }

@@ -34,6 +34,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("substr substring(T, int4, int4?) T for text bytea", Strict(substring)),
     ("overlay(text, text, int4, int4?) text", Strict(overlay)),
     ("left right(text, int4) text", Strict(side)),
+    ("name[](name, int4) char", Strict(name_byte)),
     ("strpos(text, text) int4", Strict(position)),
     ("starts_with ^@(text, text) bool", Strict(|call| Ok(call.text(0)?.starts_with(call.text(1)?).into()))),
     ("btrim ltrim rtrim(text, text?) text", Strict(trim)),
@@ -139,6 +140,17 @@ fn overlay(call: &Call) -> Result<Value> {
     }
     let end = start + call.int_or(3, placed.chars().count() as i64)?;
     Ok([between(text, 0, start), placed, between(text, end, i64::MAX)].concat().into())
+}
+
+/// A subscript of a `name`, which is an array of 64 bytes that counts from 0 and is padded with zeros.
+fn name_byte(call: &Call) -> Result<Value> {
+    let Ok(at @ 0..64) = usize::try_from(call.int(1)?) else { return Ok(Value::Null) };
+    Ok(match call.text(0)?.as_bytes().get(at) {
+        Some(byte) if byte.is_ascii() => char::from(*byte).to_string(),
+        Some(byte) => format!("\\{byte:o}"),
+        None => String::new(),
+    }
+    .into())
 }
 
 fn side(call: &Call) -> Result<Value> {

@@ -31,6 +31,7 @@ pub(super) fn between(previous: &Catalog, next: &Catalog) -> Vec<Difference> {
     differ.enums();
     differ.abstract_types();
     differ.access();
+    differ.sql_schemas();
     if differ.differences.is_empty() {
         let same = previous.collections == next.collections
             && previous.embedded == next.embedded
@@ -196,7 +197,7 @@ impl Differ<'_> {
                 continue;
             };
             self.renamed(&known.name, &each.name, "Values stay; every operation that names the type has to change.");
-            if known.sql_name != each.sql_name {
+            if (&known.sql_name, &known.sql_schema) != (&each.sql_name, &each.sql_schema) {
                 self.add(&each.name, Safety::Safe, "Changes the name of its type in SQL.");
             }
             self.values(known, each);

@@ -4,6 +4,15 @@ use super::{Differ, Safety};
 use crate::catalog::{Collection, Field};
 
 impl Differ<'_> {
+    pub(super) fn sql_schemas(&mut self) {
+        let (previous, next) = (self.previous, self.next);
+        for (from, other, verb) in [(previous, next, "Removes"), (next, previous, "Adds")] {
+            for name in from.sql_schemas.iter().filter(|name| !other.sql_schemas.contains(name)) {
+                self.add("schema", Safety::Safe, format!("{verb} the SQL schema {name}."));
+            }
+        }
+    }
+
     pub(super) fn table(&mut self, known: &Collection, collection: &Collection) {
         let name = |each: &Collection| each.table.as_ref().and_then(|table| table.name.clone());
         if name(known) != name(collection) {
@@ -12,6 +21,10 @@ impl Differ<'_> {
                 Safety::Breaking,
                 "Changes @table(name:): SQL that names the table has to change.",
             );
+        }
+        if known.table_schema() != collection.table_schema() {
+            let text = "Changes @table(schema:): SQL that names the table has to change.";
+            self.add(&collection.name, Safety::Breaking, text);
         }
         let key = |each: &Collection| {
             let names = each.table_key()?.iter().filter_map(|id| each.field(*id));

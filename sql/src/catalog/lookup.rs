@@ -1,0 +1,164 @@
+//! Finds objects by name, for the `reg*` types, and writes their names.
+//!
+//! Invariant: a name is written with its schema unless the session's search path finds the object without it.
+
+use super::SystemCatalog;
+use super::objects::{DATABASE_OWNER, HostType, Relation, Shape, USER_OID};
+use super::pg_type::procedures;
+use crate::tables::names::literal;
+use crate::tables::{PG_CATALOG, SearchPath, quote};
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::{Token, Tokenizer};
+use vivarium_sql_engine::{Error, Result, SqlState, Type, object_name, parse_type};
+
+/// Longer than three quoted names with dots between them.
+const NAME_BYTES_MAX: usize = 2_000;
+
+impl SystemCatalog {
+    /// Resolves `'name'::ty` to an OID.
+    ///
+    /// # Errors
+    /// 42P01, 3F000 or 42704 if no object has that name, and 42602 if the name is invalid.
+    pub fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
+        self.resolve(&self.search_path, ty, name)
+    }
+
+    /// The text form of an OID of a `reg*` type.
+    pub fn object_name(&self, ty: Type, oid: u32) -> Option<String> {
+        let objects = self.objects();
+        match ty {
+            Type::RegClass => objects.relations.get(&oid).map(|relation| self.reference(relation)),
+            Type::RegType => match objects.types.get(&oid)? {
+                HostType { shape: Shape::Array { element }, .. } => Some(self.object_name(ty, *element)? + "[]"),
+                found => Some(written(&found.schema, &found.name, self.is_type_visible(oid)?)),
+            },
+            Type::RegNamespace => {
+                objects.namespaces.iter().find(|(_, each)| **each == oid).map(|(name, _)| quote(name))
+            }
+            Type::RegRole => self.role_name(oid).map(quote),
+            Type::RegProc => procedures().find(|(each, _)| *each == oid).map(|(_, name)| name),
+            _ => None,
+        }
+    }
+
+    pub(super) fn role_name(&self, oid: u32) -> Option<&str> {
+        self.roles().into_iter().find(|(each, _)| *each == oid).map(|(_, name)| name)
+    }
+
+    /// The name of a relation as a statement of this session would write it.
+    pub(super) fn reference(&self, relation: &Relation) -> String {
+        written(&relation.schema, &relation.name, self.is_visible(relation))
+    }
+
+    pub(super) fn is_visible(&self, relation: &Relation) -> bool {
+        let found = self.search_path.find(None, |schema| self.objects().relation_named(schema, &relation.name));
+        found.is_some_and(|found| found.oid == relation.oid)
+    }
+
+    /// `None` if there is no such type.
+    pub(super) fn is_type_visible(&self, oid: u32) -> Option<bool> {
+        let host = self.objects().types.get(&oid).map(|found| found.name.clone());
+        let name = host.or_else(|| Type::from_oid(oid).map(Type::name))?;
+        Some(self.search_path.find(None, |schema| self.type_named(schema, &name)) == Some(oid))
+    }
+
+    /// Rewrites the names of enums and sequences in a declaration, which is written for the default search path, for
+    /// that of the session.
+    pub(super) fn requalified(&self, text: &str) -> String {
+        let default = SearchPath::default();
+        if self.search_path == default {
+            return text.to_owned();
+        }
+        let Ok(tokens) = Tokenizer::new(&PostgreSqlDialect {}, text).with_unescape(false).tokenize() else {
+            return text.to_owned();
+        };
+        let rename = |ty, name: &str| self.object_name(ty, self.resolve(&default, ty, name).ok()?);
+        let cast = |name: String| rename(Type::RegType, &name).map(|name| format!("::{name}"));
+        let (mut out, mut rest) = (String::new(), &tokens[..]);
+        while let [first, others @ ..] = rest {
+            let (replacement, after) = match rest {
+                [Token::SingleQuotedString(name), Token::DoubleColon, Token::Word(ty), ..]
+                    if ty.value == "regclass" =>
+                {
+                    (rename(Type::RegClass, &name.replace("''", "'")).map(|name| literal(&name)), others)
+                }
+                [Token::DoubleColon, Token::Word(schema), Token::Period, Token::Word(name), after @ ..] => {
+                    (cast(format!("{schema}.{name}")), after)
+                }
+                [Token::DoubleColon, Token::Word(name), after @ ..] => (cast(name.to_string()), after),
+                _ => (None, others),
+            };
+            rest = if replacement.is_some() { after } else { others };
+            out += &replacement.unwrap_or_else(|| first.to_string());
+        }
+        out
+    }
+
+    fn resolve(&self, search_path: &SearchPath, ty: Type, name: &str) -> Result<u32> {
+        if ty == Type::RegType {
+            if let Ok((found, _)) = parse_type(name) {
+                return Ok(found.oid());
+            }
+            let element = name.strip_suffix("[]").and_then(|element| self.resolve(search_path, ty, element).ok());
+            if let Some(Shape::Enum { array, .. }) = element.and_then(|it| Some(&self.objects().types.get(&it)?.shape))
+            {
+                return Ok(*array);
+            }
+        }
+        let (objects, path) = (self.objects(), path(name)?);
+        let (last, schemas) = path.split_last().ok_or_else(invalid_name)?;
+        let schema = schemas.last().map(String::as_str);
+        let (found, code, what) = match ty {
+            Type::RegClass => {
+                let found = search_path.find(schema, |schema| objects.relation_named(schema, last));
+                (found.map(|relation| relation.oid), SqlState::UNDEFINED_TABLE, "relation")
+            }
+            Type::RegType => {
+                (search_path.find(schema, |schema| self.type_named(schema, last)), SqlState::UNDEFINED_OBJECT, "type")
+            }
+            Type::RegNamespace => (objects.namespaces.get(last).copied(), SqlState::INVALID_SCHEMA_NAME, "schema"),
+            Type::RegRole => {
+                let found = self.roles().into_iter().find(|(_, name)| name == last);
+                (found.map(|(oid, _)| oid), SqlState::UNDEFINED_OBJECT, "role")
+            }
+            Type::RegProc => {
+                let found = procedures().find(|(_, name)| name == last);
+                (found.map(|(oid, _)| oid), SqlState::UNDEFINED_FUNCTION, "function")
+            }
+            _ => (None, SqlState::UNDEFINED_OBJECT, "object"),
+        };
+        found.ok_or_else(|| Error::new(code, format!("{what} \"{}\" does not exist", path.join("."))))
+    }
+
+    fn type_named(&self, schema: &str, name: &str) -> Option<u32> {
+        if schema == PG_CATALOG {
+            Type::from_name(name).map(Type::oid)
+        } else {
+            self.objects().type_named(schema, name)
+        }
+    }
+
+    fn roles(&self) -> [(u32, &str); 2] {
+        [(USER_OID, self.session_user.name.as_str()), DATABASE_OWNER]
+    }
+}
+
+fn written(schema: &str, name: &str, is_visible: bool) -> String {
+    if is_visible { quote(name) } else { format!("{}.{}", quote(schema), quote(name)) }
+}
+
+/// The parts of a name that may be qualified and quoted.
+fn path(name: &str) -> Result<Vec<String>> {
+    if name.len() > NAME_BYTES_MAX {
+        return Err(invalid_name());
+    }
+    let mut parser = Parser::new(&PostgreSqlDialect {}).try_with_sql(name).map_err(|_| invalid_name())?;
+    let parsed = parser.parse_object_name(false).map_err(|_| invalid_name())?;
+    parser.expect_token(&Token::EOF).map_err(|_| invalid_name())?;
+    object_name(&parsed)
+}
+
+fn invalid_name() -> Error {
+    Error::new(SqlState::INVALID_NAME, "invalid name syntax")
+}
