@@ -15,6 +15,8 @@ cd "$(dirname "$0")"
 export POSTGRES_BIN="${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}"
 # The flows must not reach a developer's own servers, or take their settings.
 unset "${!VIVARIUM_@}" "${!PG@}"
+# The flows in Python share steps.py, and that of pg_dump starts further servers.
+export PYTHONPATH="$PWD:$PWD/../clients" PYTHONDONTWRITEBYTECODE=1 SERVER_BINARY="$binary"
 start_seconds_max=60
 flow_seconds_max=900
 server=
@@ -35,7 +37,7 @@ install() {
         cp package-lock.json node_modules/.installed
     elif [ -e requirements.txt ] && ! cmp -s requirements.txt .venv/installed; then
         python3 -m venv --clear .venv
-        .venv/bin/python -m pip --quiet --disable-pip-version-check install --no-compile --requirement requirements.txt
+        .venv/bin/python -m pip --quiet --disable-pip-version-check install --requirement requirements.txt
         cp requirements.txt .venv/installed
     fi
 }
