@@ -70,6 +70,12 @@ pub enum Message {
 const NO_TUPLE: &str = "(no-tuple-data)";
 
 impl Message {
+    /// The tables that a message changes, from its first words; none if the text ends before their list does.
+    pub fn tables(text: &str) -> Vec<Name> {
+        let mut cursor = Cursor::new(text);
+        cursor.eat("table").then(|| tables(&mut cursor)).flatten().filter(|_| cursor.sees(":")).unwrap_or_default()
+    }
+
     /// Reads a message; `None` for one that `test_decoding` does not write.
     pub fn parse(text: &str) -> Option<Message> {
         let mut cursor = Cursor::new(text);
@@ -80,10 +86,7 @@ impl Message {
             "table" => {}
             _ => return None,
         }
-        let mut tables = vec![cursor.name()?];
-        while cursor.eat(",") {
-            tables.push(cursor.name()?);
-        }
+        let mut tables = tables(&mut cursor)?;
         if cursor.eat(": TRUNCATE :") {
             return Some(Message::Truncate(tables));
         }
@@ -105,6 +108,14 @@ impl Message {
         };
         cursor.is_empty().then_some(message)
     }
+}
+
+fn tables(cursor: &mut Cursor<'_>) -> Option<Vec<Name>> {
+    let mut tables = vec![cursor.name()?];
+    while cursor.eat(",") {
+        tables.push(cursor.name()?);
+    }
+    Some(tables)
 }
 
 /// Parses columns of the form `name[type]:value`.

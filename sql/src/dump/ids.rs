@@ -25,6 +25,13 @@ pub(super) fn derive<'k>(
     DocumentId(id)
 }
 
+/// No imported record has a greater id, and no record whose id was generated here has a smaller one.
+pub const IMPORTED_ID_MAX: DocumentId = {
+    let mut id = [u8::MAX; 16];
+    id[0] = 0;
+    DocumentId(id)
+};
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -216,9 +216,14 @@ impl TableMapping {
         GlobalId { collection: self.collection_id, document }
     }
 
-    pub(super) fn field_names(&self) -> impl Iterator<Item = &String> {
-        let references = self.references.iter().map(|reference| &reference.field);
-        self.columns.iter().filter_map(|column| column.field.as_ref()).chain(references)
+    /// The fields of its references; for a link table, the first is that of the relation.
+    pub fn reference_fields(&self) -> impl Iterator<Item = &String> {
+        self.references.iter().map(|reference| &reference.field)
+    }
+
+    /// The fields that its rows fill.
+    pub fn field_names(&self) -> impl Iterator<Item = &String> {
+        self.columns.iter().filter_map(|column| column.field.as_ref()).chain(self.reference_fields())
     }
 }
 

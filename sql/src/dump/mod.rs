@@ -13,6 +13,7 @@ mod order;
 mod plan;
 mod reader;
 mod remark;
+mod selection;
 mod source;
 mod split;
 #[cfg(test)]
@@ -22,11 +23,13 @@ mod translate;
 mod value;
 
 pub use decoding::{Datum, Lsn, Message};
+pub use ids::IMPORTED_ID_MAX;
 pub use mapping::{Mapping, Shape, TableMapping};
 pub use net_changes::NetChanges;
 pub use plan::Plan;
 pub use reader::{Reader, Row};
 pub use remark::Remark;
+pub use selection::Selection;
 pub use source::SourceSchema;
 pub use split::ITEM_BYTES_MAX;
 pub use tokens::Name;
@@ -54,6 +57,15 @@ pub enum Error {
     /// It lacks pg_dump's last comment.
     #[error("The dump is cut short in line {line}. Get it whole, and import it again.")]
     Cut {
+        /// Its last line.
+        line: u64,
+    },
+    /// It has no comments, and nothing else shows that it is whole.
+    #[error(
+        "The dump is cut short in line {line}, or has lost the comment that marks its end. Dump again with comments \
+         (supabase db dump --keep-comments)."
+    )]
+    Unmarked {
         /// Its last line.
         line: u64,
     },

@@ -117,7 +117,8 @@ impl<'m> NetChanges<'m> {
         let tables: BTreeSet<usize> = names.iter().map(|name| self.find(name)).collect::<Result<_, _>>()?;
         for at in tables {
             let table = &self.mapping.tables[at];
-            if !table.partitions.iter().all(|partition| names.contains(partition)) {
+            // A partition that was created after the table was truncated is not among the names.
+            if !names.contains(&table.name) && !table.partitions.iter().all(|partition| names.contains(partition)) {
                 return Err(format!(
                     "A partition of {} was truncated, but imported records do not track their partition.",
                     table.name

@@ -27,10 +27,15 @@ impl SourceSchema {
             && !is_target
     }
 
-    /// All tables except partitions. A cycle is broken at a table whose references into it are nullable, if there is
+    /// Whether a table is selected, and not a partition.
+    fn is_imported(&self, at: usize) -> bool {
+        self.root(at) == at && self.is_selected(at)
+    }
+
+    /// The imported tables. A cycle is broken at a table whose references into it are nullable, if there is
     /// one.
     fn order(&self) -> Vec<usize> {
-        let mut waiting: BTreeSet<usize> = (0..self.tables.len()).filter(|at| self.root(*at) == *at).collect();
+        let mut waiting: BTreeSet<usize> = (0..self.tables.len()).filter(|at| self.is_imported(*at)).collect();
         let mut order = Vec::with_capacity(waiting.len());
         while !waiting.is_empty() {
             let is_ready = |at: &usize| self.awaited(*at, &waiting).next().is_none();
@@ -43,7 +48,7 @@ impl SourceSchema {
 
     /// The table whose primary key a foreign key refers to.
     pub(super) fn target(&self, key: &ForeignKey) -> Option<usize> {
-        let target = self.find(&key.target).filter(|target| self.root(*target) == *target)?;
+        let target = self.find(&key.target).filter(|target| self.is_imported(*target))?;
         let primary = &self.tables[target].key;
         let is_primary =
             primary.len() == key.columns.len() && primary.iter().all(|name| key.target_columns.contains(name));

@@ -34,11 +34,14 @@ enum Planned {
 }
 
 impl<'m> Plan<'m> {
-    /// The plan that deletes all records of the imported tables.
-    pub fn clearing(mapping: &'m Mapping) -> Plan<'m> {
+    /// The plan that empties the links and the cyclic references of the imported tables. Their records can then be
+    /// deleted in the reverse of their order.
+    pub fn unlinking(mapping: &'m Mapping) -> Plan<'m> {
         let mut changes = NetChanges::new(mapping);
         changes.tables.iter_mut().for_each(|table| table.is_truncated = true);
-        Plan::of(changes)
+        let mut steps = clears(&changes);
+        steps.retain(|(_, step)| matches!(step, Planned::Clear(Some(_))));
+        Plan { changes, is_joined: vec![false; steps.len()], steps }
     }
 
     /// The plan for these changes.

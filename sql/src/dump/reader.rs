@@ -8,6 +8,7 @@ use super::split::{Item, Splitter};
 use super::tokens::{Cursor, Name};
 use super::value::{Zone, convert, may_misfit};
 use super::{Error, excerpt};
+use sha2::{Digest, Sha256};
 use std::collections::{BTreeSet, VecDeque};
 use std::io::BufRead;
 use vivarium_sql_engine::{TimeZone, Type};
@@ -30,6 +31,8 @@ enum Block {
     Rows(usize, Vec<Option<usize>>),
     /// The dump does not declare the table: it is an extension's.
     Skipped(Name),
+    /// The table is not selected.
+    Unselected,
 }
 
 /// Reads the rows of a plain dump.
@@ -116,9 +119,13 @@ impl<R: BufRead> Reader<R> {
         let name = statement.name()?;
         let listed = if statement.rest().starts_with('(') { Some(statement.identifiers()?) } else { None };
         let Some(own) = self.source.find(&name) else {
-            self.block = Block::Skipped(name);
+            self.block = if self.source.selection.includes(&name) { Block::Skipped(name) } else { Block::Unselected };
             return Some(());
         };
+        if !self.source.is_selected(own) {
+            self.block = Block::Unselected;
+            return Some(());
+        }
         let root = self.source.root(own);
         let (own, table) = (&self.source.tables[own], &self.source.tables[root]);
         let names = listed.unwrap_or_else(|| own.columns.iter().map(|column| column.name.clone()).collect());
@@ -136,6 +143,7 @@ impl<R: BufRead> Reader<R> {
                 self.skipped.insert(name.clone());
                 return Ok(None);
             }
+            Block::Unselected => return Ok(None),
         };
         let mut cells = vec![None; places.iter().flatten().count()];
         if values.len() != places.len() && !cells.is_empty() {
@@ -151,10 +159,14 @@ impl<R: BufRead> Reader<R> {
         Ok(Some(Row { table, line: self.splitter.line(), cells }))
     }
 
-    /// Records the columns with values that do not fit their scalar type.
+    /// Records the columns with values that do not fit their scalar type, and the spellings in those of `citext`.
     fn observe(&mut self, table: usize, cells: &[Option<String>]) {
         let columns = self.source.tables[table].columns.iter_mut().filter(|column| !column.is_generated);
         for (column, text) in columns.zip(cells) {
+            if let (Some(spellings), Some(text)) = (&mut column.spellings, text) {
+                let hash = Sha256::digest(text)[..8].try_into().expect("eight bytes of thirty-two");
+                spellings.insert(u64::from_be_bytes(hash));
+            }
             let (Some((ty, _)), Some(text), None) = (column.ty, text, &column.misfit) else { continue };
             if !may_misfit(ty) {
                 continue;

@@ -3,8 +3,9 @@
 //! Invariant: every declaration is either reflected in the tables or produces a [`Remark`].
 
 use super::remark::Remark;
+use super::selection::Selection;
 use super::tokens::{Cursor, Name};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use vivarium_sql_engine::{NO_MODIFIER, Type, parse_type};
 
 /// The words that end a column's type or its default.
@@ -35,9 +36,13 @@ pub struct SourceSchema {
     pub(super) enums: BTreeMap<Name, Vec<String>>,
     /// Each as a column that has the domain's type and constraints.
     domains: BTreeMap<Name, Column>,
+    /// The attributes of each composite type, which a typed table has as its columns.
+    composites: BTreeMap<Name, Vec<Column>>,
     /// The next value of each sequence; `None` if its increment is not 1.
     pub(super) sequences: BTreeMap<Name, Option<i64>>,
     pub(super) remarks: Vec<Remark>,
+    /// Other tables are declared too, since selected ones may inherit from them, but get no rows and no remarks.
+    pub(super) selection: Selection,
 }
 
 /// A table.
@@ -75,6 +80,8 @@ pub(super) struct Column {
     /// The start of the first value that does not fit its scalar type.
     pub(super) misfit: Option<String>,
     pub(super) has_json_null: bool,
+    /// For `citext`: a hash of each value as it is spelled.
+    pub(super) spellings: Option<BTreeSet<u64>>,
 }
 
 #[derive(Clone, Debug)]
@@ -114,6 +121,28 @@ impl Table {
 }
 
 impl SourceSchema {
+    /// No declarations yet, of a source of which these tables are imported.
+    pub fn new(selection: Selection) -> SourceSchema {
+        SourceSchema { selection, ..SourceSchema::default() }
+    }
+
+    /// Checks the selection against the tables, once all are declared.
+    ///
+    /// # Errors
+    /// A message that names a pattern without effect.
+    pub fn check_selection(&self) -> Result<(), String> {
+        let names = |keep: &dyn Fn(usize) -> bool| {
+            Vec::from_iter((0..self.tables.len()).filter(|at| keep(*at)).map(|at| &self.tables[at].name))
+        };
+        let partitions = names(&|at| self.root(at) != at && self.is_selected(at));
+        self.selection.check(&names(&|at| self.root(at) == at), &partitions)
+    }
+
+    /// Whether the rows of a table or a partition are imported.
+    pub(super) fn is_selected(&self, table: usize) -> bool {
+        self.selection.includes(&self.tables[self.root(table)].name)
+    }
+
     /// The index of a table in [`SourceSchema::tables`].
     pub fn find(&self, name: &Name) -> Option<usize> {
         self.places.get(name).copied()
@@ -148,7 +177,10 @@ impl SourceSchema {
         } else if statement.eat("SELECT pg_catalog . lo_create") {
             self.remark("large object", statement.list()?.first_mut()?.text()?, LEFT_OUT);
         } else if statement.sees("GRANT") && statement.seek("ON") {
-            self.remark("grant", format!("on {}", statement.rest()), "left out: rights are @access rules");
+            let mut object = statement;
+            if !object.eat("TABLE") || object.name().is_none_or(|name| self.selection.includes(&name)) {
+                self.remark("grant", format!("on {}", statement.rest()), "left out: rights are @access rules");
+            }
         } else if statement.has("CHECK") && statement.eat("ALTER DOMAIN") {
             self.remark("check", format!("of {}", statement.name()?), LEFT_OUT);
         } else {
@@ -171,13 +203,32 @@ impl SourceSchema {
             self.remark(&kind, super::excerpt(&words), LEFT_OUT);
             return matches!(kind.as_str(), "cast" | "operator").then_some(());
         };
-        match kind.as_str() {
+        let mut owner = statement;
+        let is_part = matches!(kind.as_str(), "index" | "policy" | "trigger") && owner.seek("ON");
+        owner.eat("ONLY");
+        let owner = owner.name().filter(|_| is_part).unwrap_or_else(|| name.clone());
+        let remarks = self.remarks.len();
+        self.object(&kind, name, is_unique, statement)?;
+        if !self.find(&owner).map_or_else(|| self.selection.includes(&owner), |at| self.is_selected(at)) {
+            self.remarks.truncate(remarks);
+        }
+        Some(())
+    }
+
+    fn object(&mut self, kind: &str, name: Name, is_unique: bool, mut statement: Cursor<'_>) -> Option<()> {
+        match kind {
             "table" => self.table(name, statement)?,
             "index" => self.index(name.name, is_unique, statement)?,
             "sequence" => self.sequence(name, statement),
             "type" if statement.eat("AS ENUM") => {
                 let labels = statement.list()?.iter_mut().map(Cursor::text).collect::<Option<_>>()?;
                 self.enums.insert(name, labels);
+            }
+            "type" if statement.eat("AS") && statement.rest().starts_with('(') => {
+                let attributes = statement.list()?.into_iter().map(|mut each| self.column(each.identifier()?, each));
+                let attributes = attributes.collect::<Option<_>>()?;
+                self.remark(kind, &name, LEFT_OUT);
+                self.composites.insert(name, attributes);
             }
             "domain" if statement.eat("AS") => {
                 let column = self.column(String::new(), statement)?;
@@ -207,7 +258,11 @@ impl SourceSchema {
             self.tables[at].columns = self.tables[parent].columns.clone();
             return self.attach(at, parent);
         }
-        let elements = statement.list()?;
+        let is_typed = statement.eat("OF");
+        if is_typed {
+            self.tables[at].columns = self.composites.get(&statement.name()?)?.clone();
+        }
+        let elements = statement.list().or_else(|| is_typed.then(Vec::new))?;
         if statement.eat("INHERITS") {
             for mut parent in statement.list()? {
                 let parent = parent.name()?;
@@ -224,6 +279,8 @@ impl SourceSchema {
         for mut element in elements {
             if element.sees("CONSTRAINT") || element.sees("NOT NULL") {
                 self.constraint(at, element)?;
+            } else if is_typed {
+                self.tables[at].column_mut(&element.identifier()?)?.read_clauses(element);
             } else {
                 let column = self.column(element.identifier()?, element)?;
                 self.add_column(at, column);
@@ -245,6 +302,7 @@ impl SourceSchema {
         let (element, is_array) = declared.strip_suffix("[]").map_or((declared, false), |element| (element, true));
         let own = Cursor::new(element).name()?;
         let mut column = self.domains.get(&own).cloned().unwrap_or_else(|| {
+            let spellings = (own.name == "citext").then(BTreeSet::new);
             let enum_name = self.enums.get(&own).is_some_and(|labels| !labels.is_empty()).then_some(own);
             let ty = if enum_name.is_some() { Some((Type::Text, NO_MODIFIER)) } else { engine_type(element) };
             Column {
@@ -259,6 +317,7 @@ impl SourceSchema {
                 comment: None,
                 misfit: None,
                 has_json_null: false,
+                spellings,
             }
         });
         if is_array {
@@ -267,11 +326,7 @@ impl SourceSchema {
             (column.declared, column.not_null, column.default) = (column.declared + "[]", false, None);
         }
         column.name = name;
-        column.not_null |= definition.has("NOT NULL");
-        column.is_generated = definition.has("GENERATED") && !definition.has("IDENTITY");
-        if definition.seek("DEFAULT") {
-            column.set_default(definition.until(&CLAUSES));
-        }
+        column.read_clauses(definition);
         Some(column)
     }
 
@@ -311,8 +366,8 @@ impl SourceSchema {
         statement.eat("ONLY");
         // The index of a materialized view is omitted along with the view.
         let Some(at) = self.find(&statement.name()?) else { return Some(()) };
-        let is_ordinary = statement.eat("USING btree") || statement.eat("USING hash");
-        if is_ordinary && !statement.has("WHERE") {
+        let method = statement.eat("USING").then(|| statement.identifier()).flatten();
+        if matches!(method.as_deref(), Some("btree" | "hash")) && !statement.has("WHERE") {
             self.plain_index(at, name, is_unique, statement);
         } else if self.tables[at].parent.is_none() {
             self.remark("index", name, "left out: it is partial, or not a B-tree");
@@ -348,11 +403,11 @@ impl SourceSchema {
         statement.eat("ONLY");
         // Views and sequences are altered as tables, and `--clean` alters tables before it creates them.
         let Some(at) = self.find(&statement.name()?) else { return Some(()) };
-        if statement.eat("ADD") {
-            return self.constraint(at, statement);
-        }
         if statement.eat("ATTACH PARTITION") {
             return self.find(&statement.name()?).map_or(Some(()), |partition| self.attach(partition, at));
+        }
+        if statement.eat("ADD") {
+            return if self.is_selected(at) { self.constraint(at, statement) } else { Some(()) };
         }
         if !statement.eat("ALTER COLUMN") {
             return Some(());
@@ -376,8 +431,10 @@ impl SourceSchema {
             return None;
         }
         self.tables[partition].parent = Some(parent);
-        let (partition, parent) = (self.tables[partition].name.clone(), self.tables[parent].name.clone());
-        self.remark("partition", partition, format!("its rows are in {parent}"));
+        if self.is_selected(partition) {
+            let (partition, parent) = (self.tables[partition].name.clone(), self.tables[parent].name.clone());
+            self.remark("partition", partition, format!("its rows are in {parent}"));
+        }
         Some(())
     }
 
@@ -402,11 +459,26 @@ impl SourceSchema {
 }
 
 impl Column {
+    /// Reads what follows the type.
+    fn read_clauses(&mut self, mut clauses: Cursor<'_>) {
+        self.not_null |= clauses.has("NOT NULL");
+        self.is_generated = clauses.has("GENERATED") && !clauses.has("IDENTITY");
+        if clauses.seek("DEFAULT") {
+            self.set_default(clauses.until(&CLAUSES));
+        }
+    }
+
     fn set_default(&mut self, expression: &str) {
         let mut call = Cursor::new(expression);
-        let argument = call.eat("nextval").then(|| call.list()?.first_mut()?.text()).flatten();
-        self.sequence = argument.filter(|_| call.is_empty()).and_then(|name| Cursor::new(&name).name());
-        self.default = (self.sequence.is_none() && !call.sees("NULL")).then(|| expression.to_owned());
+        let (function, arguments) = (call.name(), call.list().filter(|_| call.is_empty()));
+        (self.sequence, self.default) = match (function.as_ref().map(|function| function.name.as_str()), arguments.as_deref()) {
+            (Some("nextval"), Some(&[mut name])) if name.rest().starts_with('\'') => {
+                (name.text().and_then(|name| Cursor::new(&name).name()), None)
+            }
+            // The extensions pgcrypto and uuid-ossp have it in a schema of their own.
+            (Some("gen_random_uuid" | "uuid_generate_v4"), Some([])) => (None, Some("gen_random_uuid()".to_owned())),
+            _ => (None, (!Cursor::new(expression).sees("NULL")).then(|| expression.to_owned())),
+        };
     }
 }
 

@@ -1,6 +1,7 @@
 //! Splits a plain dump into statements and the rows of its `COPY` blocks, holding one of them at a time.
 //!
-//! Invariant: the end is reported only after pg_dump's final comment, so a truncated dump is an error.
+//! Invariant: the end is reported only after pg_dump's final comment or, in a dump whose comments were removed, after a
+//! statement that comes after all tables, rows and keys. So a truncated dump is an error.
 
 use super::tokens::{Cursor, dollar_tag, is_word};
 use super::{Error, NOT_UTF8};
@@ -12,6 +13,24 @@ pub const ITEM_BYTES_MAX: usize = 64 << 20;
 const BEGINS: &[u8] = b"-- PostgreSQL database dump";
 const ENDS: &[u8] = b"-- PostgreSQL database dump complete";
 const BEGINS_CLUSTER: &[u8] = b"-- PostgreSQL database cluster dump";
+
+/// The first statement of pg_dump that is not a `SET`.
+const PREAMBLE: &str = "SELECT pg_catalog . set_config";
+/// What ends a dump of `supabase db dump`, which removes the comments. pg_dump writes default privileges last.
+const ENDINGS: [&str; 2] = ["RESET ALL", "ALTER DEFAULT PRIVILEGES"];
+
+/// How far a dump has come. Several may follow each other.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Before,
+    /// After pg_dump's first comment.
+    Begun,
+    /// After [`PREAMBLE`], without that comment.
+    Bare,
+    /// After one of [`ENDINGS`]. Only more privileges can follow.
+    BareComplete,
+    Complete,
+}
 
 /// A part of a dump.
 #[derive(Debug, PartialEq, Eq)]
@@ -57,23 +76,20 @@ pub(super) struct Splitter<R> {
     /// The first line ends with CR LF: a Windows program has converted all line ends, those in texts too.
     is_converted: bool,
     in_copy: bool,
-    has_begun: bool,
-    is_complete: bool,
+    progress: Progress,
 }
 
 impl<R: BufRead> Splitter<R> {
     pub(super) fn new(input: R) -> Splitter<R> {
-        let (is_converted, in_copy, has_begun, is_complete) = (false, false, false, false);
         Splitter {
             input,
             line: Vec::new(),
             at: 0,
             lines: 0,
             item_line: 0,
-            is_converted,
-            in_copy,
-            has_begun,
-            is_complete,
+            is_converted: false,
+            in_copy: false,
+            progress: Progress::Before,
         }
     }
 
@@ -99,11 +115,26 @@ impl<R: BufRead> Splitter<R> {
         }
         let Some(text) = self.statement()? else { return Ok(None) };
         let text = String::from_utf8(text).map_err(|_| Error::invalid(self.item_line, NOT_UTF8))?;
+        self.advance(Cursor::new(&text))?;
         if Cursor::new(&text).eat("COPY") {
             self.in_copy = true;
             self.at = self.line.len();
         }
         Ok(Some(Item::Statement(text)))
+    }
+
+    /// `SET` and `RESET` count nowhere: tools add them around what pg_dump wrote.
+    fn advance(&mut self, statement: Cursor<'_>) -> Result<(), Error> {
+        use Progress::{Bare, BareComplete, Before, Begun, Complete};
+        self.progress = match self.progress {
+            Bare | BareComplete if ENDINGS.iter().any(|words| statement.sees(words)) => BareComplete,
+            progress if statement.sees("SET") || statement.sees("RESET") => progress,
+            Before | Complete if statement.sees(PREAMBLE) => Bare,
+            Before => return Err(Error::NoDump),
+            Bare | BareComplete => Bare,
+            Begun | Complete => Begun,
+        };
+        Ok(())
     }
 
     fn statement(&mut self) -> Result<Option<Vec<u8>>, Error> {
@@ -113,10 +144,11 @@ impl<R: BufRead> Splitter<R> {
             let is_between = statement.text.is_empty() && statement.within == Within::Code;
             if self.at == self.line.len() {
                 if !self.read_line()? {
-                    return match (self.has_begun, is_between && self.is_complete) {
-                        (false, _) => Err(Error::NoDump),
-                        (true, false) => Err(Error::Cut { line: self.lines }),
-                        (true, true) => Ok(None),
+                    return match (self.progress, is_between) {
+                        (Progress::Before, _) => Err(Error::NoDump),
+                        (Progress::Complete | Progress::BareComplete, true) => Ok(None),
+                        (Progress::Bare, true) => Err(Error::Unmarked { line: self.lines }),
+                        _ => Err(Error::Cut { line: self.lines }),
                     };
                 }
                 if is_between && self.is_aside()? {
@@ -132,10 +164,10 @@ impl<R: BufRead> Splitter<R> {
             if statement.text.is_empty() {
                 continue;
             }
-            if !self.has_begun {
+            let may_begin = |word: &[u8]| statement.text.get(..word.len()).is_some_and(|first| first.eq_ignore_ascii_case(word));
+            if self.progress == Progress::Before && !may_begin(b"SE") && !may_begin(b"RESET") {
                 return Err(Error::NoDump);
             }
-            self.is_complete = false;
             if statement.text.len() > ITEM_BYTES_MAX {
                 return Err(Error::TooLong { line: self.item_line });
             }
@@ -148,10 +180,11 @@ impl<R: BufRead> Splitter<R> {
     /// Whether a line between statements is a comment or a psql command. Records those that start and end a dump.
     fn is_aside(&mut self) -> Result<bool, Error> {
         match self.line.trim_ascii() {
-            BEGINS if self.has_begun && !self.is_complete => return Err(Error::Cut { line: self.lines }),
-            BEGINS => (self.has_begun, self.is_complete) = (true, false),
+            BEGINS if self.progress == Progress::Begun => return Err(Error::Cut { line: self.lines }),
+            BEGINS if self.progress == Progress::Bare => return Err(Error::Unmarked { line: self.lines }),
+            BEGINS => self.progress = Progress::Begun,
             BEGINS_CLUSTER => return Err(Error::Cluster),
-            ENDS => self.is_complete = true,
+            ENDS if self.progress != Progress::Before => self.progress = Progress::Complete,
             line => return Ok(line.starts_with(b"\\")),
         }
         Ok(true)
@@ -320,6 +353,24 @@ mod tests {
         }
         let continued = format!("{}\n{dump}", &dump[..dump.find("B;").unwrap()]);
         assert!(matches!(split(continued.as_bytes()), Err(Error::Cut { .. })));
+    }
+
+    #[test]
+    fn a_dump_of_supabase_is_whole_only_with_its_end() {
+        let preamble = "\nSET row_security = off;\nSELECT pg_catalog.set_config('search_path', '', false);\n";
+        let body = "CREATE TABLE t (a int);\nSET default_tablespace = '';\nGRANT ALL ON TABLE t TO anon;\n";
+        for dump in [
+            format!("{preamble}{body}RESET ALL;"),
+            format!("{preamble}{body}ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO anon;"),
+            format!("SET session_replication_role = replica;\n{}RESET ALL;", framed(&format!("{preamble}{body}"))),
+        ] {
+            split(dump.as_bytes()).unwrap();
+            let end = dump.find(" complete").map_or(dump.len(), |at| at + " complete".len());
+            (0..end).for_each(|length| assert!(split(&dump.as_bytes()[..length]).is_err(), "{}", &dump[..length]));
+        }
+        let cut = format!("{preamble}{body}");
+        assert!(matches!(split(format!("{cut}{}", framed("")).as_bytes()), Err(Error::Unmarked { .. })));
+        assert!(matches!(split(format!("SET a = 1;\n{body}RESET ALL;").as_bytes()), Err(Error::NoDump)));
     }
 
     #[test]

@@ -60,9 +60,10 @@ struct Translator<'s> {
 /// # Errors
 /// A message, if a table cannot be declared at all.
 pub fn translate(source: &SourceSchema, catalog: &Catalog, timestamps: Timestamps) -> Result<Translation, String> {
-    let columns = || source.tables.iter().flat_map(|table| &table.columns);
-    let is_used = |name: &Name| columns().any(|column| column.sequence.as_ref() == Some(name));
-    let unused = source.sequences.keys().filter(|name| !is_used(name));
+    let selected = || (0..source.tables.len()).filter(|at| source.is_selected(*at));
+    let columns = || selected().flat_map(|at| &source.tables[at].columns);
+    let used = BTreeSet::from_iter(source.tables.iter().flat_map(|table| &table.columns).flat_map(|column| &column.sequence));
+    let unused = source.sequences.keys().filter(|name| !used.contains(name) && source.selection.includes(name));
     let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column uses it"));
     let translator = Translator {
         source,
@@ -136,7 +137,7 @@ impl Translator<'_> {
             }
         }
         Err(format!(
-            "The table {} cannot be a collection: {refusal}. Leave it out with pg_dump --exclude-table.",
+            "The table {} cannot be a collection: {refusal}. Leave it out with --exclude-table.",
             table.name
         ))
     }
@@ -212,6 +213,13 @@ impl Translator<'_> {
         if target >= place && key.columns.iter().any(|name| self.table(place).key.contains(name)) {
             return Err("it is part of the primary key, and of a reference cycle".to_owned());
         }
+        let is_respelled = |(own, other): (&String, &String)| {
+            let spellings = |place: usize, name: &str| self.table(place).column(name)?.spellings.as_ref();
+            spellings(place, own).zip(spellings(target, other)).is_some_and(|(own, other)| !own.is_subset(other))
+        };
+        if key.columns.iter().zip(&key.target_columns).any(is_respelled) {
+            return Err("it is citext, and differs from its key in case".to_owned());
+        }
         let on_delete = if key.on_delete == "SET DEFAULT" { "RESTRICT" } else { key.on_delete };
         let (columns, target, target_columns) =
             (list(&key.columns), quote(&self.tables[target].1), list(&key.target_columns));
@@ -262,6 +270,9 @@ impl Translator<'_> {
             );
         }
         let outcome = match (column.ty, &column.misfit) {
+            (None, _) if column.spellings.is_some() => {
+                Some(format!("{declared} becomes String, so comparisons and unique keys become case-sensitive"))
+            }
             (None, _) => Some(format!("{declared} becomes String")),
             (_, Some(value)) => Some(format!("{declared} becomes String, because of the value {value}")),
             (Some((ty, _)), _)
