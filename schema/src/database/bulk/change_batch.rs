@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 /// The bucket in which followers keep their positions.
 pub const POSITIONS: &str = "vivarium.import";
-/// The most records that one [`Action::Clear`] reads.
+/// The most records that one step reads.
 pub const CLEAR_MAX: usize = 1_000;
 
 /// Steps that are committed atomically with the new position.
@@ -65,6 +65,13 @@ pub enum Action {
     /// Empties a relation of the `first` records after `after` or, without a field, deletes them. A batch that moves
     /// its position is rejected as too complex if more records remain.
     Clear { field: Option<String>, after: Option<String>, first: usize },
+    /// Deletes the `first` records after `after`, but keeps those that another record refers to, or that have a value
+    /// in a stored field besides `fields`.
+    Sweep { fields: Vec<String>, after: Option<String>, first: usize },
+    /// Deletes these records, but keeps those that another record refers to.
+    Release { ids: Vec<String> },
+    /// Counts the `first` records after `after` or, with a many-to-many field, their links.
+    Count { field: Option<String>, after: Option<String>, first: usize },
 }
 
 /// The result of a batch.
@@ -74,8 +81,14 @@ pub struct ChangesWritten {
     pub applied: bool,
     /// The current position.
     pub position: Value,
-    /// The last record of an [`Action::Clear`] that has not reached the end.
+    /// The last record of a step with `first` that has not reached the end.
     pub after: Option<String>,
+    /// The records that [`Action::Sweep`] and [`Action::Release`] have kept.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
+    /// The result of [`Action::Count`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
 }
 
 /// The id of the `nth` of several equal rows without a key, from 0. The first has `id` itself.

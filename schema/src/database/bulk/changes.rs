@@ -2,20 +2,20 @@
 //!
 //! Invariant: the steps of a batch and its position are one commit, so a follower that crashes applies nothing twice.
 
-use super::change_batch::{Action, CLEAR_MAX, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
+use super::change_batch::{Action, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
 use super::{read, row};
-use crate::catalog::{Collection, Field, FieldKind, foreign_keys};
+use crate::catalog::{Collection, Field, FieldKind};
 use crate::database::transact::{Attempt, TransactOptions};
 use crate::database::{Database, response};
 use crate::input_path::InputPath;
-use crate::view::{IndexRef, ScanSource, View};
+use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
 use crate::{ApiError, Code, GlobalId, Input, TransactionError, kv};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use vivarium_storage::DocumentId;
 use vivarium_storage::runtime::{BoxFuture, mutant};
-use vivarium_storage::{DocumentId, key};
 
 type Fields = Map<String, Value>;
 
@@ -47,14 +47,14 @@ impl Database {
             deferred: &mut Deferred::default(),
             origin: Origin::Copy,
         };
-        Replay { writer, after: None }.batch(batch).await
+        Replay { writer, written: ChangesWritten::default() }.batch(batch).await
     }
 }
 
 /// One attempt at a batch.
-struct Replay<'a> {
-    writer: Writer<'a>,
-    after: Option<String>,
+pub(super) struct Replay<'a> {
+    pub(super) writer: Writer<'a>,
+    pub(super) written: ChangesWritten,
 }
 
 impl<'a> Replay<'a> {
@@ -63,29 +63,31 @@ impl<'a> Replay<'a> {
             let entry = kv::get(&mut self.writer.view, POSITIONS, key).await?;
             let position = entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
             if position != *expected && !mutant("import-position-not-checked") {
-                return Ok(ChangesWritten { applied: false, position, after: None });
+                return Ok(ChangesWritten { position, ..ChangesWritten::default() });
             }
         }
         let mut steps = Vec::with_capacity(batch.steps.len());
         for step in &batch.steps {
             steps.push(self.with_copied(step).await?);
         }
+        let moved = batch.position.as_ref().filter(|moved| moved.next != moved.expected);
         for run in steps.chunk_by(|one, next| is_same_run(one, next)) {
             let collection = self.collection(&run[0].collection)?;
             self.run(collection, run).await.map_err(|abort| within(collection, abort))?;
-        }
-        self.writer.check_deferred().await?;
-        if let Some(Position { key, next, .. }) = batch.position.as_ref().filter(|moved| moved.next != moved.expected) {
-            if self.after.is_some() {
+            // The next step may depend on the whole of this one, and would fail for another reason.
+            if moved.is_some() && self.written.after.is_some() {
                 let message = "The collection has more records than one step clears.";
                 return Err(ApiError::new(Code::QueryTooComplex, message).into());
             }
+        }
+        self.writer.check_deferred().await?;
+        if let Some(Position { key, next, .. }) = moved {
             let change = kv::Change::Put { value: next.to_string().into_bytes(), ttl: None };
             let write = kv::Write { key: key.clone(), change, condition: kv::Condition::Always };
             kv::write(&mut self.writer.view, POSITIONS, &write, self.writer.now_micros).await?;
         }
         let position = batch.position.as_ref().map(|position| position.next.clone()).unwrap_or_default();
-        Ok(ChangesWritten { applied: true, position, after: self.after.take() })
+        Ok(ChangesWritten { applied: true, position, ..std::mem::take(&mut self.written) })
     }
 
     /// Reads the fields that a put copies, before any step changes them.
@@ -124,9 +126,9 @@ impl<'a> Replay<'a> {
                     Action::Delete { id } => Some(document(id)),
                     _ => None,
                 });
-                let ids = self.existing(collection, &ids.collect::<Result<Vec<_>, _>>()?).await?;
+                let ids = Vec::from_iter(self.existing(collection, &ids.collect::<Result<Vec<_>, _>>()?).await?);
                 self.check_unreferenced(collection, &ids).await?;
-                self.writer.delete(collection, &Vec::from_iter(ids), &[]).await
+                self.writer.delete(collection, &ids, &[]).await
             }
             Action::Link { id, field, .. } | Action::Unlink { id, field, .. } => {
                 let others = actions.filter_map(|action| match action {
@@ -157,36 +159,24 @@ impl<'a> Replay<'a> {
             }
             Action::Clear { field, after, first } => {
                 let field = field.as_deref().map(|name| field_named(collection, name)).transpose()?;
-                let after = after.as_deref().map(document).transpose()?;
-                self.clear(collection, field, after, (*first).clamp(1, CLEAR_MAX)).await
+                let records = self.page(collection, after.as_deref(), *first).await?;
+                self.clear(collection, field, records).await
+            }
+            Action::Sweep { fields, after, first } => {
+                let records = self.page(collection, after.as_deref(), *first).await?;
+                self.sweep(collection, fields, records).await
+            }
+            Action::Release { ids } => {
+                let ids = ids.iter().map(|id| document(id)).collect::<Result<Vec<_>, _>>()?;
+                let ids = Vec::from_iter(self.existing(collection, &ids).await?);
+                self.release(collection, ids).await
+            }
+            Action::Count { field, after, first } => {
+                let field = field.as_deref().map(|name| field_named(collection, name)).transpose()?;
+                let records = self.page(collection, after.as_deref(), *first).await?;
+                self.count(field, &records).await
             }
         }
-    }
-
-    /// The source sends the effects of its own delete rules as earlier steps. A rule here would change rows that it has kept.
-    async fn check_unreferenced(
-        &mut self,
-        collection: &Collection,
-        ids: &BTreeSet<DocumentId>,
-    ) -> Result<(), TransactionError> {
-        let (view, targets) = (&mut self.writer.view, Vec::from_iter(ids.iter().copied()));
-        let keys = foreign_keys(view.catalog()).into_iter().filter(|key| key.target == collection.id);
-        let links = collection.fields.iter().filter_map(|field| match field.kind {
-            FieldKind::ManyToMany { target, links, .. } => Some((links, target)),
-            _ => None,
-        });
-        for (index, holder) in Vec::from_iter(keys.map(|key| (key.index.id, key.collection.id)).chain(links)) {
-            let going = if holder == collection.id { ids.len() } else { 0 };
-            let found = view.relatives(IndexRef::new(index, holder), &targets, going + 1).await?;
-            if found.iter().flatten().any(|id| going == 0 || !ids.contains(id)) {
-                let message = format!(
-                    "The source has deleted it, and kept a {} that refers to it.",
-                    view.collection(holder).name
-                );
-                return Err(ApiError::new(Code::ReferenceViolation, message).into());
-            }
-        }
-        Ok(())
     }
 
     /// Creates or updates records in order. Consecutive new records are created together, which is fastest.
@@ -228,36 +218,6 @@ impl<'a> Replay<'a> {
         let others = Vec::from_iter(self.existing(target, others).await?);
         let ids = Vec::from_iter(self.existing(collection, &[id]).await?);
         self.writer.update(collection, &ids, &relation_edit(field, "disconnect", &others)?).await
-    }
-
-    async fn clear(
-        &mut self,
-        collection: &Collection,
-        field: Option<&Field>,
-        after: Option<DocumentId>,
-        first: usize,
-    ) -> Result<(), TransactionError> {
-        let view = &mut self.writer.view;
-        let mut range = key::documents(view.database(), collection.id);
-        if let Some(after) = after {
-            range.start = key::successor(&key::document(view.database(), collection.id, after));
-        }
-        let mut scan = view.scan(ScanSource::Collection(collection.id), range, false);
-        let mut records = scan.next(view, first).await?.records(view).await?;
-        if let Some(last) = records.last().filter(|_| !scan.has_ended()) {
-            self.after = Some(GlobalId { collection: collection.id, document: last.id }.to_string());
-        }
-        let Some(field) = field else { return self.writer.delete_read(collection, records, &[]).await };
-        let edit = if let FieldKind::ManyToMany { target, links, .. } = field.kind {
-            let ids = Vec::from_iter(records.iter().map(|record| record.id));
-            let mut linked = view.relatives(IndexRef::new(links, target), &ids, 1).await?.into_iter();
-            records.retain(|_| linked.next().is_some_and(|others| !others.is_empty()));
-            relation_edit(field, "set", &[])?
-        } else {
-            records.retain(|record| !record.document().field(field.id).is_null());
-            Edit::of(Input::Object(vec![(field.name.clone(), Input::Null)]))
-        };
-        self.writer.update_read(collection, records, &edit).await
     }
 
     /// How many duplicates of an id exist. Their numbers have no gaps, so a galloping search finds the end.
@@ -305,7 +265,7 @@ fn is_same_run(one: &ChangeStep, next: &ChangeStep) -> bool {
 }
 
 /// An update that does `verb` with these records in a many-to-many field.
-fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edit<'static>, ApiError> {
+pub(super) fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edit<'static>, ApiError> {
     let FieldKind::ManyToMany { target, .. } = field.kind else {
         return Err(ApiError::new(Code::BadUserInput, format!("{} is not a many-to-many relation.", field.name)));
     };
@@ -314,7 +274,7 @@ fn relation_edit(field: &Field, verb: &str, others: &[DocumentId]) -> Result<Edi
     Ok(Edit::of(object(&field.name, object(verb, Input::List(others.iter().map(key).collect())))))
 }
 
-fn document(id: &str) -> Result<DocumentId, ApiError> {
+pub(super) fn document(id: &str) -> Result<DocumentId, ApiError> {
     GlobalId::parse(id)
         .map(|id| id.document)
         .ok_or_else(|| ApiError::new(Code::BadUserInput, format!("{id} is not a valid id.")))

@@ -5,6 +5,7 @@
 mod batch;
 mod change_batch;
 mod changes;
+mod clearing;
 mod compare;
 mod logins;
 mod matching;
