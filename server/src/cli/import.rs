@@ -15,6 +15,7 @@ use vivarium_schema::catalog::Collection;
 use vivarium_schema::counted;
 use vivarium_schema::database::bulk::{OnConflict, in_import_order};
 use vivarium_schema::{Catalog, sdl};
+use vivarium_sql::dump::Selection;
 
 /// Import CSV and JSON files, or a PostgreSQL database.
 #[derive(Args)]
@@ -55,9 +56,18 @@ pub struct Import {
     /// After the copy, replicate changes until Ctrl-C; run the same command again to resume
     #[arg(long, requires = "from", conflicts_with_all = ["files", "dry_run", "keep_going", "on_conflict"], help_heading = "PostgreSQL")]
     follow: bool,
-    /// Delete all records of the imported collections and start a new copy
+    /// Replace the records of the imported collections by a new copy
     #[arg(long, requires = "follow", help_heading = "PostgreSQL")]
     restart: bool,
+    /// Import the tables of this schema; may be repeated, and may have the wildcards * and ? [default: all]
+    #[arg(long = "schema", value_name = "PATTERN", help_heading = "PostgreSQL")]
+    schemas: Vec<String>,
+    /// Import this table, as NAME or SCHEMA.NAME; may be repeated
+    #[arg(long = "table", value_name = "PATTERN", help_heading = "PostgreSQL")]
+    tables: Vec<String>,
+    /// Leave this table out; may be repeated
+    #[arg(long = "exclude-table", value_name = "PATTERN", help_heading = "PostgreSQL")]
+    excluded_tables: Vec<String>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -85,14 +95,18 @@ impl Import {
             self.print_summary(summary)
         };
         let dumps = self.files.iter().filter(|file| is_dump(file, &self.read)).count();
-        match (self.from.is_some() || dumps > 0, self.dry_run || self.strict) {
+        let selection = Selection::new(&self.schemas, &self.tables, &self.excluded_tables);
+        let selection = selection.map_err(|reason| CliError::new(Exit::Usage, reason))?;
+        match (self.from.is_some() || dumps > 0, self.dry_run || self.strict || !selection.is_all()) {
             (true, _) if dumps < self.files.len() || self.collection.is_some() => {
                 let message = "A dump names its own tables. Import it without other files, and without --collection.";
                 return Err(CliError::new(Exit::Usage, message));
             }
-            (true, _) => self.import_postgres(&client, &mut tell)?,
+            (true, _) => self.import_postgres(&client, selection, &mut tell)?,
             (false, true) => {
-                return Err(CliError::new(Exit::Usage, "--dry-run and --strict apply only to a dump or --from."));
+                let message =
+                    "--dry-run, --strict, --schema, --table and --exclude-table apply only to a dump or --from.";
+                return Err(CliError::new(Exit::Usage, message));
             }
             (false, false) => self.import_files(client, &mut tell)?,
         }
@@ -104,11 +118,11 @@ impl Import {
         Err(CliError::new(Exit::Refused, message))
     }
 
-    fn import_postgres(&self, client: &Client, tell: OnSummary<'_>) -> Result<(), CliError> {
+    fn import_postgres(&self, client: &Client, selection: Selection, tell: OnSummary<'_>) -> Result<(), CliError> {
         use crate::import::postgres::{PostgresOptions, import_database, import_files};
         let Import { keep_going, dry_run, strict, follow, restart, .. } = *self;
         let (read, on_conflict) = (self.read.clone(), self.on_conflict());
-        let settings = PostgresOptions { read, on_conflict, keep_going, dry_run, strict, follow, restart };
+        let settings = PostgresOptions { read, on_conflict, keep_going, dry_run, strict, follow, restart, selection };
         match &self.from {
             Some(url) => import_database(client, url, &settings, tell),
             None => import_files(client, &self.files, &settings, tell),

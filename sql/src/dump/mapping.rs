@@ -177,7 +177,7 @@ impl Mapping {
         let [id, other] = [0, 1].map(|end| self.tables[table.references[end].target].global_id(ends[end]).to_string());
         let field = table.references[0].field.clone();
         let action = if linked { Action::Link { id, field, other } } else { Action::Unlink { id, field, other } };
-        Step { collection: table.collection.clone(), action }
+        table.step(action)
     }
 
     /// The record that a row's reference leads to, if all its cells have values.
@@ -214,6 +214,11 @@ impl TableMapping {
     /// The id of one of its records.
     pub fn global_id(&self, document: DocumentId) -> GlobalId {
         GlobalId { collection: self.collection_id, document }
+    }
+
+    /// A step in its collection.
+    pub fn step(&self, action: Action) -> Step {
+        Step { collection: self.collection.clone(), action }
     }
 
     /// The fields of its references; for a link table, the first is that of the relation.

@@ -112,7 +112,7 @@ impl<'m> Plan<'m> {
             Planned::Remove(id) => Action::Remove { id: text(id) },
             Planned::Link(ends, linked) => return Ok(mapping.link(*at, *ends, *linked)),
         };
-        Ok(Step { collection: table.collection.clone(), action })
+        Ok(table.step(action))
     }
 }
 

@@ -68,7 +68,9 @@ impl<R: BufRead> Reader<R> {
             let values = match self.inserted.pop_front() {
                 Some(values) => values,
                 None => match self.splitter.next()? {
-                    None if self.source.tables.is_empty() => return Err(Error::NoTables),
+                    None if self.source.tables.is_empty() && self.source.selection.is_all() => {
+                        return Err(Error::NoTables);
+                    }
                     None => return Ok(None),
                     Some(Item::Row(line)) => copy::read(&line).map_err(|reason| self.invalid(reason))?,
                     Some(Item::Statement(text)) => {

@@ -32,7 +32,9 @@ impl Selection {
         let checked = |patterns: &[String], parts_max: usize| {
             let is_valid = |pattern: &str| parts(pattern).is_some_and(|parts| parts.len() <= parts_max);
             match patterns.iter().find(|pattern| !is_valid(pattern)) {
-                Some(pattern) => Err(format!("'{pattern}' is not a valid name. Put a name with dots in double quotes.")),
+                Some(pattern) => {
+                    Err(format!("'{pattern}' is not a valid name. Put a name with dots in double quotes."))
+                }
                 None => Ok(BTreeSet::from_iter(patterns.iter().cloned())),
             }
         };
@@ -81,7 +83,8 @@ impl Selection {
 impl std::fmt::Display for Selection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let all = [("schema", &self.schemas), ("table", &self.tables), ("exclude-table", &self.excluded_tables)];
-        let options = all.iter().flat_map(|(option, patterns)| patterns.iter().map(move |one| format!("--{option} '{one}'")));
+        let options =
+            all.iter().flat_map(|(option, patterns)| patterns.iter().map(move |one| format!("--{option} '{one}'")));
         f.write_str(&Vec::from_iter(options).join(" "))
     }
 }

@@ -471,14 +471,17 @@ impl Column {
     fn set_default(&mut self, expression: &str) {
         let mut call = Cursor::new(expression);
         let (function, arguments) = (call.name(), call.list().filter(|_| call.is_empty()));
-        (self.sequence, self.default) = match (function.as_ref().map(|function| function.name.as_str()), arguments.as_deref()) {
-            (Some("nextval"), Some(&[mut name])) if name.rest().starts_with('\'') => {
-                (name.text().and_then(|name| Cursor::new(&name).name()), None)
-            }
-            // The extensions pgcrypto and uuid-ossp have it in a schema of their own.
-            (Some("gen_random_uuid" | "uuid_generate_v4"), Some([])) => (None, Some("gen_random_uuid()".to_owned())),
-            _ => (None, (!Cursor::new(expression).sees("NULL")).then(|| expression.to_owned())),
-        };
+        (self.sequence, self.default) =
+            match (function.as_ref().map(|function| function.name.as_str()), arguments.as_deref()) {
+                (Some("nextval"), Some(&[mut name])) if name.rest().starts_with('\'') => {
+                    (name.text().and_then(|name| Cursor::new(&name).name()), None)
+                }
+                // The extensions pgcrypto and uuid-ossp have it in a schema of their own.
+                (Some("gen_random_uuid" | "uuid_generate_v4"), Some([])) => {
+                    (None, Some("gen_random_uuid()".to_owned()))
+                }
+                _ => (None, (!Cursor::new(expression).sees("NULL")).then(|| expression.to_owned())),
+            };
     }
 }
 

@@ -164,7 +164,8 @@ impl<R: BufRead> Splitter<R> {
             if statement.text.is_empty() {
                 continue;
             }
-            let may_begin = |word: &[u8]| statement.text.get(..word.len()).is_some_and(|first| first.eq_ignore_ascii_case(word));
+            let may_begin =
+                |word: &[u8]| statement.text.get(..word.len()).is_some_and(|first| first.eq_ignore_ascii_case(word));
             if self.progress == Progress::Before && !may_begin(b"SE") && !may_begin(b"RESET") {
                 return Err(Error::NoDump);
             }

@@ -62,7 +62,8 @@ struct Translator<'s> {
 pub fn translate(source: &SourceSchema, catalog: &Catalog, timestamps: Timestamps) -> Result<Translation, String> {
     let selected = || (0..source.tables.len()).filter(|at| source.is_selected(*at));
     let columns = || selected().flat_map(|at| &source.tables[at].columns);
-    let used = BTreeSet::from_iter(source.tables.iter().flat_map(|table| &table.columns).flat_map(|column| &column.sequence));
+    let used =
+        BTreeSet::from_iter(source.tables.iter().flat_map(|table| &table.columns).flat_map(|column| &column.sequence));
     let unused = source.sequences.keys().filter(|name| !used.contains(name) && source.selection.includes(name));
     let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column uses it"));
     let translator = Translator {
@@ -136,10 +137,7 @@ impl Translator<'_> {
                 Err(reason) => refusal = reason,
             }
         }
-        Err(format!(
-            "The table {} cannot be a collection: {refusal}. Leave it out with --exclude-table.",
-            table.name
-        ))
+        Err(format!("The table {} cannot be a collection: {refusal}. Leave it out with --exclude-table.", table.name))
     }
 
     fn definition(&self, place: usize, detail: Detail, constraints: &[String]) -> String {

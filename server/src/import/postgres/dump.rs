@@ -1,16 +1,23 @@
 //! Reads whole dumps, from files or from pg_dump, before anything is written.
 
+use super::exclusions;
 use super::program::Program;
+use super::psql::Psql;
 use super::spool::Spool;
 use super::url::DatabaseUrl;
 use crate::terminal::{CliError, Exit};
 use jiff::tz::TimeZone;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use vivarium_import::decompress;
 use vivarium_import::read::{self, ReadOptions};
-use vivarium_sql::dump::{Error, Reader, SourceSchema};
+use vivarium_sql::dump::{Error, Reader, Selection, SourceSchema};
+
+/// What pg_dump does not set by itself.
+const OPTIONS: &str = "-c bytea_output=hex -c standard_conforming_strings=on";
+/// How often two sessions ask a pooler which server they have.
+const POOLER_PROBES: usize = 5;
 
 /// The declarations and rows from the dumps of one database.
 pub struct Dump {
@@ -19,6 +26,7 @@ pub struct Dump {
     /// The rows.
     pub spool: Spool,
     zone: TimeZone,
+    selection: Selection,
 }
 
 impl Dump {
@@ -26,8 +34,17 @@ impl Dump {
     ///
     /// # Errors
     /// When there is no folder for temporary files.
-    pub fn new(zone: TimeZone) -> Result<Dump, CliError> {
-        Ok(Dump { source: SourceSchema::default(), spool: Spool::new()?, zone })
+    pub fn new(zone: TimeZone, selection: &Selection) -> Result<Dump, CliError> {
+        let source = SourceSchema::new(selection.clone());
+        Ok(Dump { source, spool: Spool::new()?, zone, selection: selection.clone() })
+    }
+
+    /// Checks that each option of the selection has an effect, once all dumps are added.
+    ///
+    /// # Errors
+    /// Names one that has none.
+    pub fn check_selection(&self) -> Result<(), CliError> {
+        self.source.check_selection().map_err(|reason| CliError::new(Exit::Usage, reason))
     }
 
     /// Adds a dump of a database, made with these arguments of pg_dump.
@@ -35,9 +52,37 @@ impl Dump {
     /// # Errors
     /// When pg_dump fails, or its output cannot be imported.
     pub fn add_database(&mut self, url: &DatabaseUrl, arguments: &[&str]) -> Result<(), CliError> {
-        let mut command = Program::connecting("pg_dump", url);
-        let (program, output) = Program::start(command.args(["--encoding=UTF8", "--no-owner"]).args(arguments))?;
-        program.read(output, |text| self.add_text(&format!("The dump of {}", url.public), text))
+        let excluded = match self.selection.is_all() {
+            true => Vec::new(),
+            false => exclusions::arguments(&mut Psql::connect(url)?, &self.selection)?,
+        };
+        // The `options` of a URL replace those of the variable.
+        let mut command = Program::connecting("pg_dump", url.with_more_options(OPTIONS).as_ref().unwrap_or(url));
+        let mut options = std::env::var_os("PGOPTIONS").unwrap_or_default();
+        options.push(format!(" {OPTIONS}"));
+        let mut has_output = false;
+        let mut run = |command: &mut Command, has_output: &mut bool| {
+            let (program, output) =
+                Program::start(command.args(["--encoding=UTF8", "--no-owner"]).args(arguments).args(&excluded))?;
+            program.read(output, |text| {
+                let mut text = BufReader::new(text);
+                *has_output = !text.fill_buf().is_ok_and(<[u8]>::is_empty);
+                let name = format!("The dump of {}", url.public);
+                if *has_output {
+                    self.add_text(&name, Box::new(text))
+                } else {
+                    Err(CliError::new(Exit::Refused, format!("{name} is empty.")))
+                }
+            })
+        };
+        match run(command.env("PGOPTIONS", options), &mut has_output) {
+            // A pooler refuses them. Either form of `bytea` is read, and the reader refuses the other form of strings.
+            Err(failure) if !has_output && failure.message.contains("options") => {
+                refuse_shared_sessions(url)?;
+                run(&mut Program::connecting("pg_dump", url), &mut has_output)
+            }
+            ended => ended,
+        }
     }
 
     /// Adds a file, or a folder, in any of pg_dump's formats. pg_restore converts those that are not plain.
@@ -107,6 +152,23 @@ impl Dump {
         self.source = reader.finish();
         Ok(())
     }
+}
+
+/// In a pool of transactions, pg_dump would lose its settings, and leave them to other clients: an empty `search_path`
+/// among them. Without psql this is not checked.
+fn refuse_shared_sessions(url: &DatabaseUrl) -> Result<(), CliError> {
+    let (Ok(mut one), Ok(mut other)) = (Psql::connect(url), Psql::connect(url)) else { return Ok(()) };
+    let mut servers =
+        || Ok::<_, CliError>([one.row::<1>("SELECT pg_backend_pid()")?, other.row("SELECT pg_backend_pid()")?]);
+    let first = servers()?;
+    for _ in 0..POOLER_PROBES {
+        if first[0] == first[1] || servers()? != first {
+            let message = "The pooler shares sessions between transactions, so pg_dump would change the settings of its other \
+                 clients. Use its address for session mode, or the server's own.";
+            return Err(CliError::new(Exit::Unreachable, message));
+        }
+    }
+    Ok(())
 }
 
 /// pg_restore's option for the archive that begins with these bytes.

@@ -9,17 +9,21 @@ use crate::import::{
     Summary, import,
 };
 use crate::terminal::{CliError, Exit};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 use vivarium_import::read::{NextRow, Row, RowError, RowProblem};
+use vivarium_schema::GlobalId;
 use vivarium_schema::database::bulk::{ChangeBatch, Step, duplicate};
 use vivarium_sql::dump::{Datum, Mapping, Shape};
 
 /// Links of one transaction.
 const BATCH_LINKS: usize = 2_000;
+
+/// The ids of rows whose records the caller writes.
+pub type Skipped = Arc<BTreeSet<GlobalId>>;
 
 /// Imports all rows. `name` is the source's, for messages and for the files of rejected rows.
 ///
@@ -27,7 +31,7 @@ const BATCH_LINKS: usize = 2_000;
 /// The first invalid row (unless rejects are collected), or a server failure.
 pub fn load(
     client: &Client,
-    (mapping, mut spool): (&Arc<Mapping>, Spool),
+    (mapping, spool, skipped): (&Arc<Mapping>, &mut Spool, &Skipped),
     name: &str,
     settings: &PostgresOptions,
     tell: OnSummary<'_>,
@@ -40,14 +44,18 @@ pub fn load(
         (0..mapping.tables.len()).partition(|at| mapping.tables[*at].shape == Shape::Links);
     let mut jobs = Vec::with_capacity(records.len());
     for at in records {
-        let (table, own) = (&mapping.tables[at], Arc::clone(mapping));
-        let frames = spool.take(table.source)?;
+        let (table, own, skipped) = (&mapping.tables[at], Arc::clone(mapping), Arc::clone(skipped));
+        let frames = spool.frames(table.source)?;
         let source = ImportSource {
             name: format!("{name}, table {}", table.name),
             identity: SourceIdentity::of(""),
             content: SourceContent::Stream(Some(frames.length()), Box::new(frames)),
         };
-        let parser = Box::new(move |frames| self::records(own, at, frames));
+        let parser = Box::new(move |frames| -> std::io::Result<Box<dyn Iterator<Item = NextRow>>> {
+            let rows = self::records(own, at, frames)?
+                .filter(move |row| !row.as_ref().is_ok_and(|(id, _)| skipped.contains(id)));
+            Ok(Box::new(rows.map(|row| row.map(|(_, row)| row))))
+        });
         jobs.push(Job { collection: table.collection_id, source, rejects: rejects(at)?, parser: Some(parser) });
     }
     let options = ImportOptions { on_conflict: settings.on_conflict, is_ordered: true, ..ImportOptions::default() };
@@ -59,17 +67,17 @@ pub fn load(
         let summary =
             Summary { collection: mapping.tables[at].collection.clone(), source, links: Some(0), ..Summary::default() };
         let linker = Linker { client, summary, rejects: rejects(at)? };
-        tell(&linker.all(mapping, at, spool.take(mapping.tables[at].source)?)?)?;
+        tell(&linker.all(mapping, at, spool.frames(mapping.tables[at].source)?)?)?;
     }
     Ok(())
 }
 
-/// The records of a table. Memory grows by an id for each distinct row, and only where the table has no key.
-fn records(
+/// The records of a table, with their ids. Memory grows by an id for each distinct row, and only where the table has no key.
+pub fn records(
     mapping: Arc<Mapping>,
     at: usize,
     frames: Box<dyn Read + Send>,
-) -> std::io::Result<Box<dyn Iterator<Item = NextRow>>> {
+) -> std::io::Result<impl Iterator<Item = Result<(GlobalId, Row), RowError>>> {
     let mut seen = BTreeMap::new();
     let record = move |row: std::io::Result<(u64, Vec<Datum>)>| {
         let (line, cells) = row.map_err(RowError::Unreadable)?;
@@ -84,9 +92,9 @@ fn records(
         };
         let mut record = mapping.fields(at, &cells).map_err(invalid)?;
         record.insert("id".to_owned(), id.to_string().into());
-        Ok(Row { line, record, content: id.document.0 })
+        Ok((id, Row { line, record, content: id.document.0 }))
     };
-    Ok(Box::new(spool::rows(frames)?.map(record)))
+    Ok(spool::rows(frames)?.map(record))
 }
 
 /// Writes the links of one table.

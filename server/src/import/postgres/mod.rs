@@ -1,15 +1,22 @@
 //! Imports a PostgreSQL database, schema and rows, from dumps or from its server, and follows its changes.
 //!
-//! PostgreSQL is reached only through its own programs: `pg_dump`, `pg_restore` and `psql`.
+//! PostgreSQL is reached through its own programs, `pg_dump`, `pg_restore` and `psql`, except for the stream of changes.
 
 mod dump;
+mod exclusions;
 mod follow;
+mod history;
 mod layout;
 mod load;
 mod position;
 mod program;
 mod psql;
+mod recount;
+mod replay;
+mod replication;
+mod restart;
 mod schema;
+mod settings;
 mod slot;
 mod snapshot;
 mod spool;
@@ -25,6 +32,7 @@ use std::sync::Arc;
 use url::DatabaseUrl;
 use vivarium_import::read::{self, ReadOptions};
 use vivarium_schema::database::bulk::OnConflict;
+use vivarium_sql::dump::Selection;
 
 /// How a database is imported.
 pub struct PostgresOptions {
@@ -40,8 +48,10 @@ pub struct PostgresOptions {
     pub strict: bool,
     /// Apply every later change.
     pub follow: bool,
-    /// Restart following from scratch, discarding existing data.
+    /// Restart following from scratch, replacing the imported records.
     pub restart: bool,
+    /// The tables to import.
+    pub selection: Selection,
 }
 
 /// Imports dumps of one database, in their order.
@@ -54,7 +64,7 @@ pub fn import_files(
     settings: &PostgresOptions,
     tell: OnSummary<'_>,
 ) -> Result<(), CliError> {
-    let mut dump = Dump::new(settings.zone()?)?;
+    let mut dump = Dump::new(settings.zone()?, &settings.selection)?;
     files.iter().try_for_each(|file| dump.add_file(file, &settings.read))?;
     let stem = files.first().and_then(|file| file.file_prefix()).filter(|stem| *stem != "-");
     import(client, dump, &stem.map_or("dump".into(), |stem| stem.to_string_lossy()), settings, tell)
@@ -83,23 +93,24 @@ pub fn import_database(
         // A dump can take hours, so check first that the server is reachable.
         client.admin::<serde_json::Value>("{ schema { version } }", &serde_json::json!({}))?;
     }
-    let mut dump = Dump::new(zone)?;
+    let mut dump = Dump::new(zone, &settings.selection)?;
     dump.add_database(&url, &[])?;
     import(client, dump, &url.database().unwrap_or_else(|| "dump".to_owned()), settings, tell)
 }
 
 fn import(
     client: &Client,
-    dump: Dump,
+    mut dump: Dump,
     name: &str,
     settings: &PostgresOptions,
     tell: OnSummary<'_>,
 ) -> Result<(), CliError> {
+    dump.check_selection()?;
     if settings.dry_run {
         return schema::propose(&dump.source, name, settings);
     }
     let mapping = Arc::new(schema::prepare(client, &dump.source, settings)?);
-    load::load(client, (&mapping, dump.spool), name, settings, tell)
+    load::load(client, (&mapping, &mut dump.spool, &load::Skipped::default()), name, settings, tell)
 }
 
 impl PostgresOptions {

@@ -3,6 +3,7 @@
 //! Invariant: the position advances in the same commit as the steps it covers, and only from the value that this
 //! follower last saw.
 
+use super::history::History;
 use super::layout::Layout;
 use crate::client::Client;
 use crate::import::send::{CancelFlag, SendError, with_retries};
@@ -11,13 +12,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vivarium_schema::database::bulk::{Action, ChangeBatch, ChangesWritten, Position, Step};
-use vivarium_sql::dump::{Lsn, Plan};
+use vivarium_sql::dump::{Lsn, Plan, Selection};
 
 /// The step and byte limits of one commit. A larger source transaction is split into several.
 const BATCH_STEPS: usize = 5_000;
 const BATCH_BYTES: usize = 8 << 20;
 
-/// A follower's stored progress.
+/// A follower's stored progress. Members that earlier releases lack are omitted while they are empty, because an entry is
+/// replaced only if it equals what was read.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FollowState {
@@ -31,15 +33,21 @@ pub struct FollowState {
     pub lsn: Lsn,
     /// How many steps of the next transaction are applied, of how many.
     pub steps: Option<(usize, usize)>,
+    /// Its `--schema`, `--table` and `--exclude-table`.
+    #[serde(default, skip_serializing_if = "Selection::is_all")]
+    pub selection: Selection,
+    /// The log that `lsn` is in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
 }
 
 /// The stages, in order. A follower interrupted before the last one starts over, because its snapshot is gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum FollowStage {
-    /// It reads a snapshot, and deletes the records of an earlier one.
+    /// It reads a snapshot.
     Reading,
-    /// It writes the snapshot's rows.
+    /// It deletes the records of an earlier snapshot, and writes the rows of this one.
     Copying,
     /// It applies changes.
     Following,
@@ -87,21 +95,14 @@ impl<'c, T: Serialize + DeserializeOwned> Entry<'c, T> {
 
     /// Commits steps together with the next value.
     pub fn commit(&mut self, steps: Vec<Step>, next: Option<T>) -> Result<(), SendError> {
-        self.send(steps, json!(next))?;
+        send(self.client, &ChangeBatch { position: Some(self.change_to(&next)), steps })
+            .and_then(|written| check(written, &json!(next)))?;
         self.value = next;
         Ok(())
     }
 
-    fn send(&self, steps: Vec<Step>, next: Value) -> Result<ChangesWritten, SendError> {
-        let position = Position { key: self.key.clone(), expected: json!(self.value), next: next.clone() };
-        let written = send(self.client, &ChangeBatch { position: Some(position), steps })?;
-        // If the response to an earlier attempt was lost, this attempt finds its result.
-        if written.position == next {
-            return Ok(written);
-        }
-        let message =
-            "The follower's position was changed by another follower, or by a restore. Run the command again.";
-        Err(SendError::Fatal(CliError::new(Exit::Refused, message)))
+    fn change_to(&self, next: &Option<T>) -> Position {
+        Position { key: self.key.clone(), expected: json!(self.value), next: json!(next) }
     }
 }
 
@@ -127,10 +128,11 @@ impl Entry<'_, FollowState> {
         loop {
             let steps = batch(plan, done, limit).map_err(refused)?;
             let (taken, first) = (steps.len(), steps.first().cloned());
+            let begun = FollowState { steps: Some((done, count)), history: end.history.clone(), ..self.state() };
             let next = if done + taken == count {
                 end.clone()
             } else {
-                FollowState { steps: Some((done + taken, count)), ..self.state() }
+                FollowState { steps: Some((done + taken, count)), ..begun.clone() }
             };
             match (self.commit(steps, Some(next.clone())), first) {
                 (Ok(()), _) => limit = BATCH_STEPS.min(2 * limit),
@@ -139,7 +141,9 @@ impl Entry<'_, FollowState> {
                     continue;
                 }
                 (Err(SendError::TooLarge(_)), Some(step @ Step { action: Action::Clear { .. }, .. })) => {
-                    self.clear(step)?;
+                    // Clearing is idempotent, so the position is unchanged meanwhile.
+                    self.set(Some(begun))?;
+                    pages(self.client, Some(&self.change_to(&self.value)), step, drop)?;
                     self.set(Some(next))?;
                 }
                 (Err(error), _) => return Err(failure(error)),
@@ -147,20 +151,6 @@ impl Entry<'_, FollowState> {
             done += taken;
             if done == count {
                 return Ok(());
-            }
-        }
-    }
-
-    /// Clears a collection in batches. This is idempotent, so the position is unchanged meanwhile.
-    fn clear(&self, mut step: Step) -> Result<(), CliError> {
-        loop {
-            let sent = self.send(vec![step.clone()], json!(self.value));
-            let Action::Clear { after, first, .. } = &mut step.action else { return Ok(()) };
-            match sent {
-                Ok(ChangesWritten { after: None, .. }) => return Ok(()),
-                Ok(written) => *after = written.after,
-                Err(SendError::TooLarge(_)) if *first > 1 => *first /= 2,
-                Err(error) => return Err(failure(error)),
             }
         }
     }
@@ -180,13 +170,56 @@ fn batch(plan: &Plan<'_>, from: usize, limit: usize) -> Result<Vec<Step>, String
     Ok(steps)
 }
 
+/// Repeats a step that takes one page of a collection, up to the collection's end and while `guard` holds.
+///
+/// # Errors
+/// When the step is invalid, or the request fails.
+pub fn pages(
+    client: &Client,
+    guard: Option<&Position>,
+    mut step: Step,
+    mut take: impl FnMut(ChangesWritten),
+) -> Result<(), CliError> {
+    let expected = guard.map(|guard| guard.next.clone()).unwrap_or_default();
+    loop {
+        let sent = send(client, &ChangeBatch { position: guard.cloned(), steps: vec![step.clone()] });
+        let (Action::Clear { after, first, .. }
+        | Action::Sweep { after, first, .. }
+        | Action::Count { after, first, .. }) = &mut step.action
+        else {
+            return sent.map(take).map_err(failure);
+        };
+        match sent.and_then(|written| check(written, &expected)) {
+            Ok(written) => {
+                after.clone_from(&written.after);
+                take(written);
+                if after.is_none() {
+                    return Ok(());
+                }
+            }
+            Err(SendError::TooLarge(_)) if *first > 1 => *first /= 2,
+            Err(error) => return Err(failure(error)),
+        }
+    }
+}
+
+/// Checks that a batch has left the position at `next`. If the response to an earlier attempt was lost, this one finds it there.
+fn check(written: ChangesWritten, next: &Value) -> Result<ChangesWritten, SendError> {
+    if written.position == *next {
+        return Ok(written);
+    }
+    let message = "The follower's position was changed by another follower, or by a restore. Run the command again.";
+    Err(SendError::Fatal(CliError::new(Exit::Refused, message)))
+}
+
 /// Sends a batch, with retries.
 pub fn send(client: &Client, batch: &ChangeBatch) -> Result<ChangesWritten, SendError> {
     let body = serde_json::to_vec(batch).expect("a batch has a JSON form");
     with_retries(client, &CancelFlag::default(), || client.import_changes(&body))
 }
 
-fn failure(error: SendError) -> CliError {
+/// The failure of a batch that is not sent again.
+pub fn failure(error: SendError) -> CliError {
     match error {
         SendError::TooLarge(reason) => CliError::new(Exit::Refused, reason),
         SendError::Fatal(failure) => failure,

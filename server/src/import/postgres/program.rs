@@ -9,9 +9,8 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// These make dumps and decoded changes format values identically, regardless of the server's settings.
-const SETTINGS: &str = "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=3 -c bytea_output=hex \
-    -c standard_conforming_strings=on -c search_path= -c statement_timeout=0 -c idle_in_transaction_session_timeout=0";
+/// How the source lists the sessions of an import.
+pub const APPLICATION_NAME: &str = "vivarium import";
 /// The connect timeout, in seconds.
 const CONNECT_SECONDS: &str = "10";
 /// The maximum amount of standard error that a failure quotes.
@@ -31,9 +30,8 @@ impl Program {
         let mut command = Command::new(name);
         command.arg("--no-password").arg(format!("--dbname={}", url.public)).stdin(Stdio::null());
         command.envs(url.password.as_ref().map(|password| ("PGPASSWORD", password)));
-        let mut options = std::env::var_os("PGOPTIONS").unwrap_or_default();
-        options.extend([" ", SETTINGS].map(std::ffi::OsString::from));
-        command.env("PGOPTIONS", options).env("PGCLIENTENCODING", "UTF8").env("PGAPPNAME", "vivarium import");
+        // Poolers take these three, unlike `PGOPTIONS`.
+        command.env("PGTZ", "UTC").env("PGCLIENTENCODING", "UTF8").env("PGAPPNAME", APPLICATION_NAME);
         command.env("PGCONNECT_TIMEOUT", std::env::var_os("PGCONNECT_TIMEOUT").unwrap_or(CONNECT_SECONDS.into()));
         command
     }
@@ -59,12 +57,6 @@ impl Program {
     /// Its standard input, if that is a pipe.
     pub fn input(&mut self) -> Option<ChildStdin> {
         self.child.stdin.take()
-    }
-
-    /// Kills it, unless it has already exited.
-    pub fn end(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 
     /// Waits for it to exit, after its output has ended.
@@ -116,6 +108,7 @@ impl Read for EndMark {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        self.end();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }

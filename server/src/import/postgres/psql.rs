@@ -1,6 +1,7 @@
 //! A session with PostgreSQL, through one `psql`. An error ends it.
 
 use super::program::Program;
+use super::settings;
 use super::url::DatabaseUrl;
 use crate::terminal::{CliError, Exit};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -25,9 +26,26 @@ impl Psql {
         Psql::start(Program::connecting("psql", url).process_group(0))
     }
 
-    /// As [`Psql::connect`], for the replication protocol. Ctrl-C cancels its command.
+    /// As [`Psql::connect`], with a follower's [`settings`]. It is a replication session, because a pooler either refuses
+    /// one or gives it a server of its own, so that its settings and its lock stay with it.
+    pub fn for_follower(url: &DatabaseUrl) -> Result<Psql, CliError> {
+        Psql::start(Program::connecting("psql", &url.for_replication()).process_group(0))?.established()
+    }
+
+    /// As [`Psql::for_follower`], but Ctrl-C cancels its command.
     pub fn replicate(url: &DatabaseUrl) -> Result<Psql, CliError> {
-        Psql::start(&mut Program::connecting("psql", &url.for_replication()))
+        Psql::start(&mut Program::connecting("psql", &url.for_replication()))?.established()
+    }
+
+    fn established(mut self) -> Result<Psql, CliError> {
+        let advice = "--follow needs a user with REPLICATION, and the server's own address unless its pooler passes replication.";
+        let kind =
+            self.row("SELECT backend_type FROM pg_catalog.pg_stat_activity WHERE pid = pg_catalog.pg_backend_pid()");
+        if kind.map_err(|failure| CliError::new(failure.exit, format!("{failure}\n{advice}")))? != ["walsender"] {
+            return Err(CliError::new(Exit::Refused, advice));
+        }
+        settings::establish(|query| self.query(query))?;
+        Ok(self)
     }
 
     fn start(command: &mut Command) -> Result<Psql, CliError> {
@@ -59,30 +77,16 @@ impl Psql {
 
     /// Runs a statement whose values have no tabs, line ends or backslashes, unless it is a `COPY`.
     pub fn command<const COLUMNS: usize>(&mut self, statement: &str) -> Result<Vec<[String; COLUMNS]>, CliError> {
-        let mut rows = Vec::new();
-        self.each(statement, |row| {
-            rows.push(row);
-            Ok(())
-        })?;
-        Ok(rows)
-    }
-
-    /// As [`Psql::command`], holding one row at a time. The session is unusable after `take` fails.
-    pub fn each<const COLUMNS: usize>(
-        &mut self,
-        statement: &str,
-        mut take: impl FnMut([String; COLUMNS]) -> Result<(), CliError>,
-    ) -> Result<(), CliError> {
         // `COPY` never writes the line that ends its data.
         if self.input.write_all(format!("{statement};\n\\echo '\\\\.'\n").as_bytes()).is_err() {
             return Err(self.ended());
         }
-        let mut line = Vec::new();
+        let (mut rows, mut line) = (Vec::new(), Vec::new());
         loop {
             line.clear();
             let read = (&mut self.output).take(ITEM_BYTES_MAX as u64).read_until(b'\n', &mut line);
             let cells: Cells = match line.strip_suffix(b"\n") {
-                Some(b"\\.") => return Ok(()),
+                Some(b"\\.") => return Ok(rows),
                 Some(row) => copy::read(row).map_err(unexpected)?,
                 None if read.is_ok_and(|bytes| bytes == ITEM_BYTES_MAX) => {
                     return Err(CliError::new(
@@ -93,13 +97,8 @@ impl Psql {
                 None => return Err(self.ended()),
             };
             let cells = Vec::from_iter(cells.into_iter().map(Option::unwrap_or_default));
-            take(cells.try_into().map_err(|_| unexpected("other columns"))?)?;
+            rows.push(cells.try_into().map_err(|_| unexpected("other columns"))?);
         }
-    }
-
-    /// Ends the session, which frees its locks.
-    pub fn close(&mut self) {
-        self.program.end();
     }
 
     fn ended(&mut self) -> CliError {

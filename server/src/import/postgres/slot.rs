@@ -1,27 +1,18 @@
-//! A logical replication slot with `test_decoding`. It is peeked, not consumed, and advanced only past applied changes.
+//! A logical replication slot with `test_decoding`.
 
 use super::psql::{Psql, unexpected};
 use super::url::DatabaseUrl;
+use crate::import::send::CancelFlag;
 use crate::terminal::{CliError, Exit};
+use std::time::{Duration, Instant};
 use vivarium_sql::dump::Lsn;
 
-/// PostgreSQL ends a read at the first commit after this many messages.
-const MESSAGES_FIRST: u32 = 10_000;
-/// Whole transactions beyond this size are left for the next read.
-const READ_BYTES: usize = 32 << 20;
-/// A transaction is accumulated in memory.
-const TRANSACTION_BYTES_MAX: usize = 512 << 20;
+/// How long to wait for a killed follower's sessions to end, and the pause between looks.
+const SESSION_WAIT: Duration = Duration::from_secs(10);
+const SESSION_POLL: Duration = Duration::from_millis(100);
 
 /// A slot, by its name, which needs no escapes in a statement.
 pub struct Slot(String);
-
-/// A committed transaction.
-pub struct Transaction {
-    /// The end of its commit in the log.
-    pub lsn: Lsn,
-    /// Its changes, as `test_decoding` writes them.
-    pub messages: Vec<String>,
-}
 
 impl Slot {
     /// A new name.
@@ -65,14 +56,16 @@ impl Slot {
 
     /// Drops it, if it exists.
     pub fn drop(&self, psql: &mut Psql) -> Result<(), CliError> {
+        self.release(psql)?;
         psql.query::<1>(&format!("SELECT pg_drop_replication_slot(slot_name) FROM {}", self.row())).map(drop)
     }
 
-    /// Checks that the slot has every change after `applied`, and releases the earlier ones.
+    /// Checks that the slot is free and has every change after `applied`. Returns how much it has confirmed.
     ///
     /// # Errors
     /// When changes are lost, or psql fails.
-    pub fn advance(&self, psql: &mut Psql, applied: Lsn) -> Result<(), CliError> {
+    pub fn check(&self, psql: &mut Psql, applied: Lsn) -> Result<Lsn, CliError> {
+        self.release(psql)?;
         let found =
             psql.query(&format!("SELECT confirmed_flush_lsn, to_jsonb(s) ->> 'wal_status' FROM {}", self.row()))?;
         let reason = match found.first() {
@@ -81,40 +74,10 @@ impl Slot {
             Some([confirmed, _]) if lsn(confirmed)? > applied => {
                 "is ahead of this database: another program has read it, or a backup was restored here"
             }
-            Some([confirmed, _]) if lsn(confirmed)? == applied => return Ok(()),
-            Some(_) => {
-                return psql
-                    .query::<1>(&format!("SELECT pg_replication_slot_advance('{}', '{applied}')", self.0))
-                    .map(drop);
-            }
+            Some([confirmed, _]) => return lsn(confirmed),
         };
-        let advice =
-            "Changes are missing here. --follow --restart deletes the imported records and copies all rows again.";
+        let advice = "Changes are missing here. --follow --restart copies all rows again.";
         Err(CliError::new(Exit::Refused, format!("The replication slot {} {reason}.\n{advice}", self.0)))
-    }
-
-    /// Peeks at the first transactions, and reports whether they include all that commit up to `end`.
-    ///
-    /// # Errors
-    /// When a transaction is too large, or psql fails.
-    pub fn peek(&self, psql: &mut Psql, end: Lsn) -> Result<(Vec<Transaction>, bool), CliError> {
-        let mut limit = MESSAGES_FIRST;
-        loop {
-            // A custom message may hold any bytes.
-            let statement = format!(
-                "COPY (SELECT lsn, CASE WHEN data LIKE 'message:%' THEN '' ELSE data END \
-                 FROM pg_logical_slot_peek_changes('{}', '{end}', {limit}, 'skip-empty-xacts', '1')) TO STDOUT",
-                self.0
-            );
-            let mut read = Read::default();
-            psql.each(&statement, |[at, message]| read.add(&at, message))?;
-            let is_all = read.rows < limit as usize && !read.is_cut;
-            // Custom messages count towards the limit, and come without a commit.
-            if is_all || !read.transactions.is_empty() {
-                return Ok((read.transactions, is_all));
-            }
-            limit = limit.saturating_mul(2);
-        }
     }
 
     /// A warning that the slot retains WAL, with the command that drops it.
@@ -127,43 +90,34 @@ impl Slot {
         )
     }
 
+    /// Ends the stream that an earlier follower has left behind, and waits for it. The caller has the lock.
+    fn release(&self, psql: &mut Psql) -> Result<(), CliError> {
+        psql.query::<1>(&format!(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid IN (SELECT active_pid FROM {}) \
+             AND usename = session_user AND application_name = current_setting('application_name')",
+            self.row()
+        ))?;
+        if wait_for(|| Ok(psql.query::<1>(&format!("SELECT active_pid FROM {} AND active", self.row()))?.is_empty()))? {
+            return Ok(());
+        }
+        Err(CliError::new(Exit::Refused, format!("Another program is reading the replication slot {}.", self.0)))
+    }
+
     fn row(&self) -> String {
         format!("pg_replication_slots s WHERE slot_name = '{}'", self.0)
     }
 }
 
-/// The rows of one read.
-#[derive(Default)]
-struct Read {
-    transactions: Vec<Transaction>,
-    bytes: usize,
-    open: Vec<String>,
-    open_bytes: usize,
-    rows: usize,
-    is_cut: bool,
-}
-
-impl Read {
-    fn add(&mut self, at: &str, message: String) -> Result<(), CliError> {
-        self.rows += 1;
-        if self.bytes > READ_BYTES {
-            self.is_cut = true;
-        } else if message.starts_with("COMMIT") {
-            self.bytes += std::mem::take(&mut self.open_bytes);
-            self.transactions.push(Transaction { lsn: lsn(at)?, messages: std::mem::take(&mut self.open) });
-        } else if !message.is_empty() && !message.starts_with("BEGIN") {
-            self.open_bytes += message.len();
-            self.open.push(message);
+/// Whether a condition comes true while another session ends, or finishes its commit.
+pub fn wait_for(mut holds: impl FnMut() -> Result<bool, CliError>) -> Result<bool, CliError> {
+    let (began, pause) = (Instant::now(), CancelFlag::default());
+    while !holds()? {
+        if began.elapsed() > SESSION_WAIT {
+            return Ok(false);
         }
-        if self.open_bytes <= TRANSACTION_BYTES_MAX {
-            return Ok(());
-        }
-        let size = TRANSACTION_BYTES_MAX >> 20;
-        let message = format!(
-            "A transaction of the source has more than {size} MiB of changes. Copy all rows again with --follow --restart."
-        );
-        Err(CliError::new(Exit::Refused, message))
+        pause.wait(SESSION_POLL);
     }
+    Ok(true)
 }
 
 /// Parses an LSN.

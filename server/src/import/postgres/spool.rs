@@ -55,13 +55,13 @@ impl Spool {
         Ok(())
     }
 
-    /// Removes and returns the rows of a table.
+    /// The rows of a table.
     ///
     /// # Errors
     /// As [`Spool::add`].
-    pub fn take(&mut self, table: usize) -> Result<Frames, CliError> {
+    pub fn frames(&mut self, table: usize) -> Result<Frames, CliError> {
         self.flush()?;
-        Ok(Frames { file: Arc::clone(&self.file), frames: self.frames.remove(&table).unwrap_or_default() })
+        Ok(Frames { file: Arc::clone(&self.file), frames: self.frames.get(&table).cloned().unwrap_or_default() })
     }
 
     fn flush(&mut self) -> Result<(), CliError> {

@@ -3,6 +3,7 @@
 //! Invariant: its password reaches programs through their environment only, and no message quotes a URL as it was given.
 
 use crate::terminal::{CliError, Exit};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
@@ -57,6 +58,29 @@ impl DatabaseUrl {
             public: format!("{}{separator}replication=database", self.public),
             password: self.password.clone(),
         }
+    }
+
+    /// The same database, with more command-line options for the server; `None` if the URL has no `options`.
+    pub fn with_more_options(&self, more: &str) -> Option<DatabaseUrl> {
+        let (place, query) = self.public.split_once('?')?;
+        let more = format!(" {more}").replace(' ', "%20").replace('=', "%3D");
+        let extended = |one: &str| if one.starts_with("options=") { format!("{one}{more}") } else { one.to_owned() };
+        let public = format!("{place}?{}", Vec::from_iter(query.split('&').map(extended)).join("&"));
+        (public != self.public).then(|| DatabaseUrl { public, password: self.password.clone() })
+    }
+
+    /// Its parameters after the `?`, decoded.
+    pub fn parameters(&self) -> BTreeMap<String, Vec<u8>> {
+        let query = self.public.split_once('?').unwrap_or_default().1;
+        let pairs = query.split('&').filter_map(|parameter| parameter.split_once('='));
+        let pairs = pairs.map(|pair| if pair == ("ssl", "true") { ("sslmode", "require") } else { pair });
+        pairs.map(|(name, value)| (String::from_utf8_lossy(&decode(name)).into_owned(), decode(value))).collect()
+    }
+
+    /// Its hosts with their ports, separated by commas.
+    pub fn hosts(&self) -> String {
+        let authority = self.public.split(['/', '?']).nth(2).unwrap_or_default();
+        authority.rsplit('@').next().unwrap_or_default().to_owned()
     }
 
     /// The name of the database, if the URL has one.

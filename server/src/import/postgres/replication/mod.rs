@@ -1,0 +1,26 @@
+//! A client of PostgreSQL's replication protocol.
+//!
+//! psql cannot stream, and `pg_recvlogical` confirms changes as soon as it has printed them, before they are applied.
+
+mod certificate;
+mod connection;
+mod parameters;
+mod scram;
+mod stream;
+mod tls;
+
+pub use connection::Connection;
+pub use parameters::Parameters;
+pub use stream::{Stream, Transaction};
+
+use crate::terminal::{CliError, Exit};
+
+/// A failure after which another attempt may succeed.
+fn lost(reason: impl std::fmt::Display) -> CliError {
+    CliError::new(Exit::Unreachable, format!("The replication connection to PostgreSQL failed: {reason}."))
+}
+
+/// The failure for a feature of libpq that this client lacks.
+fn unsupported(what: &str) -> CliError {
+    CliError::new(Exit::Refused, format!("The replication connection of --follow does not support {what}."))
+}
