@@ -1,5 +1,5 @@
 //! Runs the list transactions of the workload `interactive` as an SQL client's block would: one call after the other, with
-//! pauses and savepoints between them. The reply has the form of the same task's GraphQL response.
+//! pauses, savepoints and schema changes between them. The reply has the form of the same task's GraphQL response.
 //!
 //! An interactive commit has no idempotency key, so a block stores its reply in a `Receipt`, as an application would.
 
@@ -9,7 +9,8 @@ use madsim::time::sleep;
 use serde_json::{Value as Json, json};
 use std::time::Duration;
 use vivarium_consensus::Error;
-use vivarium_schema::database::interactive::{Attempts, Interactive, Mode, Query};
+use vivarium_schema::database::Error as SchemaError;
+use vivarium_schema::database::interactive::{Attempts, Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
 use vivarium_schema::filter::{Criterion, Operator};
 use vivarium_schema::view::Record;
 use vivarium_schema::{ApiError, Code, Database, Input, Session, TransactionError};
@@ -21,6 +22,13 @@ const BLOCK_TIME_MAX: Duration = Duration::from_secs(30);
 const PAUSE_MICROS_MAX: u64 = 2_000;
 /// The value of appends that are rolled back. No step has it.
 const UNDONE: u64 = 0;
+/// One in so many parts changes the schema. Each change makes all concurrent blocks run again.
+const PARTS_PER_SCHEMA_CHANGE: u64 = 16;
+/// The two indexes that can serve the reads of a list. An entry that the index lacks is lost to its readers.
+const LIST_INDEXES: [&str; 2] = [
+    "type Entry @collection {\n  id: ID!\n  list: Int! @index\n",
+    "type Entry @collection @index(fields: [\"list\", \"place\"]) {\n  id: ID!\n  list: Int!\n",
+];
 
 struct Block<'a> {
     database: &'a Database,
@@ -89,6 +97,9 @@ impl Block<'_> {
             if mode == Mode::ReadWrite && self.draw(3) == 0 {
                 self.append_and_undo(list).await?;
             }
+            if mode == Mode::ReadWrite && self.draw(PARTS_PER_SCHEMA_CHANGE) == 0 {
+                self.replace_index().await?;
+            }
             if let Part::Append { value, .. } = *part {
                 self.append(list, value, place).await?;
                 payload = Some(format!("a{place}"));
@@ -109,12 +120,28 @@ impl Block<'_> {
             self.append(list, UNDONE, 1).await?;
             self.open.release(inner);
         }
+        if self.draw(4) == 0 {
+            sometimes("a block rolls back a schema change");
+            self.replace_index().await?;
+        }
         sometimes("a block rolls back to a savepoint");
         self.open.roll_back_to(outer);
         if self.draw(2) == 0 {
             self.open.release(outer);
         }
         Ok(())
+    }
+
+    /// Drops the index of the lists, and builds the other one. No entry is rewritten, since its version gives its order.
+    async fn replace_index(&mut self) -> Result<(), TransactionError> {
+        let ([one, other], sdl) = (LIST_INDEXES, self.open.catalog().sdl.clone());
+        let next = if sdl.contains(one) { sdl.replace(one, other) } else { sdl.replace(other, one) };
+        assert_ne!(next, sdl, "the schema has one of the indexes");
+        match self.open.change_schema(SchemaEdit { sdl: &next, records_max: usize::MAX }).await {
+            Ok(()) => Ok(()),
+            Err(SchemaRefusal::Invalid(SchemaError::Consensus(error))) => Err(error.into()),
+            Err(refusal) => panic!("all entries fit both indexes: {refusal:?}"),
+        }
     }
 
     async fn append(&mut self, list: u64, value: u64, place: usize) -> Result<(), TransactionError> {

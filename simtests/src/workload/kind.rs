@@ -79,7 +79,7 @@ pub enum Workload {
     Expiry,
     /// Key-value pairs as registers and counters, in transactions with documents.
     Kv,
-    /// The transactions of `append` as blocks of several calls, with pauses and savepoints.
+    /// The transactions of `append` as blocks of several calls, with pauses, savepoints and schema changes.
     Interactive,
 }
 
