@@ -98,8 +98,12 @@ pub(in crate::database) async fn resume_interrupted(database: Weak<Inner>) {
     }
 }
 
-/// Deletes the rows that a committed transaction has dropped. [`resume_interrupted`] takes over if this fails.
+/// Deletes the rows that a committed transaction has dropped. [`resume_interrupted`] takes over if this fails, or
+/// if this node is at work on a change.
 pub(in crate::database) fn delete_dropped_later(inner: Arc<Inner>) {
+    if !inner.active_changes.is_empty() {
+        return;
+    }
     let delete = async move {
         let guard = inner.active_changes.begin().await;
         if let Err(error) = runner::resume(&inner.node, inner.id, guard.report()).await {
