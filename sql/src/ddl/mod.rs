@@ -201,7 +201,6 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
         }
         S::CreatePolicy(_) | S::Grant(_) | S::Revoke(_) => ("a grant or a policy", hint::RIGHTS),
         S::CreateRole(_) | S::AlterRole { .. } | S::CreateUser(_) => ("a role", hint::USERS),
-        S::CreateDatabase { .. } => ("CREATE DATABASE", "Create it with POST /db, or with `vivarium database create`."),
         _ => return None,
     })
 }

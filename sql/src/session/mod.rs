@@ -5,6 +5,7 @@
 mod context;
 mod copy;
 mod copy_format;
+mod databases;
 mod execute;
 mod extended;
 pub(crate) mod functions;

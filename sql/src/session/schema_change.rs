@@ -5,6 +5,7 @@
 
 use super::Session;
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
+use super::transaction::{Block, not_in_block};
 use crate::ddl::{DdlResult, Draft, Emptiness, SchemaChangeStep};
 use crate::port::lock;
 use crate::port::message::Severity;
@@ -45,8 +46,8 @@ impl SchemaChange {
 impl Session<'_> {
     /// Runs a DDL statement, and returns its tag.
     pub(super) fn define(&mut self, statement: &ast::Statement) -> Result<&'static str> {
-        if matches!(statement, ast::Statement::CreateIndex(create) if create.concurrently) {
-            self.transaction.refuse_block("CREATE INDEX CONCURRENTLY")?;
+        if matches!(statement, ast::Statement::CreateIndex(create) if create.concurrently) && self.transaction.block != Block::None {
+            return Err(not_in_block("CREATE INDEX CONCURRENTLY"));
         }
         let outcome = match self.transaction.schema_change.clone() {
             Some(SchemaChange { online: Some(mut online), version, postponed: postponed @ Some(_) }) => {

@@ -94,14 +94,6 @@ impl Transaction {
         Ok(())
     }
 
-    pub fn refuse_block(&self, what: &str) -> Result<()> {
-        if self.block != Block::None {
-            let message = format!("{what} cannot run inside a transaction block");
-            return Err(Error::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
-        }
-        Ok(())
-    }
-
     fn with_snapshot(&self, call: impl FnOnce(&mut Interactive) -> Result<()>) -> Result<()> {
         self.snapshot.as_ref().map_or(Ok(()), |source| source.with(call))
     }
@@ -267,6 +259,10 @@ pub(super) fn access_mode(modes: &[TransactionMode]) -> Option<bool> {
         TransactionMode::AccessMode(mode) => Some(*mode == TransactionAccessMode::ReadOnly),
         TransactionMode::IsolationLevel(_) => None,
     })
+}
+
+pub(super) fn not_in_block(statement: &str) -> Error {
+    Error::new(SqlState::ACTIVE_SQL_TRANSACTION, format!("{statement} cannot run inside a transaction block"))
 }
 
 pub(super) fn check_name(name: &str) -> Result<()> {

@@ -10,7 +10,7 @@ use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
 use vivarium_sql_engine::{
-    Binder, Column, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, object_name,
+    Binder, Column, Command, Error, Result, Row, SqlState, Type, Utc, Value, identifier, is_default, object_name,
 };
 
 impl Session<'_> {
@@ -63,7 +63,15 @@ impl Session<'_> {
             Syntax::UNLISTEN { .. } => "UNLISTEN",
             Syntax::Analyze(_) => "ANALYZE",
             Syntax::Vacuum(_) => "VACUUM",
-            other => return Err(unsupported(other)),
+            other => match Command::of(other) {
+                Some(Command::CreateDatabase { name, options }) => {
+                    self.create_database(&identifier(&name), &options).map(|()| "CREATE DATABASE")?
+                }
+                Some(Command::DropDatabase { name, if_exists }) => {
+                    self.drop_database(&identifier(&name), if_exists).map(|()| "DROP DATABASE")?
+                }
+                _ => return Err(unsupported(other)),
+            },
         }))
     }
 

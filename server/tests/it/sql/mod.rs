@@ -3,6 +3,7 @@
 mod access;
 mod bounds;
 pub mod client;
+mod databases;
 pub mod fixture;
 mod migrations;
 mod protocol;

@@ -22,6 +22,10 @@ pub enum Command {
     Do { language: String, body: String },
     /// `SET CONSTRAINTS`; no names stand for `ALL`.
     SetConstraints { names: Option<Vec<ObjectName>>, is_deferred: bool },
+    /// `CREATE DATABASE`, with the lowercase names and the values of its options.
+    CreateDatabase { name: Ident, options: Vec<(String, String)> },
+    /// `DROP DATABASE`, with or without `FORCE`.
+    DropDatabase { name: Ident, if_exists: bool },
     /// `ALTER SEQUENCE`.
     AlterSequence { name: ObjectName, if_exists: bool, changes: Vec<SequenceChange> },
     /// An `ALTER TABLE` whose only action changes or drops the identity of a column.
@@ -89,6 +93,16 @@ fn command(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
             expect(parser, "immediate")?;
         }
         Command::SetConstraints { names, is_deferred }
+    } else if take(parser, "create database") {
+        Command::CreateDatabase { name: parser.parse_identifier()?, options: database_options(parser)? }
+    } else if take(parser, "drop database") {
+        let (if_exists, name) = (take(parser, "if exists"), parser.parse_identifier()?);
+        if take(parser, "with") || parser.peek_token_ref().token == Token::LParen {
+            parser.expect_token(&Token::LParen)?;
+            expect(parser, "force")?;
+            parser.expect_token(&Token::RParen)?;
+        }
+        Command::DropDatabase { name, if_exists }
     } else if take(parser, "alter sequence") {
         let (if_exists, name) = (take(parser, "if exists"), parser.parse_object_name(false)?);
         Command::AlterSequence { name, if_exists, changes: sequence::changes(parser)? }
@@ -106,6 +120,27 @@ fn command(parser: &mut Parser) -> Result<Option<Command>, ParserError> {
         }
         Command::AlterIdentity { table, if_exists, column, changes }
     }))
+}
+
+fn database_options(parser: &mut Parser) -> Result<Vec<(String, String)>, ParserError> {
+    let mut options = Vec::new();
+    take(parser, "with");
+    while matches!(parser.peek_token_ref().token, Token::Word(_)) {
+        let is_limit = take(parser, "connection limit");
+        let name = if is_limit { "connection_limit".to_owned() } else { identifier(&parser.parse_identifier()?) };
+        let _ = parser.consume_token(&Token::Eq);
+        let sign = if parser.consume_token(&Token::Minus) { "-" } else { "" };
+        let token = &parser.peek_token_ref().token;
+        let value = match (token, string(token)) {
+            (_, Some(text)) => text.to_owned(),
+            (Token::Word(word), _) => word.value.clone(),
+            (Token::Number(digits, _), _) => format!("{sign}{digits}"),
+            _ => return parser.expected_ref("a value", parser.peek_token_ref()),
+        };
+        parser.advance_token();
+        options.push((name, value));
+    }
+    Ok(options)
 }
 
 fn language(parser: &mut Parser) -> Result<Option<String>, ParserError> {
