@@ -81,10 +81,8 @@ fn refusal(verb: &str, name: &str, abort: TransactionError) -> Error {
             Error::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied to {verb} database"))
                 .with_hint("It needs a cluster key with the role admin.")
         }
-        Code::BadUserInput => {
-            Error::new(SqlState::FEATURE_NOT_SUPPORTED, format!("cannot {verb} database \"{name}\""))
-                .with_detail(failure.message)
-        }
+        Code::BadUserInput => Error::new(SqlState::FEATURE_NOT_SUPPORTED, format!("cannot {verb} database \"{name}\""))
+            .with_detail(failure.message),
         _ => of_failure(*failure),
     }
 }

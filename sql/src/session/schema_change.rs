@@ -46,7 +46,9 @@ impl SchemaChange {
 impl Session<'_> {
     /// Runs a DDL statement, and returns its tag.
     pub(super) fn define(&mut self, statement: &ast::Statement) -> Result<&'static str> {
-        if matches!(statement, ast::Statement::CreateIndex(create) if create.concurrently) && self.transaction.block != Block::None {
+        if matches!(statement, ast::Statement::CreateIndex(create) if create.concurrently)
+            && self.transaction.block != Block::None
+        {
             return Err(not_in_block("CREATE INDEX CONCURRENTLY"));
         }
         let outcome = match self.transaction.schema_change.clone() {

@@ -85,7 +85,7 @@ pub(super) async fn locate(
 /// new field must not get the number of one that old versions of the records still hold.
 pub(super) async fn reserve_numbers(attempt: &mut Attempt<'_>, dropped: &mut Catalog) -> NodeResult<()> {
     let mut past = PastCatalogs::of(attempt);
-    while let Some((_, catalog)) = past.next(&mut attempt.transaction).await? {
+    while let Some((_, catalog, _)) = past.next(&mut attempt.transaction).await? {
         for each in &mut dropped.collections {
             each.next_field = catalog.collection(each.id).map_or(0, |later| later.next_field).max(each.next_field);
         }
@@ -116,8 +116,8 @@ impl PastCatalogs {
         PastCatalogs { database: attempt.database.id(), until: attempt.schema.version, left: CATALOGS_MAX }
     }
 
-    /// The next older catalog, and the commit that replaced it.
-    async fn next(&mut self, transaction: &mut Transaction) -> NodeResult<Option<(Version, Catalog)>> {
+    /// The next older catalog, with the commit that replaced it and the conversions of that change.
+    async fn next(&mut self, transaction: &mut Transaction) -> NodeResult<Option<(Version, Catalog, Vec<Conversion>)>> {
         if self.left == 0 || self.until <= transaction.oldest_database_version(self.database) {
             return Ok(None);
         }
@@ -126,7 +126,11 @@ impl PastCatalogs {
             return Ok(None);
         };
         (self.until, self.left) = (archived.served.start, self.left - 1);
-        Ok(Some((archived.served.end, archived.catalog()?)))
+        let (catalog, migrations) = (archived.catalog()?, archived.migrations()?);
+        let online = catalog.pending.iter().map(|pending| &pending.target);
+        let targets = online.chain(migrations.iter().map(|migration| &migration.target));
+        let conversions = targets.flat_map(|target| target.conversions.clone()).collect();
+        Ok(Some((archived.served.end, catalog, conversions)))
     }
 }
 
@@ -134,8 +138,9 @@ async fn list(attempt: &mut Attempt<'_>) -> NodeResult<Vec<Dropped>> {
     let (database, today, mut past) = (attempt.database.id(), attempt.catalog.clone(), PastCatalogs::of(attempt));
     let undropped = undropped(&mut attempt.transaction, database)?;
     let (mut all, mut seen, mut after) = (Vec::new(), Vec::new(), Catalog::clone(&today));
-    while let Some((dropped, before)) = past.next(&mut attempt.transaction).await? {
-        let (change, last) = (Change { before: &before, after: &after, today: &today }, Version(dropped.0 - 1));
+    while let Some((dropped, before, conversions)) = past.next(&mut attempt.transaction).await? {
+        let change = Change { before: &before, after: &after, today: &today, conversions: &conversions };
+        let last = Version(dropped.0 - 1);
         let is_retained = |id: &CollectionId| attempt.transaction.oldest_version(database, *id) <= last;
         let mut add = |name: String, fields: Vec<String>, retain_micros: u64| {
             let until_micros = dropped.0 + u64::try_from(HISTORY.as_micros()).unwrap_or(0) + retain_micros;
@@ -174,6 +179,7 @@ struct Change<'c> {
     before: &'c Catalog,
     after: &'c Catalog,
     today: &'c Catalog,
+    conversions: &'c [Conversion],
 }
 
 impl Change<'_> {
@@ -183,19 +189,22 @@ impl Change<'_> {
         else {
             return false;
         };
-        let mut conversions = self.before.pending.iter().flat_map(|pending| &pending.target.conversions);
-        let is_converted = conversions.any(|conversion| {
+        let is_converted = self.conversions.iter().any(|conversion| {
             matches!(conversion, Conversion::Values { owner, from, .. } if (*owner, *from) == (object.owner, field.id))
         });
-        // A relation takes nothing from the value that it replaces.
-        let is_kept =
-            object.successor(field, after).is_some_and(|new| new.relation().is_none() || field.relation().is_some());
+        // A transaction can convert a field and then drop it, or drop it and then add another of its name.
+        let is_value = |field: &Field| field.relation().is_none() && field.computed.is_none();
+        let is_kept = object.successor(field, after).is_some_and(|new| {
+            let is_replaced = new.id != field.id && is_value(field) && is_value(new);
+            // A relation takes nothing from the value that it replaces.
+            is_converted || !is_replaced && (new.relation().is_none() || field.relation().is_some())
+        }) || is_converted && self.before.pending.is_some();
         let has_data = match field.kind {
             FieldKind::ManyToMany { links, .. } => !has_links(self.after, links),
             _ => field.is_stored() && field.computed.is_none(),
         };
         let goes_with_target = field.relation().is_some_and(|(target, _)| self.after.collection(target).is_none());
-        !(is_converted || is_kept || goes_with_target) && (has_data || object.counterpart(field, today).is_none())
+        !(is_kept || goes_with_target) && (has_data || object.counterpart(field, today).is_none())
     }
 
     /// The fields of remaining types that referred to a collection.

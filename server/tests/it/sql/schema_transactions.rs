@@ -128,3 +128,17 @@ fn history_is_shown_in_the_schema_that_a_transaction_has_made() {
     assert_eq!(then(&admin, "n"), json!([{ "n": 1 }]));
     assert_eq!(then(&reader, "n level"), json!([{ "n": "1", "level": "7" }]));
 }
+
+#[test]
+fn a_column_that_a_transaction_has_replaced_can_be_undropped() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE notes (body text, n int); INSERT INTO notes VALUES ('keep me', 1)");
+    session.run("ALTER TABLE notes DROP body; ALTER TABLE notes ADD body text, ALTER n TYPE text");
+    let undrop = |name: &str| {
+        let text = format!("mutation {{ undrop(names: [{name:?}]) {{ names }} }}");
+        server.post("/admin/graphql", None, &query(&text))
+    };
+    assert_eq!(undrop("Note.n").code(), "NOT_FOUND");
+    data(&undrop("Note.body"));
+    assert_eq!(session.rows("SELECT body, n FROM notes"), "keep me|1");
+}
