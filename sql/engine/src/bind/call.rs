@@ -2,7 +2,7 @@
 
 use sqlparser::ast::{self, Expr as Ast, FunctionArg, FunctionArgExpr, FunctionArguments};
 
-use super::{Binder, Typed, refuse, scope::Clause};
+use super::{Binder, Typed, coerce::comparison_type, refuse, scope::Clause};
 use crate::{
     Error, NO_MODIFIER, Order, Result, SqlState, Type,
     function::{Body, resolve},
@@ -104,6 +104,7 @@ impl Binder<'_> {
                     self.conditional(|binder| binder.exprs(args()?)).and_then(|args| self.unify(args, "COALESCE"))?;
                 Typed::new(Expr::new(Op::Coalesce, args), ty)
             }
+            ("nullif", _) if args()?.len() == 2 => self.null_if(args()?[0], args()?[1])?,
             ("grouping", _) if self.scope().clause.aggregates => {
                 let args: Vec<Expr> = self.exprs(args()?)?.into_iter().map(|arg| arg.expr).collect();
                 Typed::new(Expr::new(Op::Grouping, args), Type::Int4)
@@ -124,6 +125,21 @@ impl Binder<'_> {
             }
             _ => return Ok(None),
         }))
+    }
+
+    /// The result has the first operand's type if PostgreSQL compares the two without converting it.
+    fn null_if(&mut self, left: &Ast, right: &Ast) -> Result<Typed> {
+        use Type::*;
+        let (left, right) = (self.expr(left)?, self.expr(right)?);
+        let compared = comparison_type(&[left.ty, right.ty], "=")?;
+        let kept = match (left.ty, compared) {
+            (Int2 | Int4, Int4 | Int8) | (Float4, Float8) | (Name | Char, Text) => left.ty,
+            (Date | Timestamp, Timestamp | TimestampTz) => left.ty,
+            _ => compared,
+        };
+        let right = Typed::new(self.comparable(right, compared)?, if compared == Bpchar { Text } else { compared });
+        let left = Typed::new(self.coerce(left, kept)?, kept);
+        self.call("nullif", vec![left, right])
     }
 
     fn arguments(&mut self, name: &str, function: &ast::Function) -> Result<Vec<Typed>> {
@@ -202,7 +218,7 @@ impl Binder<'_> {
             ));
         }
         let args = Expr::new(Op::Array, aggregate.call.args.clone());
-        let slots = args.slots();
+        let (slots, read) = (args.slots(), || [&args].into_iter().chain(&aggregate.filter));
         if slots.iter().any(|slot| scope.is_aggregate(*slot) || scope.is_window(*slot)) {
             return Err(Error::new(
                 SqlState::GROUPING_ERROR,
@@ -212,7 +228,7 @@ impl Binder<'_> {
         refuse([
             (slots.iter().any(|slot| scope.is_expansion(*slot)), "a set-returning function inside an aggregate"),
             (
-                slots.is_empty() && args.ops().any(|op| matches!(op, Op::Outer(_))),
+                read().all(|expr| expr.slots().is_empty()) && read().any(Expr::is_correlated),
                 "an aggregate over only an outer query's columns",
             ),
         ])?;

@@ -18,6 +18,8 @@ use crate::{
 
 /// The protocol counts parameters in 16 bits.
 const PARAMETERS_MAX: usize = 65_535;
+/// The upper half of an interval's modifier, which lists its fields. The lower half is its precision.
+const INTERVAL_ALL_FIELDS: i32 = 0x7fff << 16;
 
 impl Binder<'_> {
     pub(super) fn expr(&mut self, expr: &Ast) -> Result<Typed> {
@@ -187,6 +189,9 @@ impl Binder<'_> {
             ast::DataType::Custom(name, _) => self.source.named_type(object_name(name).ok()?.last()?),
             _ => None,
         };
+        if let ast::DataType::Interval { fields: None, precision: Some(places) } = data_type {
+            return Ok((Type::Interval, INTERVAL_ALL_FIELDS | (*places).min(6) as i32));
+        }
         Type::from_ast(data_type).or_else(|error| {
             let ty = match data_type {
                 ast::DataType::Array(ast::ArrayElemTypeDef::SquareBracket(element, _)) => {
@@ -289,7 +294,7 @@ impl Binder<'_> {
             Ok(Typed::new(self.expect(typed, Type::Int4, "a subscript")?, Type::Int4))
         };
         let (name, args) = match subscript {
-            ast::Subscript::Index { index } if typed.ty == Type::Jsonb => ("->", vec![typed, self.expr(index)?]),
+            ast::Subscript::Index { index } if typed.ty == Type::Jsonb => ("[]", vec![typed, self.expr(index)?]),
             ast::Subscript::Index { index } if typed.ty == Type::Name => {
                 ("name[]", vec![typed, bound(Some(index), 0)?])
             }

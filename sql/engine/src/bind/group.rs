@@ -19,7 +19,8 @@ type Sets = Vec<Vec<usize>>;
 /// The keys of `GROUP BY`, and its sets as positions among them.
 #[derive(Default)]
 pub(super) struct Grouping {
-    keys: Vec<Expr>,
+    /// Each with the output that it is, if any. Two outputs are different keys even if their expressions are equal.
+    keys: Vec<(Option<usize>, Expr)>,
     sets: Sets,
 }
 
@@ -63,9 +64,10 @@ impl Binder<'_> {
     }
 
     /// A name resolves to an input column before an output column; `ORDER BY` does the opposite.
-    fn group_key(&mut self, expr: &Ast, outputs: &[(String, Typed)]) -> Result<Expr> {
+    fn group_key(&mut self, expr: &Ast, outputs: &[(String, Typed)]) -> Result<(Option<usize>, Expr)> {
         let is_input = matches!(expr, Ast::Identifier(name) if self.scope().unqualified(&identifier(name))?.is_some());
-        let key = match if is_input { None } else { super::select::output_position(expr, outputs, "GROUP BY")? } {
+        let output = if is_input { None } else { super::select::output_position(expr, outputs, "GROUP BY")? };
+        let key = match output {
             Some(at) => self.duplicate(&outputs[at].1)?.expr,
             None => {
                 self.in_clause(Clause { sets: true, ..Clause::plain("GROUP BY") }, |binder| binder.settled(expr))?.expr
@@ -78,13 +80,14 @@ impl Binder<'_> {
             slots if slots.iter().any(|slot| self.scope().is_window(*slot)) => {
                 Err(Error::new(SqlState::WINDOWING_ERROR, "window functions are not allowed in GROUP BY"))
             }
-            _ => Ok(key),
+            _ => Ok((output.or_else(|| outputs.iter().position(|output| output.1.expr == key)), key)),
         }
     }
 }
 
 impl Scope {
     /// Plans the grouping of `input`, and makes `later` and the scope's own later expressions read the groups.
+    /// `later` begins with the outputs.
     pub(super) fn group<'a>(
         &mut self,
         mut input: Plan,
@@ -92,6 +95,7 @@ impl Scope {
         later: impl Iterator<Item = &'a mut Expr>,
     ) -> Result<Plan> {
         let Grouping { keys, sets } = grouping.unwrap_or(Grouping { keys: Vec::new(), sets: vec![Vec::new()] });
+        let (origins, keys): (Vec<_>, Vec<_>) = keys.into_iter().unzip();
         let key_slots: Vec<usize> = keys.iter().flat_map(Expr::slots).collect();
         let early: Vec<_> = self.expansions.extract_if(.., |call| key_slots.contains(&call.slot)).collect();
         if !early.is_empty() {
@@ -100,8 +104,14 @@ impl Scope {
         let plan = Aggregation { slot: self.width, keys, sets, aggregates: std::mem::take(&mut self.aggregates) };
         self.width += 1 + plan.keys.len();
         let (mut windows, mut expansions) = (std::mem::take(&mut self.windows), std::mem::take(&mut self.expansions));
-        later.into_iter().try_for_each(|expr| self.regroup(expr, &plan))?;
-        expansions.iter_mut().flat_map(|call| &mut call.args).try_for_each(|expr| self.regroup(expr, &plan))?;
+        let regroup = |expr: &mut Expr| self.regroup(expr, &plan, &origins);
+        for (output, expr) in later.enumerate() {
+            match origins.iter().position(|origin| *origin == Some(output)).filter(|_| plan.sets.len() > 1) {
+                Some(at) => *expr = Expr::slot(plan.slot + 1 + at),
+                None => regroup(expr)?,
+            }
+        }
+        expansions.iter_mut().flat_map(|call| &mut call.args).try_for_each(regroup)?;
         for window in &mut windows {
             let bounds = [&mut window.start, &mut window.end].into_iter().filter_map(|bound| match bound {
                 FrameBound::Preceding(expr) | FrameBound::Following(expr) => Some(expr),
@@ -115,15 +125,16 @@ impl Scope {
                 .chain(&mut window.function.filter)
                 .chain(&mut window.keys)
                 .chain(bounds);
-            exprs.try_for_each(|expr| self.regroup(expr, &plan))?;
+            exprs.try_for_each(regroup)?;
         }
         (self.windows, self.expansions) = (windows, expansions);
         Ok(Node::Aggregate(input, plan).plan())
     }
 
-    fn regroup(&self, expr: &mut Expr, plan: &Aggregation) -> Result<()> {
+    fn regroup(&self, expr: &mut Expr, plan: &Aggregation, origins: &[Option<usize>]) -> Result<()> {
         let key = |expr: &Expr| plan.keys.iter().position(|key| key == expr);
-        if let Some(at) = key(expr).filter(|_| expr.as_constant().is_none() || plan.sets.len() > 1) {
+        let first_output = (0..plan.keys.len()).filter(|at| plan.keys[*at] == *expr).min_by_key(|at| origins[*at]);
+        if let Some(at) = first_output.filter(|_| expr.as_constant().is_none() || plan.sets.len() > 1) {
             *expr = Expr::slot(plan.slot + 1 + at);
         } else if expr.op == Op::Grouping {
             let keys: Option<Vec<usize>> = expr.args.iter().map(key).collect();
@@ -154,7 +165,7 @@ impl Scope {
                 ));
             }
         }
-        expr.args.iter_mut().try_for_each(|arg| deeper(|| self.regroup(arg, plan)))
+        expr.args.iter_mut().try_for_each(|arg| deeper(|| self.regroup(arg, plan, origins)))
     }
 }
 

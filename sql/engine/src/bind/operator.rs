@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
-use super::{Binder, Bound, Typed, coerce::comparison_type};
+use super::{Binder, Bound, Typed, coerce::{common_type, comparison_type}};
 use crate::{
     Comparison, Error, Result, SqlState, Type, Value,
     error::excerpt,
@@ -166,16 +166,37 @@ impl Binder<'_> {
             };
             return Ok(boolean(Op::Or, list.iter().map(equal).collect::<Result<Vec<_>>>()?));
         }
-        let items = self.exprs(list)?;
-        let ty = comparison_type(&left.iter().chain(&items).map(|typed| typed.ty).collect::<Vec<_>>(), "=")?;
-        let left = self.comparable(left.remove(0), ty)?;
+        // As in PostgreSQL, two or more items that read no column have one type. Any other is compared on its own.
+        let (left, items) = (left.remove(0), self.exprs(list)?);
+        let (mut fixed, mut single): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.expr.slots().is_empty());
+        let mut tests = Vec::new();
+        if fixed.len() > 1 {
+            let copy = self.duplicate(&left)?;
+            tests.push(self.among(copy, fixed)?);
+        } else {
+            single.splice(0..0, fixed.pop());
+        }
+        for item in single {
+            let copy = self.duplicate(&left)?;
+            tests.push(self.compare(vec![copy], Comparison::Equal, vec![item])?.expr);
+        }
+        Ok(if tests.len() == 1 { Typed::new(tests.remove(0), Type::Bool) } else { boolean(Op::Or, tests) })
+    }
+
+    /// Tests whether a value is among others, in their common type.
+    fn among(&mut self, left: Typed, items: Vec<Typed>) -> Result<Expr> {
+        let types: Vec<Type> = [&left].into_iter().chain(&items).map(|typed| typed.ty).collect();
+        let ty = if common_type(&types) == Some(Type::Float4) { Type::Float4 } else { comparison_type(&types, "=")? };
+        // A left side of another type is not narrowed to `real`.
+        let left_type = if ty == Type::Float4 { comparison_type(&[left.ty, ty], "=")? } else { ty };
+        let left = self.comparable(left, left_type)?;
         let items = items.into_iter().map(|item| self.comparable(item, ty)).collect::<Result<Vec<_>>>()?;
         Ok(match items.iter().map(|item| item.as_constant().cloned()).collect::<Option<Vec<Value>>>() {
             Some(mut constants) => {
                 constants.sort_unstable();
-                boolean(Op::In(constants.into()), [left])
+                Expr::new(Op::In(constants.into()), [left])
             }
-            None => boolean(Op::Quantified(Quantified::IN), [left, Expr::new(Op::Array, items)]),
+            None => Expr::new(Op::Quantified(Quantified::IN), [left, Expr::new(Op::Array, items)]),
         })
     }
 

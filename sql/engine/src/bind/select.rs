@@ -213,6 +213,7 @@ fn column_name(mut expr: &Ast) -> Option<String> {
     let mut fallback = None;
     let type_name = |data_type: &ast::DataType| match Type::from_ast(data_type) {
         Ok((Type::Array(&ty) | ty, _)) => ty.name(),
+        Err(_) if matches!(data_type, ast::DataType::Interval { .. }) => "interval".to_owned(),
         Err(_) => data_type.to_string().to_lowercase(),
     };
     let name = loop {

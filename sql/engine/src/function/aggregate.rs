@@ -22,8 +22,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("bit_and bit_or(T) T for int2 int4 int8", Aggregate(Fold::Bits)),
     ("array_agg(E) _E", Aggregate(Fold::Rows(|_, rows| Ok(Value::array(rows.iter().map(|row| row[0].clone())))))),
     ("string_agg(text, text) text", Aggregate(Fold::Rows(string_agg))),
-    ("json_agg(any) json; jsonb_agg(any) jsonb", Aggregate(Fold::Rows(json_agg))),
-    ("json_object_agg(any, any) json; jsonb_object_agg(any, any) jsonb", Aggregate(Fold::Rows(json_agg))),
+    ("jsonb_agg(any) jsonb; jsonb_object_agg(any, any) jsonb", Aggregate(Fold::Rows(jsonb_agg))),
     (
         "variance var_samp var_pop stddev stddev_samp stddev_pop(T) numeric for int2 int4 int8 numeric",
         Aggregate(Fold::Spread),
@@ -192,13 +191,13 @@ fn string_agg(_: &Call, rows: &[Row]) -> Result<Value> {
         .into())
 }
 
-fn json_agg(call: &Call, rows: &[Row]) -> Result<Value> {
+fn jsonb_agg(call: &Call, rows: &[Row]) -> Result<Value> {
     let calls = rows.iter().map(|args| Call { args, ..*call });
     let json = match call.args.len() {
         1 => calls.map(|call| Ok(json::Json::clone(&*call.json(0)?))).collect::<Result<_>>()?,
         _ => json::Json::Object(calls.map(|call| super::json::member(&call, 0)).collect::<Result<_>>()?),
     };
-    json::to_value(json, call.callee.result)
+    Value::jsonb(json)
 }
 
 /// The rows come sorted by `WITHIN GROUP`.

@@ -39,7 +39,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ),
     ("greatest(E, E*) E", Lax(|call| Ok(call.args.iter().rev().filter(|arg| !arg.is_null()).max().cloned().into()))),
     ("least(E, E*) E", Lax(|call| Ok(call.args.iter().min().cloned().into()))),
-    ("nullif(E, E) E", Lax(|call| Ok((call.args[0] != call.args[1]).then(|| call.args[0].clone()).into()))),
+    ("nullif(E, any) E", Lax(null_if)),
     (
         "num_nulls num_nonnulls(any, any*) int4",
         Lax(|call| {
@@ -155,4 +155,10 @@ fn subscripts(call: &Call) -> Result<Rows> {
         subscripts.reverse();
     }
     Ok(column(subscripts))
+}
+
+/// The binder has converted the second argument to the type in which the two are compared.
+fn null_if(call: &Call) -> Result<Value> {
+    let compared = call.args[0].clone().cast(call.callee.types[0], call.callee.types[1], call.session())?;
+    Ok((compared != call.args[1]).then(|| call.args[0].clone()).into())
 }

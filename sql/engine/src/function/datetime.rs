@@ -288,10 +288,19 @@ fn make(call: &Call) -> Result<Value> {
         Type::Time => Value::Time(clock(0)?),
         Type::Timestamp => Value::Timestamp(checked((date()? + clock(3)?).into())?),
         _ => {
-            let zone = if call.args.len() > 6 { written_zone(call.text(6)?)? } else { call.session().time_zone() };
+            let zone = if call.args.len() > 6 { iso_zone(call.text(6)?)? } else { call.session().time_zone() };
             Value::Timestamp(from_local(date()? + clock(3)?, &zone)?)
         }
     })
+}
+
+/// Returns the zone of `make_timestamptz`, where a bare offset is east of Greenwich, unlike in `AT TIME ZONE`.
+fn iso_zone(name: &str) -> Result<TimeZone> {
+    match name.split_at_checked(1) {
+        Some(("+", offset)) => written_zone(&format!("-{offset}")),
+        Some(("-", offset)) => written_zone(&format!("+{offset}")),
+        _ => written_zone(name),
+    }
 }
 
 fn make_interval(call: &Call) -> Result<Value> {

@@ -50,16 +50,25 @@ fn pieces(mut rest: &str) -> Vec<Piece<'_>> {
         let bare = take(&mut rest, "FM").is_some();
         if let Some((name, written)) = PATTERNS.split(' ').find_map(|name| Some((name, take(&mut rest, name)?))) {
             pieces.push(Piece::Pattern { name, written, bare, ordinal: take(&mut rest, "TH") });
+        } else if take(&mut rest, "\"").is_some() {
+            while !rest.is_empty() && take(&mut rest, "\"").is_none() {
+                rest = rest.strip_prefix('\\').filter(|escaped| !escaped.is_empty()).unwrap_or(rest);
+                pieces.push(character(&mut rest));
+            }
         } else {
-            let (literal, after) = match rest.strip_prefix('"') {
-                Some(quoted) => quoted.split_once('"').unwrap_or((quoted, "")),
-                None => rest.split_at(rest.ceil_char_boundary(1)),
-            };
-            pieces.push(Piece::Literal(literal));
-            rest = after;
+            // Outside quotes, a backslash escapes only a quote.
+            rest = rest.strip_prefix('\\').filter(|escaped| escaped.starts_with('"')).unwrap_or(rest);
+            pieces.push(character(&mut rest));
         }
     }
     pieces
+}
+
+/// Removes the first character of a text, and returns it as a literal.
+fn character<'a>(text: &mut &'a str) -> Piece<'a> {
+    let (first, rest) = text.split_at(text.ceil_char_boundary(1));
+    *text = rest;
+    Piece::Literal(first)
 }
 
 /// Removes a word, in any case, from the start of a text, and returns it as it was written.

@@ -1,4 +1,4 @@
-//! The operators and functions of `json` and `jsonb`.
+//! The operators and functions of `jsonb`, and those of `json` that do not return its text.
 
 use super::{Body::*, Call, Definition, column};
 use crate::{
@@ -7,41 +7,29 @@ use crate::{
 };
 
 pub(super) static FUNCTIONS: &[Definition] = &[
-    (
-        "->(T, text) T; ->(T, int4) T; ->>(T, text) text; ->>(T, int4) text; \
-        #>(T, _text) T; #>>(T, _text) text for jsonb json",
-        Strict(extract),
-    ),
+    ("-> [](jsonb, text) jsonb; -> [](jsonb, int4) jsonb; ->>(jsonb, text) text; ->>(jsonb, int4) text", Strict(extract)),
+    ("#>(jsonb, _text) jsonb; #>>(jsonb, _text) text", Strict(extract)),
     ("jsonb_extract_path(jsonb, text*) jsonb; jsonb_extract_path_text(jsonb, text*) text", Strict(extract)),
-    ("json_extract_path(json, text*) json; json_extract_path_text(json, text*) text", Strict(extract)),
     ("@>(jsonb, jsonb) bool", Strict(|call| Ok(contains_document(&*call.json(0)?, &*call.json(1)?, call)?.into()))),
     ("<@(jsonb, jsonb) bool", Strict(|call| Ok(contains_document(&*call.json(1)?, &*call.json(0)?, call)?.into()))),
     ("? jsonb_exists(jsonb, text) bool; ?| ?&(jsonb, _text) bool", Strict(has_keys)),
     ("||(jsonb, jsonb) jsonb", Strict(concatenate)),
     ("-(jsonb, text) jsonb; -(jsonb, int4) jsonb; -(jsonb, _text) jsonb", Strict(remove)),
     ("#-(jsonb, _text) jsonb; jsonb_set(jsonb, _text, jsonb, bool?) jsonb", Strict(edit)),
-    (
-        "to_json(any) json; to_jsonb(any) jsonb; row_to_json(record) json; array_to_json(_E) json",
-        Strict(|call| result(&*call.json(0)?, call)),
-    ),
-    ("json_build_array(any*) json; jsonb_build_array(any*) jsonb", Lax(build_array)),
-    ("json_build_object(any*) json; jsonb_build_object(any*) jsonb", Lax(build_object)),
+    ("to_jsonb(any) jsonb", Strict(|call| result(&*call.json(0)?, call))),
+    ("jsonb_build_array(any*) jsonb", Lax(build_array)),
+    ("jsonb_build_object(any*) jsonb", Lax(build_object)),
     ("json_typeof(json) text; jsonb_typeof(jsonb) text", Strict(|call| Ok(json::kind(&*call.json(0)?).into()))),
     (
         "json_array_length(json) int4; jsonb_array_length(jsonb) int4",
         Strict(|call| Ok(Value::Int(items(&*call.json(0)?)?.len() as i64))),
     ),
     (
-        "json_strip_nulls(json) json; jsonb_strip_nulls(jsonb) jsonb",
+        "jsonb_strip_nulls(jsonb) jsonb",
         Strict(|call| result(&without_nulls(&*call.json(0)?), call)),
     ),
     ("jsonb_pretty(jsonb) text", Strict(pretty)),
-    ("json_array_elements(json) value:json; json_array_elements_text(json) value:text", Set(elements)),
     ("jsonb_array_elements(jsonb) value:jsonb; jsonb_array_elements_text(jsonb) value:text", Set(elements)),
-    (
-        "json_each(json) key:text value:json; json_each_text(json) key:text value:text; json_object_keys(json) text",
-        Set(members),
-    ),
     (
         "jsonb_each(jsonb) key:text value:jsonb; jsonb_each_text(jsonb) key:text value:text; \
         jsonb_object_keys(jsonb) text",
@@ -49,13 +37,21 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ),
 ];
 
-/// Returns two arguments as a member of an object.
-pub(super) fn member(call: &Call, at: usize) -> Result<(String, Json)> {
+/// Returns an argument as the key of a member.
+pub(super) fn key(call: &Call, at: usize) -> Result<String> {
     if call.args[at].is_null() {
         return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "the key of a JSON object must not be null"));
     }
+    if matches!(call.args[at], Value::Array(_) | Value::Record(_) | Value::Jsonb(_)) || call.callee.types[at] == Type::Json {
+        return Err(Error::invalid_argument("the key of a JSON object must be a scalar"));
+    }
     let key = call.json(at)?;
-    Ok((key.as_str().map_or_else(|| key.to_string(), str::to_owned), Json::clone(&*call.json(at + 1)?)))
+    Ok(key.as_str().map_or_else(|| key.to_string(), str::to_owned))
+}
+
+/// Returns two arguments as a member of an object.
+pub(super) fn member(call: &Call, at: usize) -> Result<(String, Json)> {
+    Ok((key(call, at)?, Json::clone(&*call.json(at + 1)?)))
 }
 
 /// Returns JSON in the type of the function's last column, which may be `text`.
@@ -63,18 +59,18 @@ fn result(json: &Json, call: &Call) -> Result<Value> {
     match (json, call.callee.columns.last().map_or(Type::Text, |column| column.ty)) {
         (Json::Null, Type::Text) => Ok(Value::Null),
         (Json::String(text), Type::Text) => Ok(text.as_str().into()),
-        (_, Type::Text) if call.callee.types[0] == Type::Jsonb => Ok(json::text(json).into()),
-        (_, ty) => json::to_value(json.clone(), ty),
+        (_, Type::Text) => Ok(json::text(json).into()),
+        _ => Value::jsonb(json.clone()),
     }
 }
 
 /// Returns the arguments after the first, or the elements of the second if it is an array.
-fn steps<'a>(call: &Call<'a>) -> &'a [Value] {
+pub(super) fn steps<'a>(call: &Call<'a>) -> &'a [Value] {
     if let Some(Value::Array(array)) = call.args.get(1) { &array.items } else { &call.args[1..] }
 }
 
 /// Returns the position of a subscript in an array of `length` items. A negative one counts from the end.
-fn position(step: &Value, length: usize) -> Option<i64> {
+pub(super) fn position(step: &Value, length: usize) -> Option<i64> {
     let subscript = step.as_int().ok().or_else(|| step.as_text().ok()?.parse().ok())?;
     Some(if subscript < 0 { subscript + length as i64 } else { subscript })
 }
@@ -86,6 +82,8 @@ fn extract(call: &Call) -> Result<Value> {
         Json::Array(items) if step.as_int().is_ok() || !call.name().starts_with('-') => {
             items.get(usize::try_from(position(step, items.len())?).ok()?)
         }
+        // For the arrows, a scalar is an array of one element.
+        _ if matches!(step, Value::Int(0 | -1)) && call.name().starts_with('-') && !json.is_object() => Some(json),
         _ => json.get(step.as_text().ok()?),
     });
     found.map_or(Ok(Value::Null), |json| result(json, call))
@@ -201,7 +199,7 @@ fn set(parent: &mut Json, step: &Value, new: Option<Json>, create: bool) -> Resu
 fn build_array(call: &Call) -> Result<Value> {
     crate::value::check_size(crate::value::row_size(call.args))?;
     let items = (0..call.args.len()).map(|at| Ok(Json::clone(&*call.json(at)?)));
-    json::to_value(items.collect::<Result<_>>()?, call.callee.result)
+    Value::jsonb(items.collect::<Result<_>>()?)
 }
 
 fn build_object(call: &Call) -> Result<Value> {
@@ -210,7 +208,7 @@ fn build_object(call: &Call) -> Result<Value> {
         return Err(Error::invalid_argument("argument list must have even number of elements"));
     }
     let members = (0..call.args.len()).step_by(2).map(|at| member(call, at));
-    json::to_value(Json::Object(members.collect::<Result<_>>()?), call.callee.result)
+    Value::jsonb(Json::Object(members.collect::<Result<_>>()?))
 }
 
 fn without_nulls(json: &Json) -> Json {

@@ -6,6 +6,7 @@ mod array;
 mod datetime;
 mod format;
 mod json;
+mod json_text;
 mod number;
 mod overload;
 mod pattern;
@@ -28,12 +29,13 @@ use crate::{
 /// Signatures, separated by `;`, and the body that they share.
 type Definition = (&'static str, Body);
 
-static TABLES: [&[Definition]; 8] = [
+static TABLES: &[&[Definition]] = &[
     aggregate::FUNCTIONS,
     array::FUNCTIONS,
     datetime::FUNCTIONS,
     format::FUNCTIONS,
     json::FUNCTIONS,
+    json_text::FUNCTIONS,
     number::FUNCTIONS,
     pattern::FUNCTIONS,
     string::FUNCTIONS,

@@ -5,7 +5,7 @@
 use std::{any::TypeId, cell::Cell};
 
 use sqlparser::{
-    ast::{ColumnOption, Expr, Statement, UnaryOperator},
+    ast::{CastKind, ColumnOption, Expr, Statement, UnaryOperator},
     dialect::{Dialect, PostgreSqlDialect, Precedence},
     keywords::Keyword,
     parser::{Parser, ParserError},
@@ -51,6 +51,7 @@ impl Dialect for BoundedDialect {
         // The parser's own precedence of these operators is not PostgreSQL's.
         let (op, precedence) = match parser.peek_token_ref().token {
             _ if self.operands.get() == 0 => return Some(Err(ParserError::RecursionLimitExceeded)),
+            Token::Word(ref word) if word.keyword == Keyword::INTERVAL => return precise_interval(parser),
             Token::Minus => (UnaryOperator::Minus, Precedence::Caret),
             Token::Tilde => (UnaryOperator::BitwiseNot, Precedence::Pipe),
             Token::AtSign => (UnaryOperator::PGAbs, Precedence::Pipe),
@@ -104,4 +105,15 @@ impl Dialect for BoundedDialect {
         supports_comma_separated_trim supports_xml_expressions supports_aliased_function_args
         supports_comment_optimizer_hint
     }
+}
+
+/// Reads `INTERVAL (3) '...'` as a cast. The parser would drop the precision.
+fn precise_interval(parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
+    let [_, Token::LParen, Token::Number(..), Token::RParen, Token::SingleQuotedString(_)] = parser.peek_tokens() else {
+        return None;
+    };
+    Some(parser.parse_data_type().and_then(|data_type| {
+        let expr = Box::new(Expr::Value(parser.parse_value()?));
+        Ok(Expr::Cast { kind: CastKind::Cast, expr, data_type, format: None })
+    }))
 }

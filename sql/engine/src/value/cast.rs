@@ -164,7 +164,7 @@ pub(crate) fn convert(value: Value, from: Type, to: Type, session: &dyn Session)
 /// Applies a type's modifier. A text that is too long is truncated by an explicit cast, and rejected otherwise.
 pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> Result<Value> {
     let rounded = |micros: i64| {
-        let unit = 10i64.pow(6 - modifier.clamp(0, 6) as u32);
+        let unit = 10i64.pow(6 - (modifier & 0xffff).min(6) as u32);
         micros.saturating_add(unit / 2).div_euclid(unit) * unit
     };
     Ok(match (value, ty) {
@@ -192,6 +192,10 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
             }
         }
         (Value::Time(micros), _) => Value::Time(rounded(micros)),
+        (Value::Interval(interval), _) => {
+            let micros = interval.micros.signum() * rounded(interval.micros.saturating_abs());
+            Interval { micros, ..interval }.into()
+        }
         (Value::Timestamp(micros), _) if !datetime::is_infinite(micros) => {
             Value::Timestamp(datetime::checked(rounded(micros).into())?)
         }

@@ -125,12 +125,7 @@ pub(crate) fn text(json: &Json) -> String {
     }
 }
 
-/// Returns JSON as a value of the type `json` or `jsonb`.
-pub(crate) fn to_value(json: Json, ty: Type) -> Result<Value> {
-    if ty == Type::Jsonb { Value::jsonb(json) } else { Ok(json.to_string().into()) }
-}
-
-/// Converts as `to_json` does.
+/// Converts as `to_jsonb` does.
 pub(crate) fn from_value(value: &Value, ty: Type, session: &dyn Session) -> Result<Json> {
     Ok(match value {
         Value::Null => Json::Null,

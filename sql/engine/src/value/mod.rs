@@ -6,6 +6,7 @@ pub(crate) mod cast;
 pub(crate) mod datetime;
 pub(crate) mod interval;
 pub(crate) mod json;
+pub(crate) mod json_text;
 mod numeric;
 mod style;
 pub(crate) mod text;
