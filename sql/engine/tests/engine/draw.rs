@@ -10,6 +10,8 @@ enum Kind {
 }
 
 const KINDS: [Kind; 5] = [Kind::Int, Kind::Numeric, Kind::Text, Kind::Bool, Kind::Time];
+/// The rows of the table `s`: enough for searches and joins to change their method while they run.
+const LARGE_ROWS: usize = 220;
 
 pub struct Draw {
     state: u64,
@@ -25,21 +27,25 @@ impl Draw {
 
     pub fn tables(&mut self) -> String {
         let table = |name| {
+            let count = if name == "s" { LARGE_ROWS } else { [3, 8, 20, 40][self.below(4)] };
             let row = |draw: &mut Self, id| {
-                let kinds = [Kind::Int, Kind::Int, Kind::Numeric, Kind::Text, Kind::Bool, Kind::Time];
-                format!("({id}, {})", kinds.map(|kind| draw.literal(kind)).join(", "))
+                let is_spread = name == "s" && draw.below(8) > 0;
+                let other = if is_spread { draw.below(count).to_string() } else { draw.literal(Kind::Int) };
+                let kinds = [Kind::Int, Kind::Numeric, Kind::Text, Kind::Bool, Kind::Time];
+                format!("({id}, {other}, {})", kinds.map(|kind| draw.literal(kind)).join(", "))
             };
-            let rows: Vec<_> = (0..[3, 8, 20, 40][self.below(4)]).map(|id| row(self, id)).collect();
+            let rows: Vec<_> = (0..count).map(|id| row(self, id)).collect();
             let columns = "id int PRIMARY KEY, other_id int, i int, n numeric(8,2), t text, b bool, d timestamp";
             format!("CREATE TABLE {name} ({columns}); INSERT INTO {name} VALUES {};", rows.join(", "))
         };
-        ["p", "q", "r"].map(table).concat()
+        ["p", "q", "r", "s"].map(table).concat()
     }
 
     pub fn query(&mut self) -> String {
         (self.visible, self.aliases) = (Vec::new(), 0);
         let kinds = [self.kind(), self.kind()];
-        let body = match self.below(6) {
+        let body = match self.below(7) {
+            1 => self.searching(),
             0 => {
                 let operator = self.pick(&["UNION", "UNION ALL", "EXCEPT", "EXCEPT ALL", "INTERSECT", "INTERSECT ALL"]);
                 format!("{} {operator} {}", self.select(&kinds, 1), self.select(&kinds, 1))
@@ -52,11 +58,67 @@ impl Draw {
         }
     }
 
+    /// Returns a query that reads one table for each row of another.
+    fn searching(&mut self) -> String {
+        let [outer, inner] = [(); 2].map(|()| self.pick(&["s", "s", "p", "q"]));
+        self.visible = vec!["a".to_owned(), "b".to_owned()];
+        let condition = format!("{}{}", self.link("a", "b"), self.more());
+        let inner = format!("{inner} b{}", self.pick(&["", "", " JOIN r c ON c.i = b.i", " LEFT JOIN r c ON c.id = b.i"]));
+        let rest = format!("FROM {inner} WHERE {condition}");
+        match self.below(7) {
+            0 => format!("SELECT id, i FROM {outer} a WHERE {}EXISTS (SELECT {rest})", self.pick(&["", "NOT "])),
+            1 => format!("SELECT id, (SELECT {} {rest}) FROM {outer} a", self.pick(&["count(*)", "max(b.id)", "sum(b.n)"])),
+            2 => format!("SELECT id, (SELECT b.i {rest} ORDER BY b.id{} LIMIT 1) FROM {outer} a", self.direction()),
+            3 => format!("SELECT id, (a.i, a.b) IN (SELECT b.i, b.b {rest}) FROM {outer} a"),
+            4 => format!("SELECT a.id, m FROM {outer} a, LATERAL (SELECT min(b.other_id) AS m {rest}) l"),
+            5 => format!("SELECT a.id, sum(b.id) {} GROUP BY 1", rest.replacen("FROM", &format!("FROM {outer} a,"), 1)),
+            _ => format!("SELECT a.id, sum(b.id) FROM {outer} a LEFT JOIN {} ON {condition} GROUP BY 1", &inner[..3]),
+        }
+    }
+
+    /// Returns a condition by which the rows of `right` can be found for one of `left`. In a form, each `L`
+    /// and `R` is some column of the two, `Y` one column of `left`, and `X` one of `right`.
+    fn link(&mut self, left: &str, right: &str) -> String {
+        let form = self.pick(&[
+            "R = L",
+            "L = R",
+            "R + 1 = L",
+            "R = L and R > L",
+            "R = L and R <> L",
+            "(R, R) = (L, L)",
+            "X between Y and Y + 2",
+            "X > Y - 3 and X < Y",
+            "Y between X - 1 and X",
+            "(R = L or R = L)",
+            "(R = L or X between Y and Y + 1)",
+            "((X = Y and R < 5) or (X = Y and L > 2 and R > 1))",
+            "((X = Y and L = 1) or X = Y)",
+        ]);
+        let mut column = |alias: &str| format!("{alias}.{}", self.pick(&["id", "other_id", "i"]));
+        let form = form.replace('X', &column(right)).replace('Y', &column(left));
+        let piece = |c: char| match c {
+            'L' => column(left),
+            'R' => column(right),
+            _ => c.to_string(),
+        };
+        form.chars().map(piece).collect()
+    }
+
+    fn more(&mut self) -> String {
+        if self.below(3) == 0 { format!(" AND {}", self.expr(Kind::Bool, 1)) } else { String::new() }
+    }
+
     fn select(&mut self, kinds: &[Kind], depth: usize) -> String {
         let outer = self.visible.len();
         let from = self.from(depth);
-        let condition =
-            if self.below(4) == 0 { String::new() } else { format!(" WHERE {}", self.expr(Kind::Bool, depth)) };
+        let condition = match self.below(4) {
+            0 => String::new(),
+            1 if outer > 0 => {
+                let (left, right) = (self.visible[outer - 1].clone(), self.visible[outer].clone());
+                format!(" WHERE {} AND {}", self.link(&left, &right), self.expr(Kind::Bool, depth))
+            }
+            _ => format!(" WHERE {}", self.expr(Kind::Bool, depth)),
+        };
         // An aggregate over only outer columns would belong to the outer query.
         let hidden: Vec<_> = self.visible.drain(..outer).collect();
         let (mut outputs, mut grouping): (Vec<_>, _) =
@@ -89,15 +151,17 @@ impl Draw {
     fn from(&mut self, depth: usize) -> String {
         let mut from = self.relation(depth);
         for _ in 0..self.below(depth + 1) {
-            let left = self.column(Kind::Int);
+            let (left, earlier) = (self.column(Kind::Int), self.visible.last().unwrap().clone());
             let join = self.pick(&["JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"]);
             let (relation, key) = (self.relation(depth), self.pick(&["id", "other_id", "i"]));
             let right = self.visible.last().unwrap().clone();
             // PostgreSQL needs an equality between the two sides of a full join.
-            let left =
-                if join == "FULL JOIN" { format!("{}.other_id", self.visible[self.visible.len() - 2]) } else { left };
-            let more = if self.below(3) == 0 { format!(" AND {}", self.expr(Kind::Bool, 1)) } else { String::new() };
-            from += &format!(" {join} {relation} ON {left} = {right}.{key}{more}");
+            let on = match join {
+                "FULL JOIN" => format!("{earlier}.other_id = {right}.{key}"),
+                _ if self.below(3) == 0 => self.link(&earlier, &right),
+                _ => format!("{left} = {right}.{key}"),
+            };
+            from += &format!(" {join} {relation} ON {on}{}", self.more());
         }
         from
     }
@@ -139,6 +203,7 @@ impl Draw {
         let call = match kind {
             Kind::Int if self.below(2) == 0 => self.pick(&["rank()", "dense_rank()", "count(*)"]).to_owned(),
             Kind::Bool => format!("bool_or({})", self.column(kind)),
+            Kind::Int | Kind::Numeric if self.below(2) == 0 => format!("sum({})", self.column(kind)),
             _ => format!("{}({})", self.pick(&["min", "max"]), self.column(kind)),
         };
         let frame = self.pick(&[
@@ -156,7 +221,8 @@ impl Draw {
     }
 
     /// In a form, `I`, `N`, `T`, `B` and `D` after `$` are operands of a kind, and `X` is one more kind.
-    /// After `@` they are columns, after `#` literals, and after `?` subqueries. `$=` is a comparison.
+    /// After `@` they are columns, after `#` literals, after `?` subqueries, and after `!` subqueries with an
+    /// integer column first. `$=` is a comparison.
     fn expr(&mut self, kind: Kind, depth: usize) -> String {
         if depth == 0 || self.below(6) == 0 {
             return if self.below(4) == 0 { self.literal(kind) } else { self.column(kind) };
@@ -225,6 +291,9 @@ impl Draw {
                 "$T NOT ILIKE '%B'",
                 "@I = ANY (ARRAY[1, 2, #I])",
                 "($I, $T) $= ($I, $T)",
+                "(@I, @X) $= (#I, #X)",
+                "(@I, @X) IN (!X)",
+                "($I, $X) NOT IN (!X)",
                 "EXISTS (?X)",
                 "@X IN (?X)",
                 "$X NOT IN (?X)",
@@ -234,7 +303,7 @@ impl Draw {
         };
         let (mut text, mut form, other) = (String::new(), self.pick(forms).chars(), self.kind());
         while let Some(c) = form.next() {
-            let operand = match "$@#?".contains(c).then(|| form.next().unwrap()) {
+            let operand = match "$@#?!".contains(c).then(|| form.next().unwrap()) {
                 None => {
                     text.push(c);
                     continue;
@@ -250,6 +319,7 @@ impl Draw {
                 '$' => self.expr(operand, depth - 1),
                 '@' => self.column(operand),
                 '#' => self.literal(operand),
+                '!' => self.select(&[Kind::Int, operand], depth - 1),
                 _ => self.select(&[operand], depth - 1),
             };
         }

@@ -5,6 +5,7 @@ mod corpus;
 mod draw;
 mod limits;
 mod memory;
+mod plans;
 mod postgres;
 mod pushdown;
 mod writes;
