@@ -165,6 +165,7 @@ pub(super) fn binder<'a>(
         database: database.id(),
         statistics,
         gather_max: limits.gather_max,
+        lists_are_keys: false,
         policy: caller.planner_policy(),
     };
     Binder { catalog: &caller.api.catalog, planner, limits, variables }

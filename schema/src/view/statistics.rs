@@ -17,6 +17,8 @@ const RANGES_MAX: usize = 16;
 const ENTRIES_MAX: usize = 4_096;
 /// The minimum assumed size of a collection. Below it every plan is cheap.
 const RECORDS_MIN: f64 = 10_000.0;
+/// The most records that are counted to learn a collection's size: less than a second, once after a start.
+const COUNTED_MAX: usize = 2_000_000;
 /// The cost of opening a range, in entries.
 const SEEK_COST: usize = 8;
 
@@ -56,6 +58,30 @@ impl<'n> Statistics<'n> {
         let Some(snapshot) = self.snapshot() else { return RECORDS_MIN };
         let known = snapshot.known_count(database, collection);
         RECORDS_MIN.max(known.unwrap_or_else(|| snapshot.documents()) as f64)
+    }
+
+    /// The size of a collection, if it is cached.
+    pub(crate) fn known_records(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
+        self.snapshot()?.known_count(database, collection)
+    }
+
+    /// The size of a collection, counted unless it is cached. The store then keeps a complete count up to date.
+    pub(crate) fn counted_records(&self, database: DatabaseId, collection: CollectionId) -> Option<u64> {
+        let (snapshot, mut found) = (self.snapshot()?, 0);
+        if let Some(known) = snapshot.known_count(database, collection) {
+            return Some(known);
+        }
+        let scan = Scan { range: key::documents(database, collection), reverse: false, limit: COUNTED_MAX };
+        // The local shards are a sample of the others.
+        let shards = ShardSet::of_range(Space::Document, &scan.range);
+        let held = (shards & snapshot.holdings().held).len() as u64;
+        let rest = snapshot.visit_keys(Space::Document, &scan, snapshot.version(), &mut |_| found += 1).ok()?;
+        let records = (found * shards.len() as u64).checked_div(held)?;
+        if rest.is_some() {
+            return Some(records.max(snapshot.documents()));
+        }
+        snapshot.cache_count(database, collection, records);
+        Some(records)
     }
 
     fn snapshot(&self) -> Option<&Arc<Snapshot>> {

@@ -23,8 +23,9 @@ use vivarium_storage::runtime::{self, Instant};
 
 /// The number of cached schemas, across all databases and roles.
 const CACHED_MAX: usize = 64;
-/// How long a table's size is cached. Computing it takes longer than a lookup by key.
-const SIZE_AGE_MAX: Duration = Duration::from_secs(1);
+/// How long a table's size is cached, for each of its rows. The store cannot keep all counts, and counting again then
+/// takes less than a hundredth of the time.
+const SIZE_AGE_PER_ROW: Duration = Duration::from_micros(100);
 
 /// What one role sees of one version of a database's schema, through one search path.
 pub(crate) struct Schema {
@@ -78,10 +79,11 @@ impl Schema {
         })
     }
 
-    fn size(&self, collection: CollectionId, estimate: impl FnOnce() -> u64) -> u64 {
+    fn size(&self, collection: CollectionId, estimate: impl FnOnce() -> Option<u64>) -> Option<u64> {
         let (now, known) = (runtime::now(), lock(&self.sizes).get(&collection).copied());
-        let (at, size) = known.filter(|(at, _)| now - *at < SIZE_AGE_MAX).unwrap_or_else(|| (now, estimate()));
+        let is_fresh = |(at, size): &(Instant, u64)| now - *at < SIZE_AGE_PER_ROW.mul_f64(*size as f64);
+        let (at, size) = known.filter(is_fresh).or_else(|| Some((now, estimate()?)))?;
         lock(&self.sizes).insert(collection, (at, size));
-        size
+        Some(size)
     }
 }

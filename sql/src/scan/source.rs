@@ -76,16 +76,13 @@ impl TableSource {
         let mut indexed: Vec<usize> = firsts.filter(|at| table.columns[*at].is_queryable).collect();
         indexed.sort_unstable();
         indexed.dedup();
-        let size = |transaction: &mut Interactive| {
-            Ok(self.schema.size(table.collection, || transaction.estimate(table.collection)))
-        };
         Ok(Table {
             schema: table.schema.clone(),
             name: table.name.clone(),
             columns: table.columns.iter().map(|column| column.sql.clone()).collect(),
             key: table.primary_key().map(|key| key.columns.clone()).unwrap_or_default(),
             indexed,
-            rows: Some(self.with(size)?),
+            rows: None,
         })
     }
 }
@@ -159,6 +156,11 @@ impl DataSource for TableSource {
 
     fn call_rows(&self, name: &str, arguments: &[Value]) -> Result<Vec<Row>> {
         Ok(SystemCatalog::call_rows(name, arguments))
+    }
+
+    fn estimate(&self, table: &Table) -> Option<u64> {
+        let collection = self.schema.table(&[&table.schema, &table.name]).ok()?.collection;
+        self.schema.size(collection, || self.with(|transaction| Ok(transaction.estimate(collection))).ok()?)
     }
 
     fn random(&self) -> u64 {

@@ -154,7 +154,7 @@ impl Column {
             (ValueRef::Int(value), _) => Value::Int(value),
             (ValueRef::Float(value), Type::Float4) => Value::Float(value).cast(Type::Float8, ty, &Utc)?,
             (ValueRef::Float(value), _) => Value::Float(value),
-            (ValueRef::Decimal(value), _) => Value::from_text(&value.to_string(), Type::Numeric, &Utc)?,
+            (ValueRef::Decimal(value), _) => Numeric::scaled(value.mantissa(), value.scale()).into(),
             (ValueRef::String(text), Type::Time) => Value::from_text(text, ty, &Utc)?,
             (ValueRef::String(text), _) => text.into(),
             (ValueRef::Bytes(bytes), _) => Value::Bytes(bytes.into()),

@@ -10,7 +10,7 @@ use crate::plan::variables::Variables;
 use crate::query::order::{OrderKey, OrderLeaf, OrderStep};
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
-use crate::view::{EntryCount, IndexRef, Record, Statistics};
+use crate::view::{IndexRef, Record, Statistics};
 use crate::{ApiError, Code, TransactionError};
 use std::collections::VecDeque;
 use vivarium_storage::key::Direction;
@@ -69,6 +69,7 @@ impl Interactive {
         let collection = self.offering(query.collection, "list", |collection| collection.operations.list)?;
         let (variables, statistics) = (Variables::default(), Statistics::of(self.database.node()));
         let mut binder = binder(&self.database, &self.caller, &variables, &statistics);
+        binder.planner.lists_are_keys = !mutant("join-keys-scan-the-table");
         binder.planner.policy.take_if(|_| mutant("sql-scan-ignores-rules"));
         let planner = ScanPlanner { binder, collection, limit: query.limit.filter(|limit| *limit <= TOP_MAX) };
         let scan = match planner.ordered(&query.criteria, &query.order)? {
@@ -95,12 +96,9 @@ impl Interactive {
     }
 
     /// The estimated record count of a collection, hidden ones included. For planning; it must not be shown.
-    pub fn estimate(&self, collection: CollectionId) -> u64 {
-        let (statistics, database) = (Statistics::of(self.database.node()), self.database.id());
-        match statistics.records(database, collection) {
-            Some(EntryCount::Exactly(records)) => records as u64,
-            _ => statistics.estimated_records(database, collection) as u64,
-        }
+    /// The first call after a start counts the records.
+    pub fn estimate(&self, collection: CollectionId) -> Option<u64> {
+        Statistics::of(self.database.node()).counted_records(self.database.id(), collection)
     }
 
     /// The access paths of a scan that has not begun, one on each line.
@@ -222,10 +220,13 @@ impl ScanPlanner<'_> {
         if !criteria.is_empty() {
             select.predicate = Some(Criterion::All(criteria.to_vec()).compile(self.binder.catalog, self.collection)?);
         }
-        Ok(match self.limit {
-            Some(_) => Batches::window(self.binder.planner.plan(select)),
-            None => Batches::all(self.binder.planner.plan_all(select)),
-        })
+        let planner = &self.binder.planner;
+        let mut plan = if self.limit.is_some() { planner.plan(select) } else { planner.plan_all(select) };
+        // The planner takes a small collection for a larger one, and `EXPLAIN` would show that.
+        if let Some(records) = planner.statistics.known_records(planner.database, self.collection.id) {
+            plan.access_path.rows = plan.access_path.rows.min(records as f64);
+        }
+        Ok(if self.limit.is_some() { Batches::window(plan) } else { Batches::all(plan) })
     }
 
     fn order_key(&self, key: &SortKey, criteria: &[Criterion]) -> Result<OrderKey, ApiError> {

@@ -293,6 +293,9 @@ impl<'a> PathEnumerator<'a> {
                 _ => {}
             }
             known.rows *= selectivity(&bound, known.elements.is_empty());
+            if let Some(keys) = cost::listed_keys(&bound).filter(|_| self.planner.lists_are_keys) {
+                known.rows = known.rows.min(keys);
+            }
             if let Some(term) = term {
                 let unknown = |known: &Vec<usize>| !known.contains(&term.conjunct);
                 known.covered.extend((term.whole && unknown(&known.covered)).then_some(term.conjunct));

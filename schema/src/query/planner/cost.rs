@@ -2,7 +2,7 @@
 //!
 //! Only the relative order of costs matters. Probed sizes replace the defaults where they are available.
 
-use super::access_path::{Access, ElementBound};
+use super::access_path::{Access, ElementBound, RANGES_MAX};
 use super::candidate::Candidate;
 use super::optimizer::Requirements;
 
@@ -16,6 +16,8 @@ const RANGE_SELECTIVITY: f64 = 0.3;
 const PREFIX_SELECTIVITY: f64 = 0.02;
 /// Selectivity of a filter about which nothing is known.
 pub(super) const DEFAULT_SELECTIVITY: f64 = 0.1;
+/// A shorter list of values is probed, and may be the few values of a column such as a status.
+const LISTED_KEYS_MIN: f64 = 17.0;
 /// The weight of the worst case, when a residual filter decides how early a scan stops.
 const WORST_CASE_WEIGHT: f64 = 0.05;
 /// The cost of following relations for one record, in index entries.
@@ -94,6 +96,16 @@ pub(super) fn fetching(rows: f64, follows: bool) -> f64 {
 /// The cost of aggregating from a covering index with that many elements.
 pub(super) fn aggregating(rows: f64, elements: usize) -> f64 {
     rows * ENTRY * (1.0 + elements as f64 / 100.0)
+}
+
+/// The number of values of a bound, if they are enough to be keys.
+pub(super) fn listed_keys(bound: &ElementBound) -> Option<f64> {
+    let count = match bound {
+        ElementBound::Values(values) => values.len() as f64,
+        ElementBound::Selected(access_path) => access_path.rows,
+        _ => return None,
+    };
+    (LISTED_KEYS_MIN..=RANGES_MAX as f64).contains(&count).then_some(count)
 }
 
 /// The selectivity of a bound.

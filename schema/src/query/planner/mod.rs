@@ -35,6 +35,8 @@ pub struct Planner<'a> {
     pub statistics: &'a Statistics<'a>,
     /// Index entries that an unordered access path may collect before the reader falls back to an ordered one.
     pub gather_max: usize,
+    /// Whether a long list of values holds the keys of a join, so that each value is expected to have few records.
+    pub lists_are_keys: bool,
     /// The policy of the view that the plans will be read through. Its rules are added to each filter.
     pub policy: Option<&'a Policy>,
 }

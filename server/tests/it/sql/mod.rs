@@ -31,6 +31,7 @@ fn planted_bugs_are_detected() {
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
         ("pushed-order-puts-nulls-first", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("partial-pushdown-counts-as-exact", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
+        ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),
         ("sql-retry-repeats-output", "sql::transactions::statements_outside_a_block_are_retried_and_answered_once"),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);

@@ -83,6 +83,33 @@ fn pushed_filters_orders_and_limits_change_no_result() {
 }
 
 #[test]
+fn joins_read_by_index_and_know_the_size_of_each_table() {
+    let server = SqlServer::with("", "[limits]\nrows_read_max = 900");
+    let mut session = server.session(
+        "CREATE TABLE small (id int PRIMARY KEY); CREATE TABLE large (id int PRIMARY KEY, x int); CREATE INDEX ON large (x)",
+    );
+    session.run("INSERT INTO small SELECT generate_series(1, 150)");
+    for first in (1..1500).step_by(300) {
+        session.run(&format!("INSERT INTO large SELECT g, g FROM generate_series({first}, {first} + 299) g"));
+    }
+    for (table, rows) in [("small", "rows~150 "), ("large", "rows~1500 ")] {
+        let plan = session.rows(&format!("EXPLAIN SELECT * FROM {table}"));
+        assert!(plan.contains(rows), "{plan}");
+    }
+    // A scan of `large` would exceed the limit.
+    for (query, answer) in [
+        ("SELECT count(*) FROM large JOIN small ON small.id = x", "150"),
+        ("SELECT count(*) FROM small WHERE EXISTS (SELECT FROM large WHERE x = small.id + 1400)", "100"),
+        ("SELECT count(*) FROM small JOIN large ON x BETWEEN small.id AND small.id + 1", "300"),
+        ("SELECT count(*) FROM small JOIN large ON x = small.id OR large.id = small.id + 1", "300"),
+        ("SELECT max(id) + min(x) FROM large", "1501"),
+        ("SELECT id FROM large WHERE (id, x) > (1000, 1000) ORDER BY id, x LIMIT 2", "1001 1002"),
+    ] {
+        assert_eq!(session.rows(query), answer, "{query}");
+    }
+}
+
+#[test]
 fn the_limits_of_operations_hold() {
     let schema = "type Note @collection { id: ID! number: Int! @unique text: String }";
     let server = SqlServer::with(schema, "[limits]\nrefuse_scans = true\nrows_read_max = 150");

@@ -117,6 +117,8 @@ impl Explainer<'_> {
             return Ok(false);
         }
         let scan = pushdown.scan(table, columns);
+        // The source's description has its estimate, which is the table's own only once the source knows its size.
+        self.env.context.source.estimate(table);
         let explained = self.env.context.source.explain(table, &scan)?;
         self.line(depth, &format!("Scan on {}: {}", table.name, explained.description));
         let keys = scan
