@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
-use super::{Binder, Bound, Typed, coerce::{common_type, comparison_type}};
+use super::{
+    Binder, Bound, Typed,
+    coerce::{common_type, comparison_type},
+};
 use crate::{
     Comparison, Error, Result, SqlState, Type, Value,
     error::excerpt,
@@ -168,7 +171,8 @@ impl Binder<'_> {
         }
         // As in PostgreSQL, two or more items that read no column have one type. Any other is compared on its own.
         let (left, items) = (left.remove(0), self.exprs(list)?);
-        let (mut fixed, mut single): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.expr.slots().is_empty());
+        let (mut fixed, mut single): (Vec<_>, Vec<_>) =
+            items.into_iter().partition(|item| item.expr.slots().is_empty());
         let mut tests = Vec::new();
         if fixed.len() > 1 {
             let copy = self.duplicate(&left)?;

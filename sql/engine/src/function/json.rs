@@ -7,7 +7,10 @@ use crate::{
 };
 
 pub(super) static FUNCTIONS: &[Definition] = &[
-    ("-> [](jsonb, text) jsonb; -> [](jsonb, int4) jsonb; ->>(jsonb, text) text; ->>(jsonb, int4) text", Strict(extract)),
+    (
+        "-> [](jsonb, text) jsonb; -> [](jsonb, int4) jsonb; ->>(jsonb, text) text; ->>(jsonb, int4) text",
+        Strict(extract),
+    ),
     ("#>(jsonb, _text) jsonb; #>>(jsonb, _text) text", Strict(extract)),
     ("jsonb_extract_path(jsonb, text*) jsonb; jsonb_extract_path_text(jsonb, text*) text", Strict(extract)),
     ("@>(jsonb, jsonb) bool", Strict(|call| Ok(contains_document(&*call.json(0)?, &*call.json(1)?, call)?.into()))),
@@ -24,10 +27,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
         "json_array_length(json) int4; jsonb_array_length(jsonb) int4",
         Strict(|call| Ok(Value::Int(items(&*call.json(0)?)?.len() as i64))),
     ),
-    (
-        "jsonb_strip_nulls(jsonb) jsonb",
-        Strict(|call| result(&without_nulls(&*call.json(0)?), call)),
-    ),
+    ("jsonb_strip_nulls(jsonb) jsonb", Strict(|call| result(&without_nulls(&*call.json(0)?), call))),
     ("jsonb_pretty(jsonb) text", Strict(pretty)),
     ("jsonb_array_elements(jsonb) value:jsonb; jsonb_array_elements_text(jsonb) value:text", Set(elements)),
     (
@@ -42,7 +42,9 @@ pub(super) fn key(call: &Call, at: usize) -> Result<String> {
     if call.args[at].is_null() {
         return Err(Error::new(SqlState::NULL_VALUE_NOT_ALLOWED, "the key of a JSON object must not be null"));
     }
-    if matches!(call.args[at], Value::Array(_) | Value::Record(_) | Value::Jsonb(_)) || call.callee.types[at] == Type::Json {
+    if matches!(call.args[at], Value::Array(_) | Value::Record(_) | Value::Jsonb(_))
+        || call.callee.types[at] == Type::Json
+    {
         return Err(Error::invalid_argument("the key of a JSON object must be a scalar"));
     }
     let key = call.json(at)?;

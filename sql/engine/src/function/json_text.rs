@@ -17,13 +17,18 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("->(json, text) json; ->(json, int4) json; ->>(json, text) text; ->>(json, int4) text", Strict(extract)),
     ("#>(json, _text) json; #>>(json, _text) text", Strict(extract)),
     ("json_extract_path(json, text*) json; json_extract_path_text(json, text*) text", Strict(extract)),
-    ("to_json(any) json; row_to_json(record) json; array_to_json(_E) json", Strict(|call| text(call, 0).map(Value::from))),
+    (
+        "to_json(any) json; row_to_json(record) json; array_to_json(_E) json",
+        Strict(|call| text(call, 0).map(Value::from)),
+    ),
     ("json_build_array(any*) json", Lax(|call| joined(["[", "]"], (0..call.args.len()).map(|at| text(call, at))))),
     ("json_build_object(any*) json", Lax(build_object)),
     ("json_agg(any) json", Aggregate(Fold::Rows(aggregate))),
     (
         "json_object_agg(any, any) json",
-        Aggregate(Fold::Rows(|call, rows| joined(["{ ", " }"], rows.iter().map(|args| member(&Call { args, ..*call }, 0))))),
+        Aggregate(Fold::Rows(|call, rows| {
+            joined(["{ ", " }"], rows.iter().map(|args| member(&Call { args, ..*call }, 0)))
+        })),
     ),
     ("json_strip_nulls(json) json", Strict(strip_nulls)),
     ("json_array_elements(json) value:json; json_array_elements_text(json) value:text", Set(elements)),
@@ -100,6 +105,7 @@ fn elements(call: &Call) -> Result<Rows> {
 fn each(call: &Call) -> Result<Rows> {
     let text = call.text(0)?;
     let members = members(text).ok_or_else(|| mismatch(text, "object"))?;
-    let row = |(key, value): (&str, &str)| Ok([unquoted(key)?, result(value, call)?][..call.callee.columns.len()].to_vec());
+    let row =
+        |(key, value): (&str, &str)| Ok([unquoted(key)?, result(value, call)?][..call.callee.columns.len()].to_vec());
     Ok(Box::new(members.into_iter().map(row).collect::<Vec<_>>().into_iter()))
 }

@@ -16,8 +16,9 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ("round trunc(numeric, int4?) numeric; floor ceil ceiling sign trim_scale(numeric) numeric", Strict(rounded)),
     ("scale(numeric) int4", Strict(|call| Ok(call.numeric(0)?.scale().into()))),
     ("^ power pow(T, T) T for float8 numeric", Strict(power)),
-    ("sqrt exp ln log log10(T) T for float8 numeric", Strict(real)),
-    ("log(numeric, numeric) numeric; atan2(float8, float8) float8; pi() float8", Strict(real)),
+    ("sqrt exp ln log log10(float8) float8", Strict(real)),
+    ("sqrt exp ln log log10(numeric) numeric; log(numeric, numeric) numeric", Strict(inexact)),
+    ("atan2(float8, float8) float8; pi() float8", Strict(real)),
     ("round trunc floor ceil ceiling sign |/ cbrt ||/ degrees radians(float8) float8", Strict(real)),
     ("sin cos tan cot asin acos atan sinh cosh tanh(float8) float8", Strict(real)),
     ("width_bucket(T, T, T, int4) int4 for float8 numeric", Strict(width_bucket)),
@@ -111,68 +112,80 @@ fn rounded(call: &Call) -> Result<Value> {
 }
 
 fn power(call: &Call) -> Result<Value> {
-    let (base, exponent) = (call.float(0)?, call.float(1)?);
-    if (base == 0.0 && exponent < 0.0) || (base < 0.0 && exponent.fract().abs() > 0.0) {
-        return Err(Error::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, "the power is undefined"));
+    let undefined = || Error::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, "the power is undefined");
+    if let [Value::Numeric(base), Value::Numeric(exponent)] = call.args {
+        let is_whole = exponent.trimmed().scale() == 0;
+        let power = match exponent.to_i64().filter(|_| is_whole).map(i32::try_from) {
+            _ if (base.is_zero() && exponent.signum() < 0) || (base.signum() < 0 && !is_whole) => Err(undefined()),
+            Some(Ok(exponent)) => base.power(exponent),
+            _ if base.signum() < 0 && !exponent.remainder(&2.into())?.is_zero() => {
+                base.abs().real_power(exponent).map(|power| power.negated())
+            }
+            _ => base.abs().real_power(exponent),
+        };
+        return power.map(Value::Numeric);
     }
-    match &call.args[0] {
-        Value::Numeric(base) if exponent.fract() == 0.0 && exponent.abs() < 1e9 => {
-            Ok(base.power(exponent as i32)?.into())
-        }
-        Value::Float(_) if base.powf(exponent) == 0.0 && base.is_normal() && exponent.is_finite() => {
-            Err(Error::out_of_range("value"))
-        }
-        _ => finite(base.powf(exponent), call),
+    let (base, exponent) = (call.float(0)?, call.float(1)?);
+    match base.powf(exponent) {
+        _ if (base == 0.0 && exponent < 0.0) || (base < 0.0 && exponent.fract().abs() > 0.0) => Err(undefined()),
+        0.0 if base.is_normal() && exponent.is_finite() => Err(Error::out_of_range("value")),
+        power => finite(power, call),
     }
 }
 
-/// Functions computed in floating point, even for a `numeric` (except its square root).
+/// The functions of a `numeric` whose results are rounded.
+fn inexact(call: &Call) -> Result<Value> {
+    let number = call.numeric(call.args.len() - 1)?;
+    let base = if call.args.len() > 1 { call.numeric(0)? } else { 10.into() };
+    Ok(Value::Numeric(match call.name() {
+        "sqrt" if number.signum() < 0 => return Err(negative_root()),
+        "sqrt" => number.sqrt(None),
+        "exp" => number.exp()?,
+        _ if number.signum() <= 0 || base.signum() <= 0 => return Err(undefined_logarithm()),
+        "ln" => number.ln()?,
+        _ => number.log(&base)?,
+    }))
+}
+
+fn negative_root() -> Error {
+    Error::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, "cannot take square root of a negative number")
+}
+
+fn undefined_logarithm() -> Error {
+    Error::new(SqlState::INVALID_ARGUMENT_FOR_LOGARITHM, "cannot take logarithm of zero or a negative number")
+}
+
 fn real(call: &Call) -> Result<Value> {
     let x = if call.args.is_empty() { 0.0 } else { call.float(0)? };
     let y = if call.args.len() < 2 { 1.0 } else { call.float(1)? };
-    let result = match (call.name(), call.args) {
-        ("sqrt" | "|/", _) if x < 0.0 => {
-            return Err(Error::new(
-                SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION,
-                "cannot take square root of a negative number",
-            ));
-        }
-        ("sqrt", [Value::Numeric(number)]) => return Ok(number.sqrt(None).into()),
-        ("sqrt" | "|/", _) => x.sqrt(),
-        ("ln" | "log" | "log10", _) if x <= 0.0 || y <= 0.0 => {
-            return Err(Error::new(
-                SqlState::INVALID_ARGUMENT_FOR_LOGARITHM,
-                "cannot take logarithm of zero or a negative number",
-            ));
-        }
-        ("log", [_, _]) if x == 1.0 => return Err(Error::division_by_zero()),
-        ("log", [_, _]) => y.log(x),
-        ("asin" | "acos", _) if x.abs() > 1.0 => return Err(Error::out_of_range("input is")),
-        (name, _) => match name {
-            "ln" => x.ln(),
-            "log" | "log10" => x.log10(),
-            "exp" => x.exp(),
-            "cbrt" | "||/" => x.cbrt(),
-            "round" => x.round_ties_even(),
-            "trunc" => x.trunc(),
-            "floor" => x.floor(),
-            "ceil" | "ceiling" => x.ceil(),
-            "sign" => f64::from(i8::from(x > 0.0) - i8::from(x < 0.0)),
-            "degrees" => x.to_degrees(),
-            "radians" => x.to_radians(),
-            "sin" => x.sin(),
-            "cos" => x.cos(),
-            "tan" => x.tan(),
-            "cot" => x.tan().recip(),
-            "asin" => x.asin(),
-            "acos" => x.acos(),
-            "atan" => x.atan(),
-            "atan2" => x.atan2(y),
-            "sinh" => x.sinh(),
-            "cosh" => x.cosh(),
-            "tanh" => x.tanh(),
-            _ => std::f64::consts::PI,
-        },
+    let result = match call.name() {
+        "sqrt" | "|/" if x < 0.0 => return Err(negative_root()),
+        "sqrt" | "|/" => x.sqrt(),
+        "ln" | "log" | "log10" if x <= 0.0 => return Err(undefined_logarithm()),
+        "asin" | "acos" if x.abs() > 1.0 => return Err(Error::out_of_range("input is")),
+        "ln" => x.ln(),
+        "log" | "log10" => x.log10(),
+        "exp" => x.exp(),
+        "cbrt" | "||/" => x.cbrt(),
+        "round" => x.round_ties_even(),
+        "trunc" => x.trunc(),
+        "floor" => x.floor(),
+        "ceil" | "ceiling" => x.ceil(),
+        "sign" => f64::from(i8::from(x > 0.0) - i8::from(x < 0.0)),
+        "degrees" => x.to_degrees(),
+        "radians" => x.to_radians(),
+        "sin" => x.sin(),
+        "cos" => x.cos(),
+        "tan" => x.tan(),
+        "cot" => x.tan().recip(),
+        "asin" => x.asin(),
+        "acos" => x.acos(),
+        "atan" => x.atan(),
+        "atan2" => x.atan2(y),
+        "sinh" => x.sinh(),
+        "cosh" => x.cosh(),
+        "tanh" => x.tanh(),
+        _ => std::f64::consts::PI,
     };
     finite(result, call)
 }

@@ -109,7 +109,8 @@ impl Dialect for BoundedDialect {
 
 /// Reads `INTERVAL (3) '...'` as a cast. The parser would drop the precision.
 fn precise_interval(parser: &mut Parser) -> Option<Result<Expr, ParserError>> {
-    let [_, Token::LParen, Token::Number(..), Token::RParen, Token::SingleQuotedString(_)] = parser.peek_tokens() else {
+    let [_, Token::LParen, Token::Number(..), Token::RParen, Token::SingleQuotedString(_)] = parser.peek_tokens()
+    else {
         return None;
     };
     Some(parser.parse_data_type().and_then(|data_type| {

@@ -7,6 +7,7 @@ pub(crate) mod datetime;
 pub(crate) mod interval;
 pub(crate) mod json;
 pub(crate) mod json_text;
+mod logarithm;
 mod numeric;
 mod style;
 pub(crate) mod text;

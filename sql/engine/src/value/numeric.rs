@@ -17,8 +17,8 @@ use crate::{Error, Result, SqlState};
 const SCALE_MAX: u32 = 16_383;
 const WHOLE_DIGITS_MAX: u32 = 131_072;
 /// The minimum number of significant digits, and the maximum scale, of a quotient or a root.
-const SIGNIFICANT_MIN: i64 = 16;
-const INEXACT_SCALE_MAX: i64 = 1000;
+pub(super) const SIGNIFICANT_MIN: i64 = 16;
+pub(super) const INEXACT_SCALE_MAX: i64 = 1000;
 
 /// A `numeric`. `Display` and `FromStr` keep its places: 1.50 stays 1.50, and equals 1.5.
 #[derive(Clone, Debug)]
@@ -197,12 +197,12 @@ impl Numeric {
         (groups, digits.len().div_ceil(4) as i64 - i64::from(scale / 4) - 1)
     }
 
-    fn leading(&self) -> (i64, u16) {
+    pub(super) fn leading(&self) -> (i64, u16) {
         let (groups, weight) = self.groups();
         (weight, groups.first().copied().unwrap_or(0))
     }
 
-    fn divide_to(&self, other: &Self, scale: u32) -> Result<Self> {
+    pub(super) fn divide_to(&self, other: &Self, scale: u32) -> Result<Self> {
         let dividend = &*self.big() * power_of_ten(scale + other.scale);
         Self::checked(divide_rounding(&dividend, &(&*other.divisor()?.big() * power_of_ten(self.scale))), scale)
     }
@@ -220,7 +220,7 @@ impl Numeric {
         Self::raw(kept * power_of_ten((-places).max(0) as u32), places.max(0) as u32)
     }
 
-    fn widened(&self, scale: u32) -> BigInt {
+    pub(super) fn widened(&self, scale: u32) -> BigInt {
         &*self.big() * power_of_ten(scale - self.scale)
     }
 
@@ -242,7 +242,7 @@ impl Numeric {
         Some(if self.scale < other.scale { (left * factor, right) } else { (left, right * factor) })
     }
 
-    fn raw(unscaled: BigInt, scale: u32) -> Self {
+    pub(super) fn raw(unscaled: BigInt, scale: u32) -> Self {
         let small = i64::try_from(&unscaled).ok();
         Self { unscaled: small.map_or_else(|| Unscaled::Large(Arc::new(unscaled)), Unscaled::Small), scale }
     }
@@ -329,7 +329,7 @@ impl Hash for Numeric {
     }
 }
 
-fn power_of_ten(exponent: u32) -> BigInt {
+pub(super) fn power_of_ten(exponent: u32) -> BigInt {
     10u64.checked_pow(exponent).map_or_else(|| BigInt::from(10).pow(exponent), BigInt::from)
 }
 
@@ -338,6 +338,6 @@ fn divide_rounding(dividend: &BigInt, divisor: &BigInt) -> BigInt {
     BigInt::from_biguint(dividend.sign() * divisor.sign(), magnitude)
 }
 
-fn overflow() -> Error {
+pub(super) fn overflow() -> Error {
     Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "value overflows numeric format")
 }

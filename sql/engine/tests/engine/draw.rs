@@ -63,11 +63,15 @@ impl Draw {
         let [outer, inner] = [(); 2].map(|()| self.pick(&["s", "s", "p", "q"]));
         self.visible = vec!["a".to_owned(), "b".to_owned()];
         let condition = format!("{}{}", self.link("a", "b"), self.more());
-        let inner = format!("{inner} b{}", self.pick(&["", "", " JOIN r c ON c.i = b.i", " LEFT JOIN r c ON c.id = b.i"]));
+        let inner =
+            format!("{inner} b{}", self.pick(&["", "", " JOIN r c ON c.i = b.i", " LEFT JOIN r c ON c.id = b.i"]));
         let rest = format!("FROM {inner} WHERE {condition}");
         match self.below(7) {
             0 => format!("SELECT id, i FROM {outer} a WHERE {}EXISTS (SELECT {rest})", self.pick(&["", "NOT "])),
-            1 => format!("SELECT id, (SELECT {} {rest}) FROM {outer} a", self.pick(&["count(*)", "max(b.id)", "sum(b.n)"])),
+            1 => format!(
+                "SELECT id, (SELECT {} {rest}) FROM {outer} a",
+                self.pick(&["count(*)", "max(b.id)", "sum(b.n)"])
+            ),
             2 => format!("SELECT id, (SELECT b.i {rest} ORDER BY b.id{} LIMIT 1) FROM {outer} a", self.direction()),
             3 => format!("SELECT id, (a.i, a.b) IN (SELECT b.i, b.b {rest}) FROM {outer} a"),
             4 => format!("SELECT a.id, m FROM {outer} a, LATERAL (SELECT min(b.other_id) AS m {rest}) l"),

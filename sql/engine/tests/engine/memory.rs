@@ -161,7 +161,8 @@ impl DataSource for Memory {
         }
         self.scans.lock().unwrap().push((table.name.clone(), scan.clone(), rows.len()));
         let narrow = |row: &&Row| scan.columns.iter().map(|column| row[*column].clone()).collect();
-        let batches: Vec<_> = rows.chunks(3.max(rows.len() / 3)).map(|rows| Ok(rows.iter().map(narrow).collect())).collect();
+        let batches: Vec<_> =
+            rows.chunks(3.max(rows.len() / 3)).map(|rows| Ok(rows.iter().map(narrow).collect())).collect();
         Ok(Scanned { ordered, batches: Box::new(batches.into_iter()) })
     }
 
