@@ -10,6 +10,7 @@ pub mod execute;
 mod feature_level;
 pub mod kv;
 mod login;
+pub mod memory;
 mod meta;
 pub mod plan;
 pub mod query;

@@ -96,6 +96,11 @@ impl ReadSet {
         }
     }
 
+    /// The number of its keys and ranges.
+    pub(crate) fn count(&self) -> usize {
+        self.spaces.iter().map(|reads| reads.keys.len() + reads.ranges.len()).sum()
+    }
+
     /// Its estimated memory usage while it is watched.
     pub fn bytes(&self) -> usize {
         let keys = self.spaces.iter().flat_map(|reads| &reads.keys).map(|key| key.len() + WATCHED_KEY_BYTES);

@@ -54,6 +54,11 @@ impl WriteSet {
         self.bytes
     }
 
+    /// The number of written keys.
+    pub fn count(&self) -> usize {
+        self.spaces.iter().map(BTreeMap::len).sum()
+    }
+
     /// True when there is no write.
     pub fn is_empty(&self) -> bool {
         self.spaces.iter().all(BTreeMap::is_empty)

@@ -8,6 +8,10 @@ use vivarium_storage::Space;
 
 /// The undo log may be this many times as large as a commit: it holds every overwritten write.
 const UNDO_FACTOR: usize = 4;
+/// What an entry of the write set or of the undo log takes besides its key and value.
+const WRITE_BYTES: usize = 128;
+/// What an entry of the read set takes, with a key of ordinary length.
+const READ_BYTES: usize = 96;
 
 /// A position in a transaction's undo log.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,6 +53,13 @@ impl Transaction {
     /// Forgets all savepoints, and stops logging for them.
     pub fn release_savepoints(&mut self) {
         self.undo = None;
+    }
+
+    /// Estimates the memory of the writes, the undo log up to `last`, and the read set.
+    pub fn memory_bytes(&self, last: Savepoint) -> usize {
+        let writes = self.writes.count() + last.writes;
+        // Values are written into buffers that grow by doubling.
+        self.writes.bytes() * 2 + last.bytes + writes * WRITE_BYTES + self.read_set.count() * READ_BYTES
     }
 
     /// Fails early if the writes are too large to commit.

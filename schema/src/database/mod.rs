@@ -39,6 +39,7 @@ mod verify;
 mod versioned_record;
 
 use crate::auth::Authenticator;
+use crate::memory::MemoryBudget;
 use crate::plan::Limits;
 use crate::sdl::SchemaError;
 use crate::write::Sequences;
@@ -95,6 +96,8 @@ struct Inner {
     registration: Registration,
     /// Shared by all databases of the node.
     subscriptions: Arc<live::SubscriptionRegistry>,
+    /// Also shared.
+    memory: MemoryBudget,
     expiry: expiry::Expiry,
     /// The latest result of [`Database::measure`].
     measured_bytes: AtomicU64,
@@ -152,7 +155,7 @@ impl Database {
     /// Node errors.
     pub fn open(node: Node, database: DatabaseId, limits: Limits) -> BoxFuture<'static, Result<Database, Error>> {
         Box::pin(async move {
-            let opened = Database::new(node, database, limits, Arc::default());
+            let opened = Database::new(node, database, limits, None);
             opened.load().await?;
             opened.spawn_tasks();
             Ok(opened)
@@ -202,8 +205,13 @@ impl Database {
         self.inner.id
     }
 
-    /// A handle that has read nothing yet. The first request loads the catalog.
-    fn new(node: Node, id: DatabaseId, limits: Limits, subscriptions: Arc<live::SubscriptionRegistry>) -> Database {
+    /// The memory budget of the node, which all its databases share.
+    pub fn memory(&self) -> &MemoryBudget {
+        &self.inner.memory
+    }
+
+    /// A handle that has read nothing yet. The first request loads the catalog. `sibling` is another of the same node.
+    fn new(node: Node, id: DatabaseId, limits: Limits, sibling: Option<&Inner>) -> Database {
         let inner = Inner {
             sequences: Sequences::new(node.clone(), id),
             compiled_schema: ArcSwap::from_pointee(CompiledSchema::new(Version(0), Catalog::default(), &limits)),
@@ -214,10 +222,11 @@ impl Database {
             registration: Registration::new(id),
             expiry: expiry::Expiry::default(),
             measured_bytes: AtomicU64::new(0),
+            subscriptions: sibling.map_or_else(Arc::default, |it| it.subscriptions.clone()),
+            memory: sibling.map_or_else(|| MemoryBudget::new(limits.node_memory_bytes_max), |it| it.memory.clone()),
             node,
             id,
             limits,
-            subscriptions,
         };
         Database { inner: Arc::new(inner) }
     }

@@ -50,6 +50,8 @@ pub struct Limits {
     pub live_answer_bytes_max: usize,
     /// Bytes that all subscriptions on one node hold.
     pub subscription_memory_bytes_max: usize,
+    /// The size of the node's [memory budget](crate::memory).
+    pub node_memory_bytes_max: usize,
 }
 
 impl Limits {
@@ -109,6 +111,7 @@ impl Default for Limits {
             subscription_cost_max: 10_000,
             live_answer_bytes_max: 1 << 20,
             subscription_memory_bytes_max: 512 << 20,
+            node_memory_bytes_max: usize::MAX,
         }
     }
 }

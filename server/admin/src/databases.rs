@@ -34,6 +34,8 @@ pub struct Quotas {
     concurrency: Option<u32>,
     /// The cost of one operation.
     cost: Option<BigInt>,
+    /// SQL sessions on each node.
+    sessions: Option<u32>,
 }
 
 /// Changes to `Quotas`. An absent quota stays unchanged; null removes it.
@@ -43,6 +45,7 @@ pub struct QuotasInput {
     requests_per_second: MaybeUndefined<u32>,
     concurrency: MaybeUndefined<u32>,
     cost: MaybeUndefined<BigInt>,
+    sessions: MaybeUndefined<u32>,
 }
 
 #[derive(Default)]
@@ -108,6 +111,7 @@ impl QuotasInput {
         self.requests_per_second.update_to(&mut quotas.requests_per_second);
         self.concurrency.update_to(&mut quotas.concurrent_operations);
         self.cost.map_value(|cost| cost.0).update_to(&mut quotas.cost);
+        self.sessions.update_to(&mut quotas.sessions);
         quotas
     }
 }
@@ -123,6 +127,7 @@ impl From<database::DatabaseInfo> for DatabaseInfo {
                 requests_per_second: info.quotas.requests_per_second,
                 concurrency: info.quotas.concurrent_operations,
                 cost: info.quotas.cost.map(BigInt),
+                sessions: info.quotas.sessions,
             },
             name: info.name,
         }

@@ -24,6 +24,7 @@ mod query;
 mod root;
 mod running;
 mod shards;
+mod sql_sessions;
 mod status;
 mod undrop;
 mod users;

@@ -20,8 +20,8 @@ fn required(root: &str, field: &str) -> Option<Privilege> {
         ("Query", "status" | "cluster" | "shards") => Privilege::Monitor,
         ("Query", "schema" | "schemaHistory" | "diffSchema" | "schemaProgress" | "api")
         | ("Query", "collections" | "indexes" | "costliestOperations" | "explain" | "verify")
-        | ("Query", "buckets" | "runningOperations")
-        | ("Mutation", "cancelOperation")
+        | ("Query", "buckets" | "runningOperations" | "sqlSessions")
+        | ("Mutation", "cancelOperation" | "endSqlSession")
         | ("Query", "keys" | "users" | "grants" | "audit" | "verifyAudit" | "database" | "expiry")
         | ("Mutation", "applySchema" | "createKey" | "rotateKey" | "revokeKey" | "confirmClock")
         | ("Mutation", "blockUser" | "unblockUser" | "signOutUser" | "signOutSubject" | "setPasswordHash") => {

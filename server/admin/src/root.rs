@@ -1,6 +1,7 @@
 //! The root types of the schema, and its limits.
 
 use crate::running::{RunningMutation, RunningQuery};
+use crate::sql_sessions::{SqlSessionMutation, SqlSessionQuery};
 use crate::{MailWarning, audit, databases, expiry, grants, keys, mutation, privileges, query, shards, undrop, users};
 use async_graphql::{EmptySubscription, MergedObject, Schema};
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub struct Query(
     audit::AuditQuery,
     databases::DatabaseQuery,
     RunningQuery,
+    SqlSessionQuery,
     expiry::ExpiryQuery,
     undrop::UndropQuery,
     shards::ShardQuery,
@@ -36,6 +38,7 @@ pub struct Mutation(
     users::UserMutation,
     databases::DatabaseMutation,
     RunningMutation,
+    SqlSessionMutation,
     expiry::ExpiryMutation,
     undrop::UndropMutation,
     shards::ShardMutation,
@@ -52,6 +55,7 @@ pub fn schema(state: AppState, metrics: &Metrics, mail_warning: MailWarning) -> 
         .data(state)
         .data(Arc::clone(&metrics.operations))
         .data(Arc::clone(&metrics.running))
+        .data(Arc::clone(&metrics.sessions))
         .data(mail_warning)
         .limit_depth(DEPTH_MAX)
         .limit_complexity(COMPLEXITY_MAX)

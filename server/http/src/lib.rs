@@ -26,6 +26,6 @@ pub use http::handlers::{
 pub use http::{BindError, HttpService, Listener, ServiceOptions, SqlGuard, Tls, bind, serve};
 pub use metrics::Metrics;
 pub use query_stats::{OperationStats, QueryStats};
-pub use running::{Description, Protocol, RunningOperations};
+pub use running::{Description, Protocol, RunningOperations, SessionDescription, SqlSessions};
 pub use sentence::sentence;
 pub use state::AppState;

@@ -9,7 +9,10 @@ use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-const FIELDS: &str = "name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost }";
+const FIELDS: &str =
+    "name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost sessions }";
+/// The field that the servers of earlier releases lack.
+const NEW_FIELD: &str = "sessions";
 
 /// Manage the databases of a cluster.
 #[derive(Subcommand)]
@@ -60,6 +63,9 @@ pub struct WithQuotas {
     /// The maximum cost of one operation, or `none`
     #[arg(long, value_name = "NUMBER", value_parser = quantity::count)]
     cost: Option<Limit>,
+    /// The maximum number of SQL sessions on each node, or `none`
+    #[arg(long, value_name = "NUMBER", value_parser = quantity::count)]
+    sessions: Option<Limit>,
     #[command(flatten)]
     selection: Selection,
 }
@@ -81,6 +87,8 @@ struct Quotas {
     requests_per_second: Option<u32>,
     concurrency: Option<u32>,
     cost: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sessions: Option<u32>,
 }
 
 impl Database {
@@ -112,7 +120,7 @@ impl Database {
 impl List {
     fn run(self) -> Result<(), CliError> {
         let query = format!("{{ databases {{ {FIELDS} }} }}");
-        let databases: Vec<DatabaseInfo> = self.client()?.admin_field(&query, &json!({}))?;
+        let databases: Vec<DatabaseInfo> = self.client()?.admin_query(&query, NEW_FIELD)?;
         if self.json { output::json(&databases) } else { output::data(&render(databases)) }
     }
 
@@ -130,6 +138,7 @@ impl WithQuotas {
             ("requestsPerSecond", self.requests_per_second),
             ("concurrency", self.concurrency),
             ("cost", self.cost),
+            ("sessions", self.sessions),
         ];
         limits.into_iter().filter_map(|(name, limit)| Some((name.to_owned(), json!(limit?.0)))).collect()
     }
@@ -142,7 +151,7 @@ impl Selection {
         let mutation =
             format!("mutation ($name: String! {variable}) {{ {field}(name: $name {argument}) {{ {FIELDS} }} }}");
         let variables = json!({ "name": self.name, "quotas": quotas });
-        let database: DatabaseInfo = self.options.client()?.admin_field(&mutation, &variables)?;
+        let database: DatabaseInfo = self.options.client()?.admin_field_without(&mutation, &variables, NEW_FIELD)?;
         if self.options.json {
             return output::json(&database);
         }
@@ -161,8 +170,19 @@ fn render(databases: Vec<DatabaseInfo>) -> String {
             (Some(_), Some(purge)) => format!("dropped, kept until {}", instant(&purge)),
             (Some(_), None) => "being deleted".to_owned(),
         };
-        let Quotas { bytes, requests_per_second, concurrency, cost } = quotas;
-        [name, state, or_dash(bytes), or_dash(requests_per_second), or_dash(concurrency), or_dash(cost)]
+        let Quotas { bytes, requests_per_second, concurrency, cost, sessions } = quotas;
+        [
+            name,
+            state,
+            or_dash(bytes),
+            or_dash(requests_per_second),
+            or_dash(concurrency),
+            or_dash(cost),
+            or_dash(sessions),
+        ]
     };
-    table(["name", "state", "max bytes", "requests/s", "concurrency", "max cost"], databases.into_iter().map(row))
+    table(
+        ["name", "state", "max bytes", "requests/s", "concurrency", "max cost", "sessions"],
+        databases.into_iter().map(row),
+    )
 }

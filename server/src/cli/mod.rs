@@ -29,6 +29,7 @@ mod schema;
 mod schema_progress;
 mod serve;
 mod server_args;
+mod session;
 mod status;
 mod survivors;
 mod undrop;
@@ -113,6 +114,9 @@ enum Command {
     /// List and cancel the running operations of a node
     #[command(subcommand)]
     Operation(operation::Operation),
+    /// List and end the SQL sessions of a node
+    #[command(subcommand)]
+    Session(session::Session),
     /// Show the status of a node
     Status(status::Status),
     /// Print a shell completion script
@@ -162,6 +166,7 @@ pub fn run() -> ExitCode {
         Command::Compact(compact) => compact.run(),
         Command::Explain(explain) => explain.run(),
         Command::Operation(operation) => operation.run(),
+        Command::Session(session) => session.run(),
         Command::Status(status) => status.run(),
         Command::Completion(completion) => completion.run(command()),
         Command::Man(manual) => manual.run(command()),

@@ -200,10 +200,22 @@ impl Client {
     /// # Errors
     /// As [`Client::admin`].
     pub fn admin_query<T: DeserializeOwned>(&self, query: &str, new_field: &str) -> Result<T, CliError> {
-        let variables = serde_json::Map::new();
-        match self.admin_field(query, &variables) {
+        self.admin_field_without(query, &serde_json::Map::new(), new_field)
+    }
+
+    /// As [`Client::admin_query`], with variables. A mutation that names an unknown field has done nothing.
+    ///
+    /// # Errors
+    /// As [`Client::admin`].
+    pub fn admin_field_without<T: DeserializeOwned>(
+        &self,
+        query: &str,
+        variables: &impl Serialize,
+        new_field: &str,
+    ) -> Result<T, CliError> {
+        match self.admin_field(query, variables) {
             Err(error) if error.message.contains(new_field) => {
-                self.admin_field(&query.replace(new_field, ""), &variables)
+                self.admin_field(&query.replace(new_field, ""), variables)
             }
             answer => answer,
         }

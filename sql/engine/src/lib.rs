@@ -21,12 +21,14 @@ pub use bind::{Binder, is_default};
 pub use error::{Error, Object, Result};
 pub use function::quote_identifier;
 pub use jiff::tz::TimeZone;
+pub use parse::size::reserve_to_parse;
 pub use parse::{
     Block, BlockStep, Command, SequenceChange, TEXT_BYTES_MAX, identifier, object_name, parse, parse_type,
     sequence_name,
 };
 pub use source::{
-    Column, Comparison, DataSource, Explained, Filter, Order, Returns, Scan, Scanned, Session, Signature, Table, Utc,
+    Column, Comparison, DataSource, Explained, Filter, MemoryAccount, Order, Returns, Scan, Scanned, Session,
+    Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;
 pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, prepare};

@@ -94,6 +94,20 @@ pub trait DataSource: Session + Send + Sync {
 
     /// Fails with 57014 once the statement is cancelled or has timed out. Called about every thousand rows.
     fn check(&self) -> Result<()>;
+
+    /// Opens an empty account in the host's memory budget, if it has one.
+    fn memory(&self) -> Option<Box<dyn MemoryAccount>> {
+        None
+    }
+}
+
+/// Memory that counts against the host's budget until it is dropped.
+pub trait MemoryAccount: Send {
+    /// Changes its size, and may wait to grow.
+    ///
+    /// # Errors
+    /// 53200 if the budget has no room, or those of [`DataSource::check`]. Shrinking always succeeds.
+    fn resize(&mut self, bytes: usize) -> Result<()>;
 }
 
 /// A column of a table or of a result.

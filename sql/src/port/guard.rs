@@ -1,11 +1,12 @@
 //! The server's policy for a connection: TLS, keyless access, rate limits and admission. It is the same as for HTTP.
 
-use super::{RunningStatement, Socket};
+use super::{Backend, RunningStatement, Socket};
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_schema::auth::Identity;
 use vivarium_schema::database::Databases;
+use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{ApiError, Database, Session};
 use vivarium_sql_engine::SqlState;
 
@@ -23,6 +24,15 @@ pub struct Client {
     pub is_offered_tls: bool,
     /// Its traffic is private without TLS: it is on this machine, or behind a proxy that terminates TLS.
     pub is_private: bool,
+}
+
+/// The limits of one statement of a caller.
+#[derive(Clone, Copy, Debug)]
+pub struct Allowance {
+    /// How long it may run.
+    pub timeout: Duration,
+    /// How many rows its scans may find, and the name of that limit.
+    pub cost_max: Option<(u64, &'static str)>,
 }
 
 /// The server's side of one connection. A trait, because the server crate depends on this one. Calls may block.
@@ -54,10 +64,37 @@ pub trait Guard: Send + Sync {
     /// Records the caller of all following statements, and returns the session to run them in.
     fn sign_in(&self, database: (&str, &Database), session: Session, identity: &Identity) -> Session;
 
-    /// Counts a statement against the rate limits, and waits for its turn.
+    /// Counts and lists the connection as a session, until [`Guard::close_session`].
     ///
     /// # Errors
-    /// `RATE_LIMITED`; `UNAVAILABLE` when a queue is full; `UNAUTHENTICATED` if the session has no key and needs one now.
+    /// The limit on sessions that is reached.
+    fn open_session(&self, backend: &Arc<Backend>) -> Result<(), String>;
+
+    /// Frees the place of the session, if there is one.
+    fn close_session(&self);
+
+    /// The session's share of the node's memory budget.
+    fn memory(&self) -> MemoryBudget;
+
+    /// The limits of the caller's next statement.
+    fn allowance(&self) -> Allowance;
+
+    /// Checks the credential against this node's store. It passes if the node cannot tell.
+    ///
+    /// # Errors
+    /// `UNAUTHENTICATED` if it is revoked or has expired, or if the session has no key and needs one now.
+    fn confirm(&self, session: &Session) -> Result<(), ApiError>;
+
+    /// Counts a statement against the rate limits.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`; `UNAUTHENTICATED` if the session has no key and needs one now.
+    fn charge(&self) -> Result<(), ApiError>;
+
+    /// Waits for the slots that every statement needs.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` if a queue is full, or after waiting for `wait_max`.
     fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError>;
 
     /// Waits for a long-query slot.

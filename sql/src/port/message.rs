@@ -41,7 +41,11 @@ pub(crate) enum Severity {
 
 /// Complete, encoded messages for a client.
 #[derive(Default)]
-pub(crate) struct Output(Vec<u8>);
+pub(crate) struct Output(
+    Vec<u8>,
+    /// Where the last message begins, while it is whole.
+    Option<usize>,
+);
 
 impl<'a> Fields<'a> {
     pub fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
@@ -118,6 +122,19 @@ impl Output {
     pub fn truncate(&mut self, length: usize) {
         self.0.truncate(length);
         self.0.shrink_to(KEPT_BYTES_MAX);
+        self.1 = None;
+    }
+
+    /// Discards the bytes that have been sent.
+    pub fn consume(&mut self, length: usize) {
+        self.0.drain(..length);
+        self.truncate(self.len());
+    }
+
+    /// Discards the last message if it is a row, also of a `COPY`. Returns whether it was.
+    pub fn discard_last_row(&mut self) -> bool {
+        let start = self.1.filter(|start| matches!(self.0[*start], b'D' | b'd'));
+        start.map(|start| self.truncate(start)).is_some()
     }
 
     /// The single-byte reply to an encryption request, which is not framed as a message.
@@ -222,6 +239,7 @@ impl Output {
 
     /// Returns the offset of the length field.
     fn begin(&mut self, tag: u8) -> usize {
+        self.1 = Some(self.0.len());
         self.0.extend([tag, 0, 0, 0, 0]);
         self.0.len() - 4
     }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: no statement runs before its caller has signed in, and no connection waits without a deadline.
 
+mod backend;
 mod guard;
 pub(crate) mod message;
 mod running;
@@ -10,7 +11,8 @@ mod script;
 pub(crate) mod startup;
 pub(crate) mod wire;
 
-pub use guard::{Client, Guard, Permit, Stream};
+pub use backend::{Activity, Backend};
+pub use guard::{Allowance, Client, Guard, Permit, Stream};
 pub use running::RunningStatement;
 pub(crate) use running::StatementText;
 pub use script::{Script, ScriptAnswer};
@@ -40,7 +42,7 @@ const FAREWELL_MAX: Duration = Duration::from_secs(1);
 /// The limits of the port.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The maximum number of concurrent signed-in sessions.
+    /// The maximum number of concurrent sessions, for messages. The guard enforces it.
     pub sessions_max: usize,
     /// Bytes of one message of a client.
     pub message_bytes_max: usize,
@@ -64,19 +66,6 @@ pub struct Port {
     stopping: AtomicBool,
 }
 
-/// The part of a connection that other threads can access.
-pub(crate) struct Backend {
-    /// Together with `secret`, identifies the connection in a cancel request.
-    pub id: u32,
-    pub secret: u32,
-    pub cancelled: AtomicBool,
-    /// It is waiting for its client outside a transaction, so shutdown may close it immediately.
-    pub is_idle: AtomicBool,
-    is_signed_in: AtomicBool,
-    /// `None` for a script.
-    socket: Option<Socket>,
-}
-
 impl Port {
     /// A port whose statements wait for the database on `handle`.
     pub fn new(options: Options, handle: Handle, runtime: Runtime) -> Port {
@@ -94,8 +83,10 @@ impl Port {
             Session::new(self, &backend, guard.clone(), signed_in, &mut wire)?.run()
         }));
         self.backends().remove(&backend.id);
+        guard.close_session();
         let error = match served {
             Ok(Ok(())) => return,
+            Ok(Err(SessionError::Closed)) if backend.is_terminated() => terminated(),
             Ok(Err(SessionError::Closed)) if self.is_stopping() && backend.is_idle.load(SeqCst) => shutting_down(),
             Ok(Err(SessionError::Closed)) => return,
             Ok(Err(SessionError::Failed(error) | SessionError::Fatal(error))) => error,
@@ -113,7 +104,10 @@ impl Port {
     /// Tells a client that there is no thread for it. Does not wait.
     pub fn refuse(&self, mut stream: TcpStream) {
         let mut output = message::Output::default();
-        output.report(Severity::Fatal, &self.too_many());
+        output.report(
+            Severity::Fatal,
+            &too_many(&format!("the limit is {} (sql.connections_max)", self.options.sessions_max)),
+        );
         // As above.
         let _ = stream.set_nonblocking(true).and_then(|()| stream.write(output.bytes()));
     }
@@ -142,26 +136,9 @@ impl Port {
         // Clients read the id as a positive `int4`.
         let mut ids = std::iter::repeat_with(|| (self.runtime.random() >> 33) as u32);
         let id = ids.find(|id| *id != 0 && !backends.contains_key(id)).expect("the iterator is infinite");
-        let backend = Arc::new(Backend {
-            id,
-            secret: self.runtime.random() as u32,
-            cancelled: AtomicBool::new(false),
-            is_idle: AtomicBool::new(true),
-            is_signed_in: AtomicBool::new(false),
-            socket,
-        });
+        let backend = Arc::new(Backend::new(id, self.runtime.random() as u32, socket));
         backends.insert(id, backend.clone());
         backend
-    }
-
-    /// Counts a connection among the sessions.
-    fn admit(&self, backend: &Backend) -> Result<(), Error> {
-        let backends = self.backends();
-        if backends.values().filter(|each| each.is_signed_in.load(SeqCst)).count() >= self.options.sessions_max {
-            return Err(self.too_many());
-        }
-        backend.is_signed_in.store(true, SeqCst);
-        Ok(())
     }
 
     fn cancel(&self, id: u32, secret: u32) {
@@ -170,24 +147,18 @@ impl Port {
         }
     }
 
-    fn too_many(&self) -> Error {
-        let limit = self.options.sessions_max;
-        Error::new(
-            SqlState::TOO_MANY_CONNECTIONS,
-            format!("too many connections: the limit is {limit} (sql.connections_max)"),
-        )
-        .with_hint("Close one, use a pool, or connect to another node.")
-    }
-
     fn backends(&self) -> MutexGuard<'_, BTreeMap<u32, Arc<Backend>>> {
         lock(&self.backends)
     }
 }
 
-impl Backend {
-    fn stop_reading(&self) {
-        self.socket.iter().for_each(Socket::stop_reading);
-    }
+fn too_many(limit: &str) -> Error {
+    Error::new(SqlState::TOO_MANY_CONNECTIONS, format!("too many connections: {limit}"))
+        .with_hint("Close one, use a pool, or connect to another node.")
+}
+
+pub(crate) fn terminated() -> Error {
+    Error::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
 
 fn panicked() -> Error {

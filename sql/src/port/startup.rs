@@ -4,8 +4,9 @@
 
 use super::message::Fields;
 use super::wire::{SessionError, Wire, violation};
-use super::{Backend, Guard, Port, scram, shutting_down};
+use super::{Backend, Guard, Port, scram, shutting_down, too_many};
 use crate::session::sqlstate::{of_abort, of_failure};
+use std::sync::Arc;
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Secret, backup_only};
@@ -43,7 +44,7 @@ pub(crate) struct Startup {
 /// Signs a client in. `None` for a connection that only cancels a statement.
 pub(super) fn run(
     port: &Port,
-    backend: &Backend,
+    backend: &Arc<Backend>,
     guard: &dyn Guard,
     wire: &mut Wire,
 ) -> Result<Option<SignedIn>, SessionError> {
@@ -77,7 +78,7 @@ pub(super) fn run(
             version => {
                 let startup = Startup::read(version, fields, wire)?;
                 let signed_in = SignIn { port, guard, wire, deadline }.run(startup)?;
-                port.admit(backend)?;
+                guard.open_session(backend).map_err(|limit| too_many(&limit))?;
                 wire.output.authentication(AUTHENTICATED, &[]);
                 return Ok(Some(signed_in));
             }

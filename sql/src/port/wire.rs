@@ -4,6 +4,7 @@
 
 use super::message::{Message, Output};
 use super::{Options, Stream, lock};
+use crate::session::memory::Held;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -15,6 +16,8 @@ use vivarium_storage::runtime::{self, Instant, mutant};
 const READ_BYTES: usize = 16 << 10;
 /// The longest message before sign-in, as in PostgreSQL.
 const STARTUP_BYTES_MAX: usize = 10_000;
+/// Less of a message than this is not counted: the number of sessions bounds the total.
+const COUNTED_BYTES_MIN: usize = 64 << 10;
 /// A `Sync`. No message is shorter.
 const SYNC: [u8; 5] = [b'S', 0, 0, 0, 4];
 /// The deadline of reads that do not wait.
@@ -50,6 +53,10 @@ pub(crate) struct Wire {
     pub output: Output,
     /// Only for the connection's own thread.
     pub has_left: Departure,
+    /// The memory of the last message. `None` before the sign-in.
+    pub input_memory: Option<Held>,
+    /// The type of the last message.
+    pub last_tag: u8,
     link: Arc<Mutex<Link>>,
     arrival_max: Duration,
     message_bytes_max: usize,
@@ -118,7 +125,15 @@ impl Wire {
 
     fn over(link: Arc<Mutex<Link>>, has_left: Departure, options: &Options) -> Wire {
         let Options { arrival_max, message_bytes_max, .. } = *options;
-        Wire { output: Output::default(), has_left, link, arrival_max, message_bytes_max }
+        Wire {
+            output: Output::default(),
+            input_memory: None,
+            last_tag: 0,
+            has_left,
+            link,
+            arrival_max,
+            message_bytes_max,
+        }
     }
 
     /// Continues in TLS.
@@ -151,16 +166,43 @@ impl Wire {
         }
     }
 
-    /// Reads the next message; `None` if none has started by `deadline`.
-    pub(crate) fn read(&mut self, deadline: Instant) -> Result<Option<Message>, SessionError> {
+    /// Waits for the beginning of the next message. False at the deadline.
+    pub(crate) fn wait(&mut self, deadline: Instant) -> Result<bool, SessionError> {
+        self.input_memory.iter_mut().for_each(|memory| memory.set(0));
         let mut link = self.link_until(deadline);
-        if link.unread.is_empty() && !link.fill()? {
+        Ok(!link.unread.is_empty() || link.fill()?)
+    }
+
+    /// Reads the next message; `None` if none has started by `deadline`. One without room is skipped, and `Failed`.
+    pub(crate) fn read(&mut self, deadline: Instant) -> Result<Option<Message>, SessionError> {
+        if !self.wait(deadline)? {
             return Ok(None);
         }
+        let mut link = lock(&self.link);
         link.set_deadline(runtime::now() + self.arrival_max);
         let tag = link.unread()[0];
         link.unread.start += 1;
-        Ok(Some(Message { tag, body: link.read_body(self.message_bytes_max, "sql.message_bytes_max")? }))
+        self.last_tag = tag;
+        let length = link.read_length(self.message_bytes_max, "sql.message_bytes_max")?;
+        let mut body = link.take(length.min(COUNTED_BYTES_MIN))?;
+        while body.len() < length {
+            let left = length - body.len();
+            let reserved = self.input_memory.as_mut().map_or(Ok(()), |memory| memory.resize(body.len()));
+            if let Err(error) = reserved {
+                drop(body);
+                return link.skip(left).and(Err(error.into()));
+            }
+            body.extend(link.take(left.min(COUNTED_BYTES_MIN))?);
+        }
+        Ok(Some(Message { tag, body }))
+    }
+
+    /// Whether all of the next message has arrived.
+    pub(crate) fn has_message(&self) -> bool {
+        match lock(&self.link).unread() {
+            [_, a, b, c, d, body @ ..] => body.len() + 4 >= u32::from_be_bytes([*a, *b, *c, *d]) as usize,
+            _ => false,
+        }
     }
 
     /// The type of the next message, if it has arrived.
@@ -175,11 +217,28 @@ impl Wire {
 
     /// Sends the output.
     pub(crate) fn flush(&mut self, deadline: Instant) -> Result<(), SessionError> {
-        let mut link = self.link_until(deadline);
-        let sent = link.stream.write_all(self.output.bytes()).and_then(|()| link.stream.flush());
+        if self.flush_until(deadline)? { Ok(()) } else { Err(SessionError::Closed) }
+    }
+
+    /// Sends the output. False if some is left at the deadline.
+    pub(crate) fn flush_until(&mut self, deadline: Instant) -> Result<bool, SessionError> {
+        let (mut link, mut sent) = (self.link_until(deadline), 0);
+        let flushed = loop {
+            let written = match &self.output.bytes()[sent..] {
+                [] => link.stream.flush().map(|()| None),
+                rest => link.stream.write(rest).map(Some),
+            };
+            match written.map_err(|error| error.kind()) {
+                Ok(None) => break Ok(true),
+                Ok(Some(count @ 1..)) => sent += count,
+                Err(ErrorKind::Interrupted) => {}
+                Err(ErrorKind::WouldBlock | ErrorKind::TimedOut) => break Ok(false),
+                Ok(Some(0)) | Err(_) => break Err(SessionError::Closed),
+            }
+        };
         drop(link);
-        self.output.truncate(0);
-        sent.map_err(|_| SessionError::Closed)
+        self.output.consume(sent);
+        flushed
     }
 
     fn link_until(&self, deadline: Instant) -> MutexGuard<'_, Link> {
@@ -222,9 +281,21 @@ impl Link {
     }
 
     fn read_body(&mut self, bytes_max: usize, limit: &str) -> Result<Vec<u8>, SessionError> {
+        let length = self.read_length(bytes_max, limit)?;
+        self.take(length)
+    }
+
+    fn skip(&mut self, mut count: usize) -> Result<(), SessionError> {
+        while count > 0 {
+            count -= self.take(count.min(READ_BYTES))?.len();
+        }
+        Ok(())
+    }
+
+    fn read_length(&mut self, bytes_max: usize, limit: &str) -> Result<usize, SessionError> {
         let length = self.take(4)?.into_iter().fold(0, |length, byte| length << 8 | usize::from(byte));
         match length.checked_sub(4) {
-            Some(bytes) if bytes <= bytes_max => self.take(bytes),
+            Some(bytes) if bytes <= bytes_max => Ok(bytes),
             Some(bytes) => Err(violation(format!("a message of {bytes} bytes is longer than {bytes_max} ({limit})"))),
             None => Err(violation("invalid message length")),
         }

@@ -3,14 +3,15 @@
 use super::{Schema, TableScan};
 use crate::catalog::SystemCatalog;
 use crate::port::lock;
+use crate::session::memory::Held;
 use crate::session::{Context, functions};
 use crate::tables::{self, INFORMATION_SCHEMA, PG_CATALOG};
 use std::sync::{Arc, Mutex};
 use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
 use vivarium_sql_engine::{
-    DataSource, EnumId, Error, Explained, Result, Row, Scan, Scanned, Session, Signature, SqlState, Table, TextStyle,
-    TimeZone, Type, Value,
+    DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Scan, Scanned, Session, Signature, SqlState,
+    Table, TextStyle, TimeZone, Type, Value,
 };
 
 /// A handle of an open transaction. Cheap to clone.
@@ -20,13 +21,16 @@ pub(crate) struct TableSource {
     pub schema: Arc<Schema>,
     /// `None` once it has ended. The handle outlives it, because formatting a held cursor's rows needs the schema.
     transaction: Arc<Mutex<Option<Interactive>>>,
+    /// The memory of the transaction's reads and writes.
+    memory: Arc<Mutex<Held>>,
     now: i64,
 }
 
 impl TableSource {
     pub fn new(context: Arc<Context>, transaction: Interactive) -> TableSource {
         let (schema, now) = (context.port.schemas.of(&transaction), transaction.now_micros());
-        TableSource { context, schema, transaction: Arc::new(Mutex::new(Some(transaction))), now }
+        let memory = Arc::new(Mutex::new(context.hold()));
+        TableSource { context, schema, memory, transaction: Arc::new(Mutex::new(Some(transaction))), now }
     }
 
     /// Follows the transaction to its current schema, after DDL or a rollback to a savepoint.
@@ -38,22 +42,31 @@ impl TableSource {
         }
     }
 
-    /// Calls the transaction.
+    /// Calls the transaction, and counts what it holds afterwards against the memory budget.
     pub fn with<T>(&self, call: impl FnOnce(&mut Interactive) -> Result<T>) -> Result<T> {
-        call(
-            lock(&self.transaction)
-                .as_mut()
-                .ok_or_else(|| Error::new(SqlState::INVALID_TRANSACTION_STATE, "the transaction has ended"))?,
-        )
+        let mut open = lock(&self.transaction);
+        let open = open
+            .as_mut()
+            .ok_or_else(|| Error::new(SqlState::INVALID_TRANSACTION_STATE, "the transaction has ended"))?;
+        let answer = call(open);
+        let counted = lock(&self.memory).resize(open.memory_bytes());
+        if counted.is_err() {
+            open.discard_unsaved();
+        }
+        answer.and_then(|answer| counted.map(|()| answer))
     }
 
     /// Calls the transaction, and waits for the answer as [`Context::wait`] does.
     pub fn wait<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, TransactionError>) -> Result<T> {
-        self.with(|transaction| self.context.wait(call(transaction)))
+        self.with(|transaction| {
+            transaction.postpone(self.context.deadline());
+            self.context.wait(call(transaction))
+        })
     }
 
     /// Removes the transaction from all handles, to commit or drop it.
     pub fn end(&self) -> Option<Interactive> {
+        lock(&self.memory).set(0);
         lock(&self.transaction).take()
     }
 
@@ -134,7 +147,13 @@ impl DataSource for TableSource {
         let table = self.schema.table(&[&table.schema, &table.name])?;
         self.check_row_security(table)?;
         let scan = TableScan::new(self, table, scan)?;
-        Ok(Scanned { ordered: scan.is_ordered, batches: Box::new(scan) })
+        // A cursor keeps the rest of its last batch while it waits.
+        let (ordered, mut memory) = (scan.is_ordered, self.context.hold());
+        let counted = scan.map(move |batch| {
+            let batch = batch?;
+            memory.resize(batch.iter().flatten().map(Value::size).sum()).map(|()| batch)
+        });
+        Ok(Scanned { ordered, batches: Box::new(counted) })
     }
 
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {
@@ -169,6 +188,10 @@ impl DataSource for TableSource {
 
     fn check(&self) -> Result<()> {
         self.context.check()
+    }
+
+    fn memory(&self) -> Option<Box<dyn MemoryAccount>> {
+        Some(Box::new(self.context.work()))
     }
 }
 

@@ -11,11 +11,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 use std::time::Duration;
+use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{Database, TransactionError};
 use vivarium_sql_engine::{Error, Result, Session, SqlState, TextStyle, TimeZone};
 use vivarium_storage::runtime::{self, Instant};
 
-/// After this long a statement needs a long-query slot. These slots bound the total memory of all statements.
+/// After this long a statement needs a long-query slot.
 const SHORT_MAX: Duration = Duration::from_millis(100);
 /// After this long a query first checks that its client is still there, as over HTTP.
 const ABANDONED_AFTER: Duration = Duration::from_secs(1);
@@ -30,6 +31,8 @@ pub(crate) struct Context {
     pub user: String,
     pub(super) backend: Arc<Backend>,
     pub(super) guard: Arc<dyn Guard>,
+    /// The session's share of the node's memory budget.
+    pub(super) memory: MemoryBudget,
     pub(super) has_left: Departure,
     pub(super) settings: Mutex<Settings>,
     pub(super) turn: Mutex<Turn>,
@@ -42,16 +45,29 @@ pub(super) struct Turn {
     began: Instant,
     began_micros: i64,
     deadline: Instant,
-    /// `None` once it has a long-query slot.
+    /// When it needs a long-query slot; `None` once it has one, and while it is paused.
     long_at: Option<Instant>,
-    permit: Option<Permit>,
+    slots: Slots,
+    /// The slots were taken to parse or plan a large statement, and stay until that has run.
+    keeps_slots: bool,
+    /// It has given up its slots, and takes them again at its next check.
+    is_paused: bool,
+    /// It has been counted against the rate limits.
+    is_charged: bool,
     cost: u64,
-    cost_max: Option<u64>,
+    cost_max: Option<(u64, &'static str)>,
     running: Option<Arc<RunningStatement>>,
     /// An admin's cancel waits, so that it does not stop a schema change between two of its steps.
     pub defers_cancel: bool,
     /// When to check the connection next; `None` if the statement outlives its client.
     probe_at: Option<Instant>,
+}
+
+/// The slots of admission control. They are taken in this order, so that no two statements wait for each other.
+#[derive(Default)]
+struct Slots {
+    short: Option<Permit>,
+    long: Option<Permit>,
 }
 
 impl Turn {
@@ -63,7 +79,10 @@ impl Turn {
             began_micros,
             deadline,
             long_at: Some(began + SHORT_MAX),
-            permit: None,
+            slots: Slots::default(),
+            keeps_slots: false,
+            is_paused: false,
+            is_charged: false,
             cost: 0,
             cost_max: None,
             running: None,
@@ -74,11 +93,13 @@ impl Turn {
 
     /// Begins anew. A statement that is running stays listed: after a schema change it goes on in a new turn.
     pub fn restart(&mut self, port: &Port, deadline: Instant) {
-        *self = Turn { running: self.running.take(), ..Turn::new(port, deadline) };
+        let slots = if self.keeps_slots { std::mem::take(&mut self.slots) } else { Slots::default() };
+        *self = Turn { running: self.running.take(), slots, ..Turn::new(port, deadline) };
     }
 
-    fn is_cancelled(&self) -> bool {
-        !self.defers_cancel && self.running.as_ref().is_some_and(|running| running.is_cancelled())
+    fn is_cancelled(&self, backend: &Backend) -> bool {
+        !self.defers_cancel
+            && (backend.is_terminated() || self.running.as_ref().is_some_and(|running| running.is_cancelled()))
     }
 }
 
@@ -114,14 +135,14 @@ impl Context {
         cached.get_or_insert_with(new).1.clone()
     }
 
-    /// Charges scanned rows against the database's cost quota.
+    /// Charges scanned rows against the caller's limit on cost.
     pub fn charge(&self, rows: usize) -> Result<()> {
         let mut turn = lock(&self.turn);
         turn.cost += rows as u64;
-        match turn.cost_max.filter(|limit| turn.cost > *limit) {
-            Some(limit) => Err(Error::new(
+        match turn.cost_max.filter(|(limit, _)| turn.cost > *limit) {
+            Some((limit, name)) => Err(Error::new(
                 SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("the statement reads more than {limit} rows, the database's cost quota"),
+                format!("the statement reads more than {limit} rows, {name}"),
             )),
             None => Ok(()),
         }
@@ -137,23 +158,52 @@ impl Context {
         if !self.is_due() {
             return Ok(());
         }
+        self.check_interrupts()?;
+        if lock(&self.turn).is_paused {
+            self.take_short_slots()?;
+        }
+        let is_long = lock(&self.turn).long_at.is_some_and(|long_at| runtime::now() > long_at);
+        if is_long { self.take_long_slot() } else { Ok(()) }
+    }
+
+    /// Fails once the statement is cancelled or has timed out. It takes no slot, so a paused statement can call it.
+    pub fn check_interrupts(&self) -> Result<()> {
         if self.backend.cancelled.swap(false, Relaxed) {
             return Err(Error::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"));
         }
         self.check_cancelled()?;
         self.probe()?;
-        let left = self.deadline().checked_duration_since(runtime::now()).ok_or_else(timed_out)?;
-        if lock(&self.turn).long_at.take_if(|long_at| runtime::now() > *long_at).is_some() {
-            let long = self.guard.admit_long(left).map_err(of_failure)?;
-            let mut turn = lock(&self.turn);
-            turn.permit = Some(Box::new((turn.permit.take(), long)));
+        if runtime::now() > self.deadline() { Err(timed_out()) } else { Ok(()) }
+    }
+
+    /// Frees the statement's slots before a wait. It takes them again at its next check.
+    pub fn pause(&self) {
+        let mut turn = lock(&self.turn);
+        turn.is_paused |= turn.slots.short.is_some();
+        turn.long_at = turn.long_at.filter(|_| !turn.is_paused);
+        turn.slots = Slots::default();
+    }
+
+    /// Moves the statement's deadline, if this one is later.
+    pub(super) fn postpone(&self, deadline: Instant) {
+        let mut turn = lock(&self.turn);
+        turn.deadline = turn.deadline.max(deadline);
+    }
+
+    /// Waits for a long-query slot, unless the statement has one.
+    pub(super) fn take_long_slot(&self) -> Result<()> {
+        self.take_short_slots()?;
+        if lock(&self.turn).slots.long.is_none() {
+            let long = self.guard.admit_long(self.time_left()).map_err(of_failure)?;
+            lock(&self.turn).slots.long = Some(long);
         }
+        lock(&self.turn).long_at = None;
         Ok(())
     }
 
     /// Fails once an admin has cancelled the statement.
     pub(super) fn check_cancelled(&self) -> Result<()> {
-        if lock(&self.turn).is_cancelled() { Err(cancelled_by_admin()) } else { Ok(()) }
+        if lock(&self.turn).is_cancelled(&self.backend) { Err(cancelled_by_admin()) } else { Ok(()) }
     }
 
     /// Waits for a call that may be abandoned, and checks the statement whenever the call yields.
@@ -173,14 +223,13 @@ impl Context {
 
     /// Counts the statement against the rate limits, and takes its slots.
     pub(super) fn admit(&self) -> Result<()> {
-        if lock(&self.turn).permit.is_some() {
-            return Ok(());
+        if !lock(&self.turn).is_charged {
+            self.guard.charge().map_err(of_failure)?;
+            let cost_max = self.guard.allowance().cost_max;
+            let mut turn = lock(&self.turn);
+            (turn.is_charged, turn.cost_max) = (true, cost_max);
         }
-        let permit = self.guard.admit(self.deadline().saturating_duration_since(runtime::now())).map_err(of_failure)?;
-        let mut turn = lock(&self.turn);
-        turn.cost_max = self.database.quotas().cost;
-        (turn.permit, turn.long_at) = (Some(permit), Some(runtime::now() + SHORT_MAX));
-        Ok(())
+        self.take_short_slots()
     }
 
     /// Lists the statement of this turn, unless it has one: the `EXECUTE` that runs it.
@@ -200,11 +249,28 @@ impl Context {
     /// Frees the statement's slots. Returns whether an admin has cancelled it.
     pub(super) fn leave(&self, error: Option<SqlState>) -> bool {
         let mut turn = lock(&self.turn);
-        (turn.permit, turn.probe_at) = (None, None);
+        turn.keeps_slots = error.is_none() && turn.running.is_none() && turn.slots.long.is_some();
+        if !turn.keeps_slots {
+            turn.slots = Slots::default();
+        }
+        (turn.is_paused, turn.probe_at) = (false, None);
         let Some(running) = turn.running.take() else { return false };
         drop(turn);
         self.guard.ended(error);
         running.is_cancelled()
+    }
+
+    fn take_short_slots(&self) -> Result<()> {
+        if lock(&self.turn).slots.short.is_none() {
+            let short = self.guard.admit(self.time_left()).map_err(of_failure)?;
+            let mut turn = lock(&self.turn);
+            (turn.slots.short, turn.is_paused, turn.long_at) = (Some(short), false, Some(runtime::now() + SHORT_MAX));
+        }
+        Ok(())
+    }
+
+    fn time_left(&self) -> Duration {
+        self.deadline().saturating_duration_since(runtime::now())
     }
 
     fn probe(&self) -> Result<()> {
@@ -221,7 +287,8 @@ impl Context {
     fn is_due(&self) -> bool {
         let (turn, now) = (lock(&self.turn), runtime::now());
         self.backend.cancelled.load(Relaxed)
-            || turn.is_cancelled()
+            || turn.is_paused
+            || turn.is_cancelled(&self.backend)
             || [Some(turn.deadline), turn.long_at, turn.probe_at].into_iter().flatten().any(|at| now > at)
     }
 }

@@ -144,7 +144,9 @@ impl Session<'_> {
         self.wire.output.copy_response(b'G', copy.width());
         self.send()?;
         let (mut data, bytes_max) = (Vec::new(), self.context.held_bytes_max());
+        let mut memory = self.context.hold();
         loop {
+            memory.resize(data.len())?;
             let Message { tag, body } = self.receive()?;
             self.context.check_cancelled()?;
             match tag {
@@ -181,6 +183,9 @@ impl Session<'_> {
     pub(super) fn copy_rows(&mut self, statement: &Statement, data: &[u8]) -> Result<(), SessionError> {
         self.context.start(&statement.text);
         self.enter();
+        let mut memory = self.context.hold();
+        // A replay counts the data as one of its steps.
+        memory.resize(if self.replay.is_some() { 0 } else { data.len() })?;
         let source = self.snapshot_to_write()?;
         let plan = statement.plan(&source)?;
         let Plan::Copy(copy @ Copy { direction: Direction::In { table, columns, insert }, .. }) = &*plan else {

@@ -60,12 +60,13 @@ impl Session<'_> {
         let (source, context, mut sent) = (outcome.source.clone(), self.context.clone(), 0);
         let session = source.as_ref().map_or(&*context as &dyn engine::Session, |source| source);
         let columns = outcome.columns().cloned().unwrap_or_default();
+        outcome.count_held()?;
         while sent < rows_max
             && let Some(row) = outcome.next()?
         {
             self.wire.output.row(&row, &columns, formats, session)?;
             self.send_if_large()?;
-            // A client that reads slowly must not hold the statement's slots beyond its deadline.
+            // If the client was waited for, the statement takes its slots again here.
             context.check()?;
             sent += 1;
         }
@@ -134,7 +135,9 @@ impl Session<'_> {
         };
         let (plan, execution) = (statement.plan(&source)?, self.execution(&source, parameters));
         Ok(match (&*plan, syntax) {
-            (Plan::Query(query), _) => StatementResult::selecting(&query.columns, execution.rows(query)?, source),
+            (Plan::Query(query), _) => {
+                StatementResult::selecting(statement, &query.columns, execution.rows(query)?, source)
+            }
             (Plan::Write(write), _) => {
                 let written = write.run(&source, &execution)?;
                 let mut outcome = StatementResult::done(written.tag);
@@ -158,6 +161,7 @@ impl Session<'_> {
                     self.transaction.require_block("DECLARE CURSOR")?;
                 }
                 let state = PortalState::Executed(Box::new(StatementResult::selecting(
+                    statement,
                     &query.columns,
                     execution.rows(query)?,
                     source,

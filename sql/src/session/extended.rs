@@ -20,11 +20,13 @@ impl Session<'_> {
         if name.is_empty() {
             self.statements.close(name);
         }
+        let trees = self.context.reserve_trees(text)?;
         let mut statements = parse(text)?;
         if statements.len() > 1 {
             return Err(Error::syntax("cannot insert multiple commands into a prepared statement"));
         }
-        self.prepare(name, Statement::new(statements.pop(), StatementText::new(text), text.len(), declared))?;
+        let statement = Statement::new(statements.pop(), StatementText::new(text), text.len(), declared);
+        self.prepare(name, statement.in_trees(&trees))?;
         self.wire.output.message(b'1', &[]);
         Ok(())
     }
@@ -35,6 +37,9 @@ impl Session<'_> {
             statement.prepare(&self.snapshot(Mode::ReadWrite)?)?;
         }
         statement.parameters.iter_mut().filter(|ty| **ty == Type::Unknown).for_each(|ty| *ty = Type::Text);
+        if !name.is_empty() {
+            self.context.check_memory()?;
+        }
         self.statements.insert(name, statement)
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Invariant: an implicit transaction is retried after a conflict only if none of its output has been sent.
 
+mod client;
 mod context;
 mod copy;
 mod copy_format;
@@ -9,6 +10,7 @@ mod databases;
 mod execute;
 mod extended;
 pub(crate) mod functions;
+pub(crate) mod memory;
 mod portal;
 mod replay;
 mod schema_change;
@@ -26,23 +28,21 @@ pub(crate) use script::ScriptLimits;
 use crate::port::message::{Fields, Formats, Message, Severity};
 use crate::port::startup::SignedIn;
 use crate::port::wire::{SessionError, Wire, violation};
-use crate::port::{Backend, Guard, Port, StatementText, lock, shutting_down};
+use crate::port::{Backend, Guard, Port, StatementText, lock, terminated};
+use client::reached;
 use context::Turn;
+use memory::{Held, Trees};
 use portal::{Portals, StatementResult};
 use replay::Replay;
 use settings::{REPORTED, Settings};
 use statement::{Statement, Statements};
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use transaction::{Block, Transaction};
 use vivarium_sql_engine::{Error, SqlState, parse};
 use vivarium_storage::runtime::{self, Instant};
-
-/// Output of this size is sent without waiting for the end of the statement.
-const SENT_BYTES_MIN: usize = 64 << 10;
 
 /// A session whose caller has signed in.
 pub(crate) struct Session<'w> {
@@ -62,6 +62,9 @@ pub(crate) struct Session<'w> {
     reported: [Option<String>; REPORTED.len()],
     /// Set if it runs one text, and keeps all output for its caller.
     script: Option<ScriptLimits>,
+    output_memory: Held,
+    /// When the credential was last checked.
+    confirmed_at: Instant,
 }
 
 /// A unit of work.
@@ -72,6 +75,8 @@ enum SessionStep {
     Statement(Rc<Statement>),
     /// A `COPY FROM` with all its data.
     CopyRows(Rc<Statement>, Rc<Vec<u8>>),
+    /// A message that there was no memory for.
+    Refused(Rc<Error>),
     /// A `Sync`, or the end of a simple query.
     End,
 }
@@ -94,14 +99,18 @@ impl<'w> Session<'w> {
             user: startup.user,
             backend: backend.clone(),
             has_left: wire.has_left.clone(),
+            memory: guard.memory(),
             guard,
         };
+        wire.input_memory = Some(context.hold());
         Ok(Session {
             wire,
+            output_memory: context.hold(),
+            confirmed_at: runtime::now(),
+            portals: Portals::new(context.memory.clone()),
             context: Arc::new(context),
             credential: session,
             statements: Statements::default(),
-            portals: Portals::default(),
             transaction: Transaction::default(),
             steps: VecDeque::new(),
             replay: None,
@@ -120,10 +129,19 @@ impl<'w> Session<'w> {
         loop {
             let step = match self.steps.pop_front() {
                 Some(step) => step,
-                None => match self.receive()? {
-                    Message { tag: b'X', .. } => return Ok(()),
-                    Message { tag: b'S', .. } => SessionStep::End,
-                    message => SessionStep::Message(Rc::new(message)),
+                None => match self.receive() {
+                    Ok(Message { tag: b'X', .. }) => return Ok(()),
+                    Ok(Message { tag: b'S', .. }) => SessionStep::End,
+                    Ok(message) => SessionStep::Message(Rc::new(message)),
+                    // The rest of a `COPY` that has failed.
+                    Err(SessionError::Failed(_)) if self.wire.last_tag == b'd' => continue,
+                    Err(SessionError::Failed(error)) => {
+                        if self.wire.last_tag == b'Q' && !self.is_skipping {
+                            self.steps.push_front(SessionStep::End);
+                        }
+                        SessionStep::Refused(Rc::new(error))
+                    }
+                    Err(error) => return Err(error),
                 },
             };
             self.take_step(&step)?;
@@ -161,6 +179,7 @@ impl<'w> Session<'w> {
             SessionStep::Message(message) => message,
             SessionStep::Statement(statement) => return self.simple(statement),
             SessionStep::CopyRows(statement, data) => return self.copy_rows(statement, data),
+            SessionStep::Refused(error) => return Err(Error::clone(error).into()),
             SessionStep::End => {
                 if self.transaction.block == Block::None && self.transaction.has_changes() {
                     self.context.start(&StatementText::new("COMMIT"));
@@ -193,19 +212,21 @@ impl<'w> Session<'w> {
         self.statements.close("");
         let text = fields.text()?;
         fields.end()?;
+        let trees = self.context.reserve_trees(text)?;
         let statements = parse(text)?;
         if statements.is_empty() {
             self.wire.output.message(b'I', &[]);
         }
-        self.queue(statements, text);
+        self.queue(statements, text, &trees);
         Ok(())
     }
 
     /// Makes the statements of a text the next steps.
-    fn queue(&mut self, statements: Vec<sqlparser::ast::Statement>, text: &str) {
+    fn queue(&mut self, statements: Vec<sqlparser::ast::Statement>, text: &str, trees: &Rc<Trees>) {
         let script = StatementText::new(text);
         for (position, syntax) in statements.into_iter().enumerate().rev() {
-            self.steps.push_front(SessionStep::Statement(Rc::new(Statement::simple(syntax, script.at(position)))));
+            let statement = Statement::simple(syntax, script.at(position)).in_trees(trees);
+            self.steps.push_front(SessionStep::Statement(Rc::new(statement)));
         }
     }
 
@@ -230,63 +251,23 @@ impl<'w> Session<'w> {
         Ok(())
     }
 
-    /// Waits for the next message, for as long as the state of the transaction allows.
-    fn receive(&mut self) -> Result<Message, SessionError> {
-        let context = self.context.clone();
-        if self.wire.peek().is_some() {
-            return self.wire.read(runtime::now())?.ok_or(SessionError::Closed);
-        }
-        self.transaction.release_unused();
-        let is_idle = self.transaction.began.is_none();
-        context.backend.is_idle.store(is_idle, SeqCst);
-        if is_idle && context.port.is_stopping() {
-            return Err(SessionError::Fatal(shutting_down()));
-        }
-        let (deadline, code, setting) = self.idle_limit();
-        let message = self.wire.read(deadline)?.ok_or_else(|| reached(code, setting))?;
-        context.backend.is_idle.store(false, SeqCst);
-        // A cancel request that arrived while the session was idle does not apply to later statements.
-        context.backend.cancelled.store(false, SeqCst);
-        Ok(message)
-    }
-
-    /// The idle deadline, with the SQLSTATE and the setting to report when it passes.
-    fn idle_limit(&self) -> (Instant, SqlState, &'static str) {
-        let (options, now) = (&self.context.port.options, runtime::now());
-        let shorter = |own: &'static str, server: (Duration, &'static str)| {
-            self.context.settings().timeout(own).map_or(server, |limit| server.min((limit, own)))
-        };
-        let Some(began) = self.transaction.began else {
-            let (limit, setting) = shorter("idle_session_timeout", (options.idle_max, "sql.idle_ms_max"));
-            return (now + limit, SqlState::IDLE_SESSION_TIMEOUT, setting);
-        };
-        let whole = shorter("transaction_timeout", (options.transaction_max, "sql.transaction_ms_max"));
-        let idle = shorter(
-            "idle_in_transaction_session_timeout",
-            (options.idle_in_transaction_max, "sql.idle_in_transaction_ms_max"),
-        );
-        (began + whole.0, SqlState::TRANSACTION_TIMEOUT, whole.1).min((
-            now + idle.0,
-            SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
-            idle.1,
-        ))
-    }
-
     fn statement_max(&self) -> Duration {
-        let longest = Duration::from_millis(self.context.database.limits().timeout_ms);
+        let longest = self.context.guard.allowance().timeout;
         self.context.settings().timeout("statement_timeout").map_or(longest, |own| own.min(longest))
     }
 
     fn begin_turn(&mut self) {
         let (port, now) = (&self.context.port, runtime::now());
-        let own = self.context.settings().timeout("transaction_timeout");
-        let transaction_max = port.options.transaction_max.min(own.unwrap_or(Duration::MAX));
-        let deadline = (now + self.statement_max()).min(self.transaction.began.unwrap_or(now) + transaction_max);
+        let (transaction_end, _) = self.transaction_limit(self.transaction.began.unwrap_or(now));
+        let deadline = (now + self.statement_max()).min(transaction_end);
         lock(&self.context.turn).restart(port, deadline);
     }
 
     /// Reports an error. A transaction block enters the failed state; an implicit transaction is rolled back.
     fn fail(&mut self, error: Error) -> Result<(), SessionError> {
+        if self.context.backend.is_terminated() && error.code == SqlState::QUERY_CANCELED {
+            return Err(SessionError::Fatal(terminated()));
+        }
         if error.code == SqlState::INVALID_AUTHORIZATION_SPECIFICATION {
             return Err(SessionError::Fatal(error));
         }
@@ -316,6 +297,7 @@ impl<'w> Session<'w> {
 
     fn ready(&mut self) -> Result<(), SessionError> {
         self.is_skipping = false;
+        self.context.pause();
         self.report_settings();
         let status = match self.transaction.block {
             Block::None => b'I',
@@ -336,25 +318,4 @@ impl<'w> Session<'w> {
             }
         }
     }
-
-    /// Sends the output. After that, the transaction can no longer be replayed.
-    fn send(&mut self) -> Result<(), SessionError> {
-        if self.script.is_some() {
-            return Ok(());
-        }
-        self.replay = None;
-        let wait_max = self.context.port.options.arrival_max;
-        self.wire.flush(self.context.deadline().max(runtime::now() + wait_max))
-    }
-
-    fn send_if_large(&mut self) -> Result<(), SessionError> {
-        let may_conflict = self.replay.is_some() && self.transaction.has_written;
-        let bytes_max = if may_conflict { self.context.held_bytes_max() } else { SENT_BYTES_MIN };
-        if self.wire.output.len() >= bytes_max { self.send() } else { Ok(()) }
-    }
-}
-
-/// Ends a session at a time limit.
-fn reached(code: SqlState, setting: &str) -> SessionError {
-    SessionError::Fatal(Error::new(code, format!("terminating connection because it has reached {setting}")))
 }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a portal returns the rows as of when it was opened: before a write, all portals materialize their rows.
 
+use super::memory::Held;
 use super::statement::Statement;
 use super::transaction::check_name;
 use crate::port::StatementText;
@@ -9,12 +10,15 @@ use crate::port::message::Formats;
 use crate::scan::TableSource;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
-use vivarium_sql_engine::{Column, Error, Result, Row, Rows, SqlState, Value};
+use vivarium_schema::memory::MemoryBudget;
+use vivarium_sql_engine::{Column, Error, MemoryAccount, Result, Row, Rows, SqlState, Value};
 
 /// Open portals of one session.
 const PORTALS_MAX: usize = 100;
 /// The maximum number of portals with an unfinished query. Each may hold a statement's full memory.
 const RUNNING_MAX: usize = 4;
+/// Buffered rows count against the memory budget in whole units of this size.
+const COUNTED_BYTES: usize = 16 << 10;
 
 /// The result of a statement.
 #[derive(Default)]
@@ -25,6 +29,8 @@ pub(super) struct StatementResult {
     pub source: Option<TableSource>,
     held: VecDeque<Row>,
     held_bytes: usize,
+    held_memory: Option<Held>,
+    _plan_memory: Option<Rc<dyn MemoryAccount>>,
     /// The remaining rows, after the buffered ones.
     rest: Option<Rows>,
     /// Why the rest cannot be computed.
@@ -48,6 +54,7 @@ pub(super) struct Portal {
     pub text: StatementText,
     lifetime: Lifetime,
     number: u64,
+    _parameter_memory: Held,
 }
 
 pub(super) enum PortalState {
@@ -64,8 +71,8 @@ pub(super) enum Lifetime {
     Session,
 }
 
-#[derive(Default)]
 pub(super) struct Portals {
+    memory: MemoryBudget,
     open: BTreeMap<String, Portal>,
     next_number: u64,
 }
@@ -86,9 +93,16 @@ impl StatementResult {
     }
 
     /// The rows of a query.
-    pub fn selecting(columns: &[Column], rows: Rows, source: TableSource) -> StatementResult {
+    pub fn selecting(statement: &Statement, columns: &[Column], rows: Rows, source: TableSource) -> StatementResult {
         let (tag, columns) = (Tag::Counted("SELECT"), Some(columns.into()));
-        StatementResult { tag, columns, source: Some(source), rest: Some(rows), ..StatementResult::default() }
+        StatementResult {
+            tag,
+            columns,
+            source: Some(source),
+            rest: Some(rows),
+            _plan_memory: statement.plan_account(),
+            ..StatementResult::default()
+        }
     }
 
     pub fn columns(&self) -> Option<&Rc<[Column]>> {
@@ -103,7 +117,18 @@ impl StatementResult {
     pub fn next(&mut self) -> Result<Option<Row>> {
         let Some(row) = self.held.pop_front() else { return self.compute() };
         self.held_bytes -= size(&row);
-        Ok(Some(row))
+        self.count_held().map(|()| Some(row))
+    }
+
+    /// Counts the buffered rows against the memory budget, and drops them if it has no room.
+    pub fn count_held(&mut self) -> Result<()> {
+        let counted = self.held_bytes - self.held_bytes % COUNTED_BYTES;
+        let Some(source) = self.source.as_ref().filter(|_| counted != self.held_memory.as_ref().map_or(0, Held::bytes))
+        else {
+            return Ok(());
+        };
+        let resized = self.held_memory.get_or_insert_with(|| source.context.hold()).resize(counted);
+        resized.map_err(|error| self.discard(error))
     }
 
     /// Takes the next `count` rows, for a `FETCH`.
@@ -113,6 +138,7 @@ impl StatementResult {
         if count == usize::MAX {
             (taken.held, taken.held_bytes) = (std::mem::take(&mut self.held), std::mem::take(&mut self.held_bytes));
             (taken.rest, taken.failure) = (self.rest.take(), self.failure.clone());
+            taken.held_memory = self.held_memory.take();
             return Ok(taken);
         }
         while taken.held.len() < count
@@ -148,11 +174,14 @@ impl StatementResult {
     fn push(&mut self, row: Row, bytes_max: usize) -> Result<()> {
         self.held_bytes += size(&row);
         self.held.push_back(row);
-        if self.held_bytes <= bytes_max {
-            return Ok(());
-        }
-        (self.rest, self.failure, self.held, self.held_bytes) = (None, Some(too_large()), VecDeque::new(), 0);
-        Err(too_large())
+        if self.held_bytes <= bytes_max { self.count_held() } else { Err(self.discard(too_large())) }
+    }
+
+    /// Frees its rows, and makes every later fetch fail.
+    fn discard(&mut self, error: Error) -> Error {
+        (self.rest, self.failure) = (None, Some(error.clone()));
+        (self.held, self.held_bytes, self.held_memory) = (VecDeque::new(), 0, None);
+        error
     }
 }
 
@@ -170,6 +199,10 @@ impl Portal {
 }
 
 impl Portals {
+    pub fn new(memory: MemoryBudget) -> Portals {
+        Portals { memory, open: BTreeMap::new(), next_number: 0 }
+    }
+
     /// Whether the transaction has no portal.
     pub fn is_empty(&self) -> bool {
         self.open.values().all(|portal| portal.lifetime == Lifetime::Session)
@@ -200,7 +233,13 @@ impl Portals {
                 format!("a session has at most {PORTALS_MAX} open cursors"),
             ));
         }
-        let portal = Portal { state, formats, text: StatementText::default(), lifetime, number: self.next_number };
+        let mut memory = Held::new(&self.memory);
+        if let PortalState::Bound(_, parameters) = &state {
+            let bytes = size(parameters);
+            memory.resize(bytes - bytes % COUNTED_BYTES)?;
+        }
+        let (text, number) = (StatementText::default(), self.next_number);
+        let portal = Portal { state, formats, text, lifetime, number, _parameter_memory: memory };
         self.open.insert(name.to_owned(), portal);
         self.next_number += 1;
         Ok(())

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a replay exists only while all effects of its steps can be undone. Sending output ends it.
 
+use super::memory::Held;
 use super::settings::Settings;
 use super::statement::Statements;
 use super::{Session, SessionStep};
@@ -9,11 +10,15 @@ use vivarium_schema::database::interactive::Attempts;
 use vivarium_sql_engine::{Error, SqlState};
 use vivarium_storage::runtime::{self, Instant, mutant};
 
+/// The steps count against the memory budget in whole units of this size.
+const COUNTED_BYTES: usize = 64 << 10;
+
 /// The steps of a transaction, and the state before them.
 pub(super) struct Replay {
     pub attempts: Attempts,
     steps: Vec<SessionStep>,
     bytes: usize,
+    memory: Held,
     output_bytes: usize,
     statements: Statements,
     settings: Settings,
@@ -29,7 +34,7 @@ impl Session<'_> {
             SessionStep::Message(message) if message.tag == b'Q' => return,
             SessionStep::Message(message) => message.body.len(),
             SessionStep::CopyRows(_, data) => data.len(),
-            SessionStep::Statement(_) | SessionStep::End => 0,
+            SessionStep::Statement(_) | SessionStep::Refused(_) | SessionStep::End => 0,
         };
         if self.replay.is_none() && self.transaction.began.is_none() && self.portals.is_empty() {
             let settings = self.context.settings().clone();
@@ -37,6 +42,7 @@ impl Session<'_> {
                 attempts: Attempts::default(),
                 steps: Vec::new(),
                 bytes: 0,
+                memory: self.context.hold(),
                 output_bytes: self.wire.output.len(),
                 statements: self.statements.clone(),
                 settings,
@@ -46,7 +52,8 @@ impl Session<'_> {
         let Some(replay) = &mut self.replay else { return };
         replay.steps.push(step.clone());
         replay.bytes += bytes + size_of::<SessionStep>();
-        if replay.bytes > self.context.held_bytes_max() {
+        let counted = replay.bytes - replay.bytes % COUNTED_BYTES;
+        if replay.bytes > self.context.held_bytes_max() || replay.memory.resize(counted).is_err() {
             self.replay = None;
         }
     }

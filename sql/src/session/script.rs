@@ -34,6 +34,8 @@ impl ScriptLimits {
 impl Session<'_> {
     /// Runs a text. The output has the error of a statement; an error that is returned concerns the whole text.
     pub fn run_script(mut self, text: &str, limits: ScriptLimits) -> Result<(), SessionError> {
+        self.begin_turn();
+        let trees = self.context.reserve_trees(text)?;
         let statements = parse(utf8(text.as_bytes())?)?;
         if statements.len() > STATEMENTS_MAX {
             let message = format!("the text has more than {STATEMENTS_MAX} statements");
@@ -44,7 +46,7 @@ impl Session<'_> {
         }
         self.script = Some(limits);
         self.steps.push_front(SessionStep::End);
-        self.queue(statements, text);
+        self.queue(statements, text, &trees);
         while let Some(step) = self.steps.pop_front() {
             self.take_step(&step)?;
         }

@@ -179,6 +179,11 @@ impl Settings {
         self.zone.clone()
     }
 
+    /// The size of the names and values that are set.
+    pub(super) fn bytes(&self) -> usize {
+        self.session.iter().chain(self.local.iter()).map(|(name, value)| name.len() + value.len()).sum()
+    }
+
     pub(crate) fn style(&self) -> TextStyle {
         self.style
     }

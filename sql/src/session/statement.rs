@@ -3,6 +3,7 @@
 //! Invariant: a plan runs only with the schema that it was made for, and a prepared statement keeps its types.
 
 use super::copy::Copy;
+use super::memory::Trees;
 use crate::port::StatementText;
 use crate::scan::{Schema, TableSource};
 use crate::write::Write;
@@ -11,12 +12,16 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
-use vivarium_sql_engine::{Binder, Column, Error, Query, Result, SqlState, TEXT_BYTES_MAX, Type};
+use vivarium_sql_engine::{
+    Binder, Column, Error, MEMORY_BYTES_MAX, MemoryAccount, Query, Result, SqlState, TEXT_BYTES_MAX, Type,
+};
 
 /// The maximum number of named statements in a session. Drivers cache up to a few hundred.
 const PREPARED_MAX: usize = 1_000;
-/// The maximum total size of their texts. Trees and plans take a hundred times as much.
+/// The maximum total size of their texts.
 const PREPARED_BYTES_MAX: usize = TEXT_BYTES_MAX / 8;
+/// The maximum total memory of their trees and plans, which take up to 600 times as much as the texts.
+const PREPARED_MEMORY_BYTES_MAX: usize = MEMORY_BYTES_MAX;
 /// Columns of a result, as in PostgreSQL.
 const COLUMNS_MAX: usize = 1_664;
 /// The maximum number of parameters in a `Bind`.
@@ -36,6 +41,10 @@ pub(super) struct Statement {
     /// The result columns that were described to the client.
     described: Option<Vec<Column>>,
     plan: RefCell<Option<(Weak<Schema>, Rc<Plan>)>>,
+    /// The memory of its tree, which it shares with the other statements of its text.
+    trees: Option<Rc<Trees>>,
+    /// The memory of its plan, and the account that holds it.
+    plan_memory: RefCell<(usize, Option<Rc<dyn MemoryAccount>>)>,
 }
 
 /// A statement on tables, bound to them.
@@ -70,7 +79,23 @@ impl Statement {
             parameters,
             described: None,
             plan: RefCell::default(),
+            trees: None,
+            plan_memory: RefCell::default(),
         }
+    }
+
+    /// Makes it keep the memory that was reserved to parse its text.
+    pub fn in_trees(self, trees: &Rc<Trees>) -> Statement {
+        Statement { trees: Some(trees.clone()), ..self }
+    }
+
+    /// The account of its plan, for a result that outlives the statement and shares parts of that plan.
+    pub fn plan_account(&self) -> Option<Rc<dyn MemoryAccount>> {
+        self.plan_memory.borrow().1.clone()
+    }
+
+    fn memory_bytes(&self) -> usize {
+        self.trees.as_ref().map_or(0, |trees| trees.part(self.bytes)) + self.plan_memory.borrow().0
     }
 
     /// The statement that this `PREPARE` names.
@@ -78,6 +103,7 @@ impl Statement {
         Statement {
             syntax: self.syntax.clone(),
             is_inner: true,
+            trees: self.trees.clone(),
             ..Statement::new(None, self.text.clone(), bytes, parameters)
         }
     }
@@ -136,6 +162,8 @@ impl Statement {
         let mut binder = Binder::new(source, &self.parameters);
         let plan = Plan::of(self.syntax().expect("an empty statement has no plan"), source, &mut binder)?;
         let parameters = binder.parameters();
+        let (bytes, account) = binder.into_memory()?;
+        self.plan_memory.replace((bytes, account.map(Rc::from)));
         let widest = match &plan {
             Plan::Query(query) | Plan::Declare(query) => query.columns.len(),
             Plan::Copy(copy) => copy.width(),
@@ -223,6 +251,14 @@ impl Statements {
                 "a session has at most {PREPARED_MAX} prepared statements of {PREPARED_BYTES_MAX} bytes together"
             );
             return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
+                .with_hint("Deallocate some, or make the driver's cache smaller."));
+        }
+        let memory_bytes =
+            statement.memory_bytes() + self.named.values().map(|each| each.memory_bytes()).sum::<usize>();
+        if memory_bytes > PREPARED_MEMORY_BYTES_MAX {
+            let limit = PREPARED_MEMORY_BYTES_MAX >> 20;
+            let message = format!("out of memory: the prepared statements of a session take at most {limit} MiB");
+            return Err(Error::new(SqlState::OUT_OF_MEMORY, message)
                 .with_hint("Deallocate some, or make the driver's cache smaller."));
         }
         Rc::make_mut(&mut self.named).insert(name.into(), Rc::new(statement));

@@ -3,6 +3,7 @@
 //! Invariant: while there is a snapshot, it has one savepoint for each savepoint of the block.
 
 use super::Session;
+use super::memory::Held;
 use super::schema_change::SchemaChange;
 use super::settings::Settings;
 use super::sqlstate::of_abort;
@@ -50,6 +51,8 @@ struct Savepoint {
     has_written: bool,
     /// The portals from this number on were opened after it.
     next_portal: u64,
+    /// For its copy of the settings, which is its own after the next `SET`.
+    _memory: Held,
 }
 
 impl Transaction {
@@ -216,6 +219,8 @@ impl Session<'_> {
             );
             return Err(error.with_hint("Release those that are no longer needed."));
         }
+        let mut memory = self.context.hold();
+        memory.resize(self.context.settings().bytes())?;
         transaction.with_snapshot(|open| open.savepoint().map(drop).map_err(of_abort))?;
         transaction.savepoints.push(Savepoint {
             name,
@@ -223,6 +228,7 @@ impl Session<'_> {
             schema_change: transaction.schema_change.clone(),
             has_written: transaction.has_written,
             next_portal: self.portals.next_number(),
+            _memory: memory,
         });
         Ok(())
     }

@@ -6,12 +6,16 @@ use crate::database::registry::{self, DatabaseInfo, MAIN, Quotas};
 use crate::database::transact::Attempt;
 use crate::meta::{DATABASE_ID_END, Marker};
 use crate::{ApiError, Code, Session, TransactionError};
+use vivarium_consensus::FeatureLevel;
 use vivarium_storage::runtime::BoxFuture;
 use vivarium_storage::{DatabaseId, Space};
 
 /// Databases per cluster, dropped ones included. Each has its own caches and background polls.
 const DATABASES_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 63;
+
+/// Earlier releases would ignore the quota of sessions, and drop it when they change another.
+const SESSION_QUOTA_LEVEL: FeatureLevel = FeatureLevel::EXTENDED_SDL;
 
 impl Databases {
     /// Creates an empty database.
@@ -134,6 +138,12 @@ impl Databases {
                     auth::require_level(self.main().node(), &mut attempt.transaction).await?;
                     let all = registry::all(&mut attempt.transaction).await?;
                     let info = decide(attempt, &all)?;
+                    if info.quotas.sessions.is_some() {
+                        let (node, reason) =
+                            (self.main().node(), "A quota of sessions needs a newer release on every node.");
+                        crate::feature_level::require(node, &mut attempt.transaction, SESSION_QUOTA_LEVEL, reason)
+                            .await?;
+                    }
                     info.save(&mut attempt.transaction)?;
                     if info.quotas == Quotas::default() {
                         attempt.audit(action, &info.name)?;
@@ -177,8 +187,8 @@ fn check_name(all: &[DatabaseInfo], name: &str) -> Result<(), ApiError> {
 }
 
 fn checked(quotas: Quotas) -> Result<Quotas, ApiError> {
-    let Quotas { bytes, requests_per_second, concurrent_operations, cost } = quotas;
-    if [bytes, cost].contains(&Some(0)) || [requests_per_second, concurrent_operations].contains(&Some(0)) {
+    let Quotas { bytes, requests_per_second, concurrent_operations, cost, sessions } = quotas;
+    if [bytes, cost].contains(&Some(0)) || [requests_per_second, concurrent_operations, sessions].contains(&Some(0)) {
         return Err(ApiError::new(Code::BadUserInput, "A quota is at least 1: leave it out for no limit."));
     }
     Ok(quotas)

@@ -51,7 +51,7 @@ struct Slot {
 impl Databases {
     /// The databases of a node. Reads nothing, and needs no leader.
     pub fn new(node: Node, limits: Limits) -> Databases {
-        let hosted = Hosted { main: Database::new(node, MAIN, limits, Arc::default()), others: ArcSwap::default() };
+        let hosted = Hosted { main: Database::new(node, MAIN, limits, None), others: ArcSwap::default() };
         Databases { hosted: Arc::new(hosted), maintenance: Arc::default() }
     }
 
@@ -201,7 +201,7 @@ impl Hosted {
     fn open(&self, slot: &Slot) -> Database {
         let open = || {
             let main = &self.main.inner;
-            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), main.subscriptions.clone());
+            let database = Database::new(main.node.clone(), slot.id, main.limits.clone(), Some(main));
             database.spawn_tasks();
             database
         };

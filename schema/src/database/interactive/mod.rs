@@ -3,6 +3,7 @@
 //! Invariant: each read goes through the query core and the caller's view, and each write through the writer, as in a
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
+mod pause;
 mod scan;
 mod schema;
 mod write;

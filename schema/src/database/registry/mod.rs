@@ -35,6 +35,9 @@ pub struct Quotas {
     pub concurrent_operations: Option<u32>,
     /// The cost of one operation.
     pub cost: Option<u64>,
+    /// SQL sessions on each node. Since feature level 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sessions: Option<u32>,
 }
 
 /// A database's entry in the registry. Times are microseconds since 1970.

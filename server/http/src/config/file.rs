@@ -96,6 +96,7 @@ pub(super) struct LimitsFile {
     subscription_cost_max: Option<u64>,
     live_answer_bytes_max: Option<usize>,
     subscription_memory_bytes_max: Option<usize>,
+    node_memory_bytes_max: Option<usize>,
 }
 
 impl LimitsFile {
@@ -126,6 +127,7 @@ impl LimitsFile {
         set(&mut limits.subscription_cost_max, self.subscription_cost_max);
         set(&mut limits.live_answer_bytes_max, self.live_answer_bytes_max);
         set(&mut limits.subscription_memory_bytes_max, self.subscription_memory_bytes_max);
+        set(&mut limits.node_memory_bytes_max, self.node_memory_bytes_max);
         limits
     }
 }

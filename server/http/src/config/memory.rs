@@ -23,6 +23,7 @@ const MEMTABLE: &str = "storage.memtable_bytes";
 const LOG_CACHE: &str = "storage.log_cache_bytes";
 const QUERY: &str = "limits.memory_bytes_max";
 const SUBSCRIPTIONS: &str = "limits.subscription_memory_bytes_max";
+const NODE: &str = "limits.node_memory_bytes_max";
 
 /// Which of the settings whose defaults shrink with the memory were given by the user.
 #[derive(Clone, Debug, Default)]
@@ -34,7 +35,7 @@ impl ExplicitMemory {
         let is_given = |name: &&str| {
             name.split_once('.').is_some_and(|(section, key)| file.get(section).and_then(|it| it.get(key)).is_some())
         };
-        ExplicitMemory([CACHE, MEMTABLE, LOG_CACHE, QUERY, SUBSCRIPTIONS].into_iter().filter(is_given).collect())
+        ExplicitMemory([CACHE, MEMTABLE, LOG_CACHE, QUERY, SUBSCRIPTIONS, NODE].into_iter().filter(is_given).collect())
     }
 }
 
@@ -118,7 +119,7 @@ impl Settings {
         (limits.subscription_memory_bytes_max, limits.memory_bytes_max) = (size(subscriptions), size(query));
         let fitting = (defaults.long_queries / query.max(1)).clamp(LONG_QUERIES_MIN, LONG_QUERIES_MAX);
         let hashes = u16::try_from(defaults.hashes / HASH_BYTES).unwrap_or(u16::MAX);
-        MemoryBudgets {
+        let budgets = MemoryBudgets {
             cache: storage.cache_bytes,
             memtables: storage.memtable_bytes.saturating_mul(MEMTABLES),
             log_cache: storage.log_cache_bytes as u64,
@@ -126,6 +127,12 @@ impl Settings {
             long_queries: query.saturating_mul(*http.long_queries_max.get_or_insert(size(fitting)) as u64),
             subscriptions,
             hashes: HASH_BYTES * u64::from(*rate_limits.hashes_max.get_or_insert(hashes)),
+        };
+        // SQL sessions draw on what responses and long queries leave. Lowering a limit of those takes nothing from them.
+        if !explicit_memory.0.contains(&NODE) {
+            let long_queries = budgets.long_queries.max(defaults.long_queries);
+            limits.node_memory_bytes_max = size(budgets.answers.max(defaults.answers).saturating_add(long_queries));
         }
+        budgets
     }
 }

@@ -16,6 +16,14 @@ pub struct SqlSettings {
     pub behind_proxy: bool,
     /// Concurrent sessions; each has a thread.
     pub connections_max: usize,
+    /// Further sessions that only the keys of cluster admins may open.
+    pub admin_connections: usize,
+    /// The part of the node's memory budget that all sessions together may hold.
+    pub memory_percent: u8,
+    /// The same for the sessions of one database.
+    pub database_memory_percent: u8,
+    /// The same for one session.
+    pub session_memory_percent: u8,
     /// The maximum size of a client message.
     pub message_bytes_max: usize,
     /// The idle timeout outside a transaction, in milliseconds.
@@ -32,6 +40,10 @@ impl Default for SqlSettings {
             listen: None,
             behind_proxy: false,
             connections_max: 100,
+            admin_connections: 3,
+            memory_percent: 75,
+            database_memory_percent: 60,
+            session_memory_percent: 50,
             message_bytes_max: 16 << 20,
             idle_ms_max: 3_600_000,
             idle_in_transaction_ms_max: 60_000,
@@ -67,9 +79,14 @@ impl SqlSettings {
         matches!(self.address(), Ok(Some(address)) if !address.ip().is_loopback() || self.behind_proxy)
     }
 
+    /// The limit on sessions, including those that are kept for admins.
+    pub fn sessions_max(&self) -> usize {
+        self.connections_max.saturating_add(self.admin_connections)
+    }
+
     /// The port's socket limit: its sessions, plus as many again for sign-ins and cancel requests.
     pub fn sockets_max(&self) -> usize {
-        if self.listen.is_some() { self.connections_max.saturating_mul(2).max(SOCKETS_MIN) } else { 0 }
+        if self.listen.is_some() { self.sessions_max().saturating_mul(2).max(SOCKETS_MIN) } else { 0 }
     }
 }
 

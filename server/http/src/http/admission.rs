@@ -14,6 +14,7 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 use vivarium_schema::Code;
+use vivarium_schema::memory::MemoryBudget;
 use vivarium_storage::DatabaseId;
 use vivarium_storage::runtime::WorkMeter;
 
@@ -32,6 +33,8 @@ pub struct Admission {
     public: [Lane; 3],
     /// The lanes of databases with a quota of concurrent operations, by database and quota.
     databases: Mutex<BTreeMap<(DatabaseId, u32), Arc<Lane>>>,
+    /// The node's memory budget, and what a long query counts in it.
+    memory: Option<(MemoryBudget, usize)>,
 }
 
 /// A slot in a lane, released on drop.
@@ -55,13 +58,19 @@ impl Admission {
     pub fn new(settings: &HttpSettings, limits: &RateLimitSettings) -> Admission {
         let medium = settings.requests_max.div_ceil(MEDIUM_SHARE);
         let sizes = [settings.requests_max, medium, settings.long_queries_max.unwrap_or(medium)];
-        let percent = if limits.public_share_percent == 0 { 100 } else { usize::from(limits.public_share_percent) };
+        let percent = public_percent(limits);
         let share = |whole: usize| whole.saturating_mul(percent).div_ceil(100);
         Admission {
             lanes: sizes.map(|slots| Lane::new(slots, settings.requests_waiting_max)),
             public: sizes.map(|slots| Lane::new(share(slots), share(settings.requests_waiting_max))),
             databases: Mutex::default(),
+            memory: None,
         }
+    }
+
+    /// Makes each long query count in the node's budget with all that it may take, so that SQL sessions leave it room.
+    pub fn with_memory(self, budget: MemoryBudget, query_bytes: usize) -> Admission {
+        Admission { memory: Some((budget, query_bytes)), ..self }
     }
 
     /// The lane that enforces a database's quota of concurrent operations.
@@ -108,7 +117,14 @@ impl Admission {
                 let meter = WorkMeter::default();
                 let mut query = pin!(meter.measure(start()));
                 loop {
-                    let Some(&budget) = BUDGETS.get(level) else { return Ok(query.await) };
+                    let Some(&budget) = BUDGETS.get(level) else {
+                        let _memory = self.memory.as_ref().map(|(budget, bytes)| {
+                            let mut reservation = budget.reserve();
+                            reservation.set(*bytes);
+                            reservation
+                        });
+                        return Ok(query.await);
+                    };
                     tokio::select! {
                         biased;
                         output = &mut query => return Ok(output),
@@ -179,12 +195,14 @@ mod held {
     pub struct HeldSlot(Arc<Semaphore>);
 
     impl Admission {
-        pub fn short_lane(&self) -> &Lane {
-            &self.lanes[0]
+        /// The share of public callers in the first lane, and that lane.
+        pub fn short_lanes(&self) -> [&Lane; 2] {
+            [&self.public[0], &self.lanes[0]]
         }
 
-        pub fn long_lane(&self) -> &Lane {
-            &self.lanes[2]
+        /// The same for long queries.
+        pub fn long_lanes(&self) -> [&Lane; 2] {
+            [&self.public[2], &self.lanes[2]]
         }
     }
 
@@ -201,6 +219,11 @@ mod held {
             self.0.add_permits(1);
         }
     }
+}
+
+/// The part of each shared limit that public callers may use.
+pub fn public_percent(limits: &RateLimitSettings) -> usize {
+    if limits.public_share_percent == 0 { 100 } else { usize::from(limits.public_share_percent) }
 }
 
 fn busy() -> HttpError {

@@ -22,9 +22,9 @@ use vivarium_storage::runtime::BoxFuture;
 /// The limits of one operation of a caller.
 pub struct Allowance {
     pub timeout: Duration,
-    cost_max: Option<u64>,
+    pub cost_max: Option<u64>,
     /// Enforces the database's quota of concurrent operations.
-    quota: Option<Arc<Lane>>,
+    pub quota: Option<Arc<Lane>>,
 }
 
 /// A subscription that counts against its caller's limit.

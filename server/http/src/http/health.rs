@@ -23,6 +23,7 @@ pub fn ready(service: &HttpService) -> Response {
 /// Serves metrics as OpenMetrics if `Accept` names it, otherwise in Prometheus text format 0.0.4.
 pub fn metrics(service: &HttpService, request: &Request) -> Response {
     service.metrics().live.sample(&service.state().databases().main().live_metrics());
+    service.metrics().sample_memory(service.state().databases().main().memory());
     let expiry_lag = service.state().databases().expiry_lag();
     service.metrics().expiry_lag_seconds.set(expiry_lag.as_secs().try_into().unwrap_or(i64::MAX));
     let metrics = service.metrics().encode(service.state().node());

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use poem::http::{StatusCode, header};
 use poem::{Body, Response};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use vivarium_schema::Code;
+use vivarium_schema::memory::{Limit, MemoryBudget, Reservation};
 
 /// Smaller responses are not counted: the connection limit bounds their total.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
@@ -18,32 +18,18 @@ const COUNTED_MESSAGE_BYTES_MIN: usize = 4 << 10;
 /// `Retry-After` when the budget is exhausted: a local client reads a response in this time.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// The memory budget of responses.
-pub struct ResponseMemory {
-    taken: Arc<AtomicU64>,
-    bytes_max: u64,
-}
-
-/// A share of the budget, released on drop.
-struct Reservation {
-    taken: Arc<AtomicU64>,
-    bytes: u64,
-}
+/// The responses' share of the node's memory budget. Only its own limit refuses a response: SQL sessions yield to them.
+pub struct ResponseMemory(MemoryBudget);
 
 /// A clonable reservation, as response extensions require.
 #[derive(Clone)]
 pub struct SharedReservation(#[expect(dead_code, reason = "it is dropped")] Arc<Reservation>);
 
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.taken.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
 impl ResponseMemory {
     /// A budget of `bytes_max` for all responses together.
-    pub fn new(bytes_max: u64) -> ResponseMemory {
-        ResponseMemory { taken: Arc::default(), bytes_max }
+    pub fn new(bytes_max: u64, node: &MemoryBudget) -> ResponseMemory {
+        let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
+        ResponseMemory(node.share(Limit { name: "responses (http.answers_bytes_max)", bytes_max }))
     }
 
     /// Reserves memory for a response; small ones are free. A mutation is never refused, because it has already
@@ -53,21 +39,21 @@ impl ResponseMemory {
     /// 503 when the budget is exhausted.
     pub fn reserve(&self, bytes: usize, mutation: bool) -> Result<Option<SharedReservation>, HttpError> {
         (bytes >= COUNTED_BYTES_MIN)
-            .then(|| self.take(bytes, if mutation { u64::MAX } else { self.bytes_max }))
+            .then(|| self.take(bytes, if mutation { usize::MAX } else { self.0.bytes_max() }))
             .transpose()
     }
 
     /// As [`ResponseMemory::reserve`], for a message of a subscription.
     pub fn reserve_message(&self, bytes: usize) -> Result<Option<SharedReservation>, HttpError> {
-        (bytes >= COUNTED_MESSAGE_BYTES_MIN).then(|| self.take(bytes, self.bytes_max)).transpose()
+        (bytes >= COUNTED_MESSAGE_BYTES_MIN).then(|| self.take(bytes, self.0.bytes_max())).transpose()
     }
 
-    fn take(&self, bytes: usize, total_max: u64) -> Result<SharedReservation, HttpError> {
-        let bytes = bytes as u64;
-        let before = self.taken.fetch_add(bytes, Ordering::Relaxed);
-        let part = Reservation { taken: Arc::clone(&self.taken), bytes };
+    fn take(&self, bytes: usize, total_max: usize) -> Result<SharedReservation, HttpError> {
+        let mut part = self.0.reserve();
+        part.set(bytes);
+        let total = self.0.bytes();
         // A single response always passes: limits.answer_bytes_max bounds it.
-        if before == 0 || before + bytes <= total_max {
+        if total == bytes || total <= total_max {
             return Ok(SharedReservation(Arc::new(part)));
         }
         let message = "The server's response memory is full of responses that other clients have not read. Try again later, or \
@@ -112,8 +98,9 @@ mod tests {
 
     #[tokio::test]
     async fn an_answer_holds_memory_until_it_is_written() {
-        let response_memory = ResponseMemory::new(1 << 20);
-        let taken = || response_memory.taken.load(Ordering::Relaxed);
+        let node = MemoryBudget::new(1);
+        let response_memory = ResponseMemory::new(1 << 20, &node);
+        let taken = || node.bytes();
         let response = |reservation| {
             let mut response = Response::builder().body(vec![7; 700 << 10]);
             response.extensions_mut().insert(reservation);

@@ -108,13 +108,15 @@ impl HttpService {
     ) -> HttpService {
         let process = (state.node().runtime().random() >> 32) as u32;
         let limits = &options.rate_limits;
+        let main = state.databases().main();
+        let (memory, query_bytes) = (main.memory().clone(), main.limits().memory_bytes_max);
         let inner = Inner {
             state,
             handlers,
             metrics,
             request_ids: RequestIds::new(process),
-            admission: Admission::new(&options.http, limits),
-            response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX)),
+            admission: Admission::new(&options.http, limits).with_memory(memory.clone(), query_bytes),
+            response_memory: ResponseMemory::new(options.http.answers_bytes_max.unwrap_or(u64::MAX), &memory),
             exemptions: Arc::default(),
             occupancy: Occupancy::new(options.http.connections_max),
             stopping: watch::Sender::new(false),

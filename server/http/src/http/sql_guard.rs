@@ -2,14 +2,15 @@
 //!
 //! Invariant: a statement is charged like a request to `/graphql` from the same address.
 
+use super::admission::{Lane, public_percent};
 use super::context::RequestContext;
 use super::response::HttpError;
 use super::route::Route;
 use super::service::HttpService;
-use super::{Tls, client_address, guard};
+use super::{Tls, client_address, execution, guard};
 use crate::auth::Caller;
 use crate::config::SqlSettings;
-use crate::running::{CHECK_INTERVAL, Failure, Listed, Operation, Work};
+use crate::running::{CHECK_INTERVAL, Failure, Listed, ListedSession, Operation, SqlSession, Work};
 use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -18,10 +19,12 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::rustls::{ServerConnection, StreamOwned};
+use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Identity, Origin};
 use vivarium_schema::database::{Databases, MAIN_NAME};
+use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{ApiError, Code, Database, Session};
-use vivarium_sql::port::{Client, Guard, Permit, RunningStatement, Socket, SqlState, Stream};
+use vivarium_sql::port::{Allowance, Backend, Client, Guard, Permit, RunningStatement, Socket, SqlState, Stream};
 
 /// The guard of one connection.
 pub struct SqlGuard {
@@ -35,6 +38,8 @@ pub struct SqlGuard {
     id: String,
     signed_in: OnceLock<(Caller, Database)>,
     statement: Mutex<Option<Listed>>,
+    session: Mutex<Option<ListedSession>>,
+    memory: OnceLock<MemoryBudget>,
     /// Set if the statements came in an HTTP request, whose guard has admitted the caller.
     route: Option<Route>,
 }
@@ -55,6 +60,8 @@ impl SqlGuard {
             id: service.request_ids().take(None),
             signed_in: OnceLock::new(),
             statement: Mutex::default(),
+            session: Mutex::default(),
+            memory: OnceLock::new(),
             route: None,
         }
     }
@@ -72,6 +79,8 @@ impl SqlGuard {
             id: context.request_id.to_owned(),
             signed_in: OnceLock::from((caller, database)),
             statement: Mutex::default(),
+            session: Mutex::default(),
+            memory: OnceLock::new(),
             route: Some(context.route),
         }
     }
@@ -86,6 +95,35 @@ impl SqlGuard {
         self.statement.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn session(&self) -> MutexGuard<'_, Option<ListedSession>> {
+        self.session.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn caller(&self) -> &(Caller, Database) {
+        self.signed_in.get().expect("statements follow the sign-in")
+    }
+
+    /// The first key ends the sessions that have none.
+    fn confirm_keyless(&self) -> Result<(), ApiError> {
+        if self.route.is_none() && !self.caller().0.session.is_revocable() && self.keyless().is_none() {
+            return Err(ApiError::new(Code::Unauthenticated, "The database has a key now: connect again with one."));
+        }
+        Ok(())
+    }
+
+    /// Takes a slot of the database's quota, of the share of `public` if the caller is that, and of a lane.
+    fn hold(&self, quota: Option<&Lane>, [public, lane]: [&Lane; 2], wait_max: Duration) -> Result<Permit, ApiError> {
+        let (public, began) = (guard::is_public(&self.caller().0).then_some(public), Instant::now());
+        let slots = self.wait_for(async {
+            let mut slots = Vec::new();
+            for lane in [quota, public, Some(lane)].into_iter().flatten() {
+                slots.push(lane.hold(wait_max.saturating_sub(began.elapsed())).await?);
+            }
+            Ok(slots)
+        })?;
+        Ok(Box::new(slots))
+    }
+
     /// Waits for slots, unless the statement is cancelled first.
     fn wait_for<T>(&self, slots: impl Future<Output = Result<T, HttpError>>) -> Result<T, ApiError> {
         self.handle.block_on(async {
@@ -94,7 +132,9 @@ impl SqlGuard {
                 if let Ok(slots) = timeout(CHECK_INTERVAL, &mut slots).await {
                     return slots.map_err(failure);
                 }
-                if self.statement().as_ref().is_some_and(|listed| listed.operation.is_cancelled()) {
+                if self.statement().as_ref().is_some_and(|listed| listed.operation.is_cancelled())
+                    || self.session().as_ref().is_some_and(|listed| listed.session.backend.is_terminated())
+                {
                     return Err(ApiError::new(Code::Cancelled, "canceling statement due to an admin's request"));
                 }
             }
@@ -151,31 +191,73 @@ impl Guard for SqlGuard {
         session.established()
     }
 
-    fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError> {
-        let (caller, database) = self.signed_in.get().expect("statements follow the sign-in");
-        if self.route.is_none() && !caller.session.is_revocable() && self.keyless().is_none() {
-            return Err(ApiError::new(Code::Unauthenticated, "The database has a key now: connect again with one."));
+    fn open_session(&self, backend: &Arc<Backend>) -> Result<(), String> {
+        let (caller, options) = (self.caller().0.clone(), self.service.options());
+        let session = SqlSession {
+            is_public: guard::is_public(&caller),
+            caller,
+            address: self.address,
+            began: Instant::now(),
+            backend: Arc::clone(backend),
+            memory: self.memory(),
+        };
+        let percent = public_percent(&options.rate_limits);
+        let listed = self.service.metrics().sessions.add(&self.id, session, &options.sql, percent)?;
+        *self.session() = Some(listed);
+        Ok(())
+    }
+
+    fn close_session(&self) {
+        self.session().take();
+    }
+
+    fn memory(&self) -> MemoryBudget {
+        let ((caller, database), options) = (self.caller(), self.service.options());
+        let public = guard::is_public(caller).then(|| public_percent(&options.rate_limits));
+        self.memory.get_or_init(|| self.service.metrics().sessions.budget(database, &options.sql, public)).clone()
+    }
+
+    fn allowance(&self) -> Allowance {
+        let (caller, database) = self.caller();
+        let execution::Allowance { timeout, cost_max, .. } = execution::Allowance::of(&self.service, caller, database);
+        let name = |limit| match database.quotas().cost {
+            Some(quota) if quota == limit => "the database's cost quota",
+            _ => "the limit of public (rate_limits.public_cost_max)",
+        };
+        Allowance { timeout, cost_max: cost_max.map(|limit| (limit, name(limit))) }
+    }
+
+    fn confirm(&self, session: &Session) -> Result<(), ApiError> {
+        if !session.is_revocable() {
+            return self.confirm_keyless();
         }
-        guard::charge(&self.context(Arc::clone(&caller.database_name)), caller, database).map_err(failure)?;
-        let admission = self.service.admission();
-        let quota = database.quotas().concurrent_operations.map(|slots| admission.database_lane(database.id(), slots));
-        let slots = self.wait_for(async {
-            let within_quota = match &quota {
-                Some(lane) => Some(lane.hold(wait_max).await?),
-                None => None,
-            };
-            Ok((within_quota, admission.short_lane().hold(wait_max).await?))
-        });
+        let identified = self.handle.block_on(self.caller().1.identify(session, Consistency::Stale));
+        match identified.map_err(|refusal| refusal.abort.into_failure()) {
+            Err(failure) if failure.code == Code::Unauthenticated => Err(failure),
+            _ => Ok(()),
+        }
+    }
+
+    fn charge(&self) -> Result<(), ApiError> {
+        let (caller, database) = self.caller();
+        self.confirm_keyless()?;
+        guard::charge(&self.context(Arc::clone(&caller.database_name)), caller, database).map_err(failure)
+    }
+
+    fn admit(&self, wait_max: Duration) -> Result<Permit, ApiError> {
+        let (caller, database) = self.caller();
+        let quota = execution::Allowance::of(&self.service, caller, database).quota;
+        let slots = self.hold(quota.as_deref(), self.service.admission().short_lanes(), wait_max)?;
         // Keep the quota's lane alive: admission control drops unreferenced lanes.
-        Ok(Box::new((slots?, quota)))
+        Ok(Box::new((slots, quota)))
     }
 
     fn admit_long(&self, wait_max: Duration) -> Result<Permit, ApiError> {
-        Ok(Box::new(self.wait_for(self.service.admission().long_lane().hold(wait_max))?))
+        self.hold(None, self.service.admission().long_lanes(), wait_max)
     }
 
     fn started(&self, statement: Arc<RunningStatement>) {
-        let (caller, _) = self.signed_in.get().expect("statements follow the sign-in");
+        let (caller, _) = self.caller();
         let operation = Operation::new(caller, self.address, &self.id, Instant::now(), Work::Sql(statement));
         *self.statement() = Some(self.service.running().add(self.service.request_ids().take(None), operation));
     }

@@ -9,7 +9,7 @@ mod process;
 mod shards;
 
 use crate::query_stats::QueryStats;
-use crate::running::RunningOperations;
+use crate::running::{RunningOperations, SqlSessions};
 use backups::BackupGauges;
 use disk::DiskGauges;
 use live::LiveGauges;
@@ -27,6 +27,7 @@ use std::time::Duration;
 use vivarium_consensus::{Node, Role};
 use vivarium_schema::Code;
 use vivarium_schema::database::Databases;
+use vivarium_schema::memory::MemoryBudget;
 
 /// From 50 µs, doubling, to about 26 s: beyond the longest operation that is allowed by default.
 const DURATION_SECONDS_FIRST: f64 = 50e-6;
@@ -45,6 +46,12 @@ pub struct Metrics {
     pub operations: Arc<QueryStats>,
     /// The operations that have not ended.
     pub running: Arc<RunningOperations>,
+    /// The sessions of the SQL port.
+    pub sessions: Arc<SqlSessions>,
+    /// What is reserved of the node's memory budget.
+    pub memory_budget_used_bytes: Gauge,
+    /// The size of that budget.
+    pub memory_budget_bytes: Gauge,
     /// How far the deletion of expired data is behind.
     pub expiry_lag_seconds: Gauge,
     /// Subscriptions.
@@ -63,6 +70,8 @@ pub struct Metrics {
 pub struct SqlMetrics {
     /// Connections that are open.
     pub connections: Gauge,
+    /// What sessions hold of the node's memory budget.
+    memory_bytes: Gauge,
     /// Statement durations, in seconds.
     pub statements: Histogram,
     /// Errors by SQLSTATE.
@@ -72,8 +81,14 @@ pub struct SqlMetrics {
 impl SqlMetrics {
     fn registered(registry: &mut Registry) -> SqlMetrics {
         let statements = Histogram::new(exponential_buckets(DURATION_SECONDS_FIRST, 2.0, DURATION_BUCKETS));
-        let sql = SqlMetrics { connections: Gauge::default(), statements, errors: Family::default() };
+        let sql = SqlMetrics {
+            connections: Gauge::default(),
+            memory_bytes: Gauge::default(),
+            statements,
+            errors: Family::default(),
+        };
         registry.register("connections", "Open SQL connections", sql.connections.clone());
+        registry.register("memory_bytes", "What SQL sessions hold of the memory budget", sql.memory_bytes.clone());
         registry.register("statement_duration_seconds", "Time to execute statements", sql.statements.clone());
         registry.register("errors", "Errors of the SQL port, by SQLSTATE", sql.errors.clone());
         sql
@@ -171,6 +186,10 @@ impl Default for Metrics {
         let expiry_lag_seconds = Gauge::default();
         let help = "For how long expired data has been waiting for its deletion";
         registry.register("expiry_lag_seconds", help, expiry_lag_seconds.clone());
+        let (memory_budget_bytes, memory_budget_used_bytes) = (Gauge::default(), Gauge::default());
+        let help = "The memory for SQL sessions, long queries and buffered responses";
+        registry.register("memory_budget_bytes", help, memory_budget_bytes.clone());
+        registry.register("memory_budget_used_bytes", "What is reserved of that", memory_budget_used_bytes.clone());
         let live = LiveGauges::default();
         live.register(&mut registry);
         let backups = BackupGauges::default();
@@ -189,6 +208,9 @@ impl Default for Metrics {
             disk,
             operations: Arc::default(),
             running: Arc::default(),
+            sessions: Arc::default(),
+            memory_budget_used_bytes,
+            memory_budget_bytes,
             expiry_lag_seconds,
             live,
             backups,
@@ -200,6 +222,14 @@ impl Default for Metrics {
 }
 
 impl Metrics {
+    /// Samples the node's memory budget.
+    pub fn sample_memory(&self, budget: &MemoryBudget) {
+        let number = |bytes: usize| i64::try_from(bytes).unwrap_or(i64::MAX);
+        self.memory_budget_bytes.set(number(budget.bytes_max()));
+        self.memory_budget_used_bytes.set(number(budget.bytes()));
+        self.sql.memory_bytes.set(number(self.sessions.memory_bytes()));
+    }
+
     /// Samples the node and encodes all metrics.
     pub fn encode(&self, node: &Node) -> String {
         self.backups.sample(vivarium_storage::Version(node.runtime().now_micros()));

@@ -4,8 +4,11 @@
 //! admission control and by the number of SQL sessions.
 
 mod operation;
+mod sessions;
 
 pub use operation::{Description, Failure, Operation, Protocol, Work};
+pub(crate) use sessions::{ListedSession, SqlSession};
+pub use sessions::{SessionDescription, SqlSessions};
 
 use crate::auth::{Caller, Privilege};
 use std::collections::{BTreeMap, BTreeSet};

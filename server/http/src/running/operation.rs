@@ -200,7 +200,7 @@ impl Operation {
     }
 }
 
-fn name_of(principal: &Principal) -> String {
+pub(super) fn name_of(principal: &Principal) -> String {
     if principal.name.is_empty() { "anonymous".to_owned() } else { bounded(&principal.name, NAME_BYTES_MAX) }
 }
 

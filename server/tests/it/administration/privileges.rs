@@ -21,6 +21,8 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
             "indexes { name }",
             "costliestOperations { calls }",
             "runningOperations { id }",
+            "sqlSessions { id }",
+            "endSqlSession(id: 'x')",
             "cancelOperation(id: 'x')",
             "explain(query: '') { __typename }",
             "verify { documents }",
@@ -52,6 +54,7 @@ const FIELDS: [(&[&str], &[&str]); 4] = [
         &[
             "databases { name }",
             "runningOperations(cluster: true) { id }",
+            "sqlSessions(cluster: true) { id }",
             "audit(cluster: true) { hash }",
             "verifyAudit(cluster: true) { rows }",
             "createKey(name: 'new', roles: ['admin'], cluster: true) { first }",

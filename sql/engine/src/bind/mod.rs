@@ -16,7 +16,7 @@ pub(crate) use coerce::common_type;
 pub use write::is_default;
 
 use crate::{
-    Column, DataSource, Error, MEMORY_BYTES_MAX, NO_MODIFIER, Result, Type, deeper,
+    Column, DataSource, Error, MEMORY_BYTES_MAX, MemoryAccount, NO_MODIFIER, Result, Type, deeper,
     plan::{Expr, Plan},
 };
 use query::CommonTable;
@@ -42,6 +42,7 @@ pub struct Binder<'a> {
     loops: usize,
     depth: usize,
     nodes: usize,
+    memory: Option<Box<dyn MemoryAccount>>,
     /// How many calls of volatile functions have been bound.
     volatile_calls: usize,
 }
@@ -76,6 +77,7 @@ impl<'a> Binder<'a> {
             loops: 0,
             depth: 0,
             nodes: 0,
+            memory: source.memory(),
             volatile_calls: 0,
         }
     }
@@ -83,6 +85,19 @@ impl<'a> Binder<'a> {
     /// Returns the parameter types, once all parts are bound. A parameter with no inferred type is `text`.
     pub fn parameters(&self) -> Vec<Type> {
         self.parameters.iter().map(|ty| if *ty == Type::Unknown { Type::Text } else { *ty }).collect()
+    }
+
+    /// Ends binding. Returns the estimated memory of the plans, and the account that holds it.
+    ///
+    /// # Errors
+    /// Those of [`MemoryAccount::resize`].
+    pub fn into_memory(mut self) -> Result<(usize, Option<Box<dyn MemoryAccount>>)> {
+        Ok((self.reserve(self.nodes)?, self.memory))
+    }
+
+    fn reserve(&mut self, nodes: usize) -> Result<usize> {
+        let bytes = nodes.min(NODES_MAX) * (MEMORY_BYTES_MAX / NODES_MAX);
+        self.memory.as_mut().map_or(Ok(()), |memory| memory.resize(bytes)).map(|()| bytes)
     }
 
     fn nest<T>(&mut self, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
@@ -100,6 +115,7 @@ impl<'a> Binder<'a> {
     fn count(&mut self, nodes: usize) -> Result<usize> {
         if (self.nodes + nodes) >> 10 > self.nodes >> 10 {
             self.source.check()?;
+            self.reserve(self.nodes + nodes)?;
         }
         self.nodes += nodes;
         if self.nodes > NODES_MAX { Err(Error::too_complex("the statement is too complex")) } else { Ok(self.nodes) }

@@ -11,10 +11,12 @@ use std::{
 use vivarium_pattern::Pattern;
 
 use super::{common::Spool, search::Searches, subquery::Answers};
-use crate::{DataSource, Error, Result, Row, SqlState, Value, value::row_size};
+use crate::{DataSource, Error, MemoryAccount, Result, Row, SqlState, Value, value::row_size};
 
 /// The number of steps between cancellation checks.
 const STEPS_PER_CHECK: usize = 1024;
+/// The host's account changes in steps of this size. The first step is not counted.
+const GRANT_BYTES: usize = 64 << 10;
 
 pub(crate) struct Context {
     pub source: Arc<dyn DataSource>,
@@ -39,6 +41,9 @@ pub(crate) struct Env {
 struct Memory {
     bytes: AtomicUsize,
     bytes_max: usize,
+    /// What may be used without asking the host.
+    granted: AtomicUsize,
+    account: Mutex<Option<Box<dyn MemoryAccount>>>,
 }
 
 /// A share of the statement's memory, released on drop.
@@ -49,6 +54,8 @@ pub(crate) struct Reservation {
 
 impl Context {
     pub fn new(source: Arc<dyn DataSource>, parameters: Row, bytes_max: usize) -> Self {
+        let (bytes, granted) = (AtomicUsize::new(0), AtomicUsize::new(GRANT_BYTES));
+        let memory = Arc::new(Memory { bytes, bytes_max, granted, account: Mutex::new(source.memory()) });
         Self {
             source,
             parameters,
@@ -57,7 +64,7 @@ impl Context {
             spools: Mutex::default(),
             searches: Mutex::default(),
             patterns: Mutex::default(),
-            memory: Arc::new(Memory { bytes: AtomicUsize::new(0), bytes_max }),
+            memory,
             steps: AtomicUsize::new(0),
         }
     }
@@ -96,15 +103,27 @@ impl From<Context> for Env {
     }
 }
 
+impl Memory {
+    fn grant(&self, bytes: usize) -> Result<()> {
+        let counted = bytes - bytes % GRANT_BYTES;
+        if let Some(account) = lock(&self.account).as_mut() {
+            account.resize(counted)?;
+        }
+        self.granted.store(counted + GRANT_BYTES, Relaxed);
+        Ok(())
+    }
+}
+
 impl Reservation {
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
         self.bytes += bytes;
-        if self.memory.bytes.fetch_add(bytes, Relaxed) + bytes > self.memory.bytes_max {
+        let total = self.memory.bytes.fetch_add(bytes, Relaxed) + bytes;
+        if total > self.memory.bytes_max {
             let message = format!("the statement needs more than {} MiB of memory", self.memory.bytes_max >> 20);
             return Err(Error::new(SqlState::OUT_OF_MEMORY, message)
                 .with_hint("Sort, group or join fewer rows or columns, or add a LIMIT."));
         }
-        Ok(())
+        if total > self.memory.granted.load(Relaxed) { self.memory.grant(total) } else { Ok(()) }
     }
 
     pub fn bytes(&self) -> usize {
@@ -116,7 +135,11 @@ impl Reservation {
     }
 
     pub fn release(&mut self) {
-        self.memory.bytes.fetch_sub(std::mem::take(&mut self.bytes), Relaxed);
+        let bytes = std::mem::take(&mut self.bytes);
+        let total = self.memory.bytes.fetch_sub(bytes, Relaxed) - bytes;
+        if total + 2 * GRANT_BYTES < self.memory.granted.load(Relaxed) {
+            self.memory.grant(total).expect("an account can always shrink");
+        }
     }
 }
 

@@ -6,6 +6,7 @@ mod command;
 mod dialect;
 mod lacking;
 mod sequence;
+pub(crate) mod size;
 mod token_rewrite;
 
 pub use block::{Block, BlockStep};

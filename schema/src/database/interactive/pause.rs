@@ -1,0 +1,27 @@
+//! What a transaction needs while its caller waits for a client: its size, and more time.
+
+use super::Interactive;
+use vivarium_consensus::ReadLimit;
+use vivarium_storage::runtime::Instant;
+
+impl Interactive {
+    /// The estimated memory of its writes, its undo log and its read set.
+    pub fn memory_bytes(&self) -> usize {
+        self.transaction.memory_bytes(self.checked)
+    }
+
+    /// Frees the writes since the last savepoint. For a transaction that has failed, and can only go back there.
+    pub fn discard_unsaved(&mut self) {
+        if let Some(depth) = self.savepoints.len().checked_sub(1) {
+            self.roll_back_to(depth);
+        }
+    }
+
+    /// Moves its deadline, if this one is later.
+    pub fn postpone(&mut self, deadline: Instant) {
+        if deadline > self.deadline {
+            self.deadline = deadline;
+            self.transaction.limit_reads(ReadLimit { rows_max: self.database.limits().rows_read_max, deadline });
+        }
+    }
+}
