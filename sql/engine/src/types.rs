@@ -288,7 +288,7 @@ impl Type {
         self.category() == 'N' && !self.is_oid()
     }
 
-    pub(crate) fn is_string(self) -> bool {
+    pub fn is_string(self) -> bool {
         self.category() == 'S'
     }
 

@@ -26,6 +26,14 @@ pub struct Client {
     pub is_private: bool,
 }
 
+/// What the handshake of TLS has established.
+pub struct Handshake {
+    /// The client has named PostgreSQL's protocol.
+    pub has_alpn: bool,
+    /// The hash of the server's certificate, if a sign-in can be bound to it.
+    pub end_point: Option<Vec<u8>>,
+}
+
 /// The limits of one statement of a caller.
 #[derive(Clone, Copy, Debug)]
 pub struct Allowance {
@@ -40,11 +48,11 @@ pub trait Guard: Send + Sync {
     /// Where the connection comes from.
     fn client(&self) -> Client;
 
-    /// Wraps the socket in TLS; the handshake happens at the first read.
+    /// Performs the handshake of TLS, and returns the plaintext.
     ///
     /// # Errors
-    /// Without a certificate.
-    fn start_tls(&self, socket: Socket) -> io::Result<Box<dyn Stream>>;
+    /// Without a certificate, or if the handshake fails.
+    fn start_tls(&self, socket: Socket) -> io::Result<(Box<dyn Stream>, Handshake)>;
 
     /// The node's databases.
     ///

@@ -1,5 +1,7 @@
 //! Protocol messages: decoding the client's, and encoding the server's.
 
+use super::encoding::Encoding;
+use std::borrow::Cow;
 use vivarium_sql_engine::{Column, Error, Object, Result, Session, SqlState, Type, Value};
 
 /// The capacity that the output keeps after it has been sent.
@@ -41,11 +43,12 @@ pub(crate) enum Severity {
 
 /// Complete, encoded messages for a client.
 #[derive(Default)]
-pub(crate) struct Output(
-    Vec<u8>,
+pub(crate) struct Output {
+    pub encoding: Encoding,
+    bytes: Vec<u8>,
     /// Where the last message begins, while it is whole.
-    Option<usize>,
-);
+    last: Option<usize>,
+}
 
 impl<'a> Fields<'a> {
     pub fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
@@ -111,41 +114,41 @@ impl Formats {
 
 impl Output {
     pub fn bytes(&self) -> &[u8] {
-        &self.0
+        &self.bytes
     }
 
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.bytes.len()
     }
 
     /// Discards everything after this length.
     pub fn truncate(&mut self, length: usize) {
-        self.0.truncate(length);
-        self.0.shrink_to(KEPT_BYTES_MAX);
-        self.1 = None;
+        self.bytes.truncate(length);
+        self.bytes.shrink_to(KEPT_BYTES_MAX);
+        self.last = None;
     }
 
     /// Discards the bytes that have been sent.
     pub fn consume(&mut self, length: usize) {
-        self.0.drain(..length);
+        self.bytes.drain(..length);
         self.truncate(self.len());
     }
 
     /// Discards the last message if it is a row, also of a `COPY`. Returns whether it was.
     pub fn discard_last_row(&mut self) -> bool {
-        let start = self.1.filter(|start| matches!(self.0[*start], b'D' | b'd'));
+        let start = self.last.filter(|start| matches!(self.bytes[*start], b'D' | b'd'));
         start.map(|start| self.truncate(start)).is_some()
     }
 
     /// The single-byte reply to an encryption request, which is not framed as a message.
     pub fn byte(&mut self, byte: u8) {
-        self.0.push(byte);
+        self.bytes.push(byte);
     }
 
     /// A message whose body is the parts, one after the other.
     pub fn message(&mut self, tag: u8, parts: &[&[u8]]) {
         let start = self.begin(tag);
-        parts.iter().for_each(|part| self.0.extend_from_slice(part));
+        parts.iter().for_each(|part| self.bytes.extend_from_slice(part));
         self.end(start);
     }
 
@@ -179,10 +182,10 @@ impl Output {
             Object::Constraint => (b'n', name.as_str()),
         });
         for (field, text) in required.into_iter().chain(optional).chain(names) {
-            self.0.push(field);
+            self.bytes.push(field);
             self.text(&text[..text.floor_char_boundary(REPORT_BYTES_MAX)]);
         }
-        self.0.push(0);
+        self.bytes.push(0);
         self.end(start);
     }
 
@@ -193,15 +196,15 @@ impl Output {
 
     pub fn row_description(&mut self, columns: &[Column], formats: &Formats) {
         let start = self.begin(b'T');
-        self.0.extend(count(columns.len()));
+        self.bytes.extend(count(columns.len()));
         for (at, column) in columns.iter().enumerate() {
             self.text(&column.name);
             // The table and the column that it comes from are not known.
-            self.0.extend([0; 6]);
-            self.0.extend(column.ty.oid().to_be_bytes());
-            self.0.extend(column.ty.length().to_be_bytes());
-            self.0.extend(column.modifier.to_be_bytes());
-            self.0.extend([0, u8::from(formats.of(at) == Format::Binary)]);
+            self.bytes.extend([0; 6]);
+            self.bytes.extend(column.ty.oid().to_be_bytes());
+            self.bytes.extend(column.ty.length().to_be_bytes());
+            self.bytes.extend(column.modifier.to_be_bytes());
+            self.bytes.extend([0, u8::from(formats.of(at) == Format::Binary)]);
         }
         self.end(start);
     }
@@ -209,23 +212,32 @@ impl Output {
     /// `DataRow`. Adds nothing if a value cannot be written.
     pub fn row(&mut self, row: &[Value], columns: &[Column], formats: &Formats, session: &dyn Session) -> Result<()> {
         let start = self.begin(b'D');
-        self.0.extend(count(row.len()));
+        self.bytes.extend(count(row.len()));
         let written = row.iter().zip(columns).enumerate().try_for_each(|(at, (value, column))| {
-            self.0.extend([0xff; 4]);
-            let begins = self.0.len();
+            self.bytes.extend([0xff; 4]);
+            let begins = self.bytes.len();
             match formats.of(at) {
                 _ if value.is_null() => return Ok(()),
-                Format::Text => self.0.extend_from_slice(value.to_text(column.ty, session)?.as_bytes()),
-                Format::Binary => value.to_binary(column.ty, &mut self.0)?,
+                Format::Text => {
+                    let text = value.to_text(column.ty, session)?;
+                    self.bytes.extend_from_slice(&self.encoding.encode(text.as_bytes())?);
+                }
+                Format::Binary => {
+                    value.to_binary(column.ty, &mut self.bytes)?;
+                    if let Cow::Owned(encoded) = self.encoding.of_binary(column.ty)?.encode(&self.bytes[begins..])? {
+                        self.bytes.truncate(begins);
+                        self.bytes.extend(encoded);
+                    }
+                }
             }
-            if self.0.len() - start > ROW_BYTES_MAX {
+            if self.bytes.len() - start > ROW_BYTES_MAX {
                 return Err(Error::new(
                     SqlState::PROGRAM_LIMIT_EXCEEDED,
                     format!("a row is longer than {ROW_BYTES_MAX} bytes"),
                 ));
             }
-            let length = length(self.0.len() - begins);
-            self.0[begins - 4..begins].copy_from_slice(&length);
+            let length = length(self.bytes.len() - begins);
+            self.bytes[begins - 4..begins].copy_from_slice(&length);
             Ok(())
         });
         self.end(start);
@@ -239,20 +251,22 @@ impl Output {
 
     /// Returns the offset of the length field.
     fn begin(&mut self, tag: u8) -> usize {
-        self.1 = Some(self.0.len());
-        self.0.extend([tag, 0, 0, 0, 0]);
-        self.0.len() - 4
+        self.last = Some(self.bytes.len());
+        self.bytes.extend([tag, 0, 0, 0, 0]);
+        self.bytes.len() - 4
     }
 
     fn end(&mut self, start: usize) {
-        let length = length(self.0.len() - start);
-        self.0[start..start + 4].copy_from_slice(&length);
+        let length = length(self.bytes.len() - start);
+        self.bytes[start..start + 4].copy_from_slice(&length);
     }
 
     /// A NUL would end the string early and start another field, so it is replaced.
     fn text(&mut self, text: &str) {
-        self.0.extend(text.bytes().map(|byte| if byte == 0 { b'?' } else { byte }));
-        self.0.push(0);
+        let start = self.bytes.len();
+        self.encoding.encode_lossy(text, &mut self.bytes);
+        self.bytes[start..].iter_mut().filter(|byte| **byte == 0).for_each(|byte| *byte = b'?');
+        self.bytes.push(0);
     }
 }
 

@@ -3,6 +3,7 @@
 //! Invariant: no statement runs before its caller has signed in, and no connection waits without a deadline.
 
 mod backend;
+pub(crate) mod encoding;
 mod guard;
 pub(crate) mod message;
 mod running;
@@ -12,7 +13,7 @@ pub(crate) mod startup;
 pub(crate) mod wire;
 
 pub use backend::{Activity, Backend};
-pub use guard::{Allowance, Client, Guard, Permit, Stream};
+pub use guard::{Allowance, Client, Guard, Handshake, Permit, Stream};
 pub use running::RunningStatement;
 pub(crate) use running::StatementText;
 pub use script::{Script, ScriptAnswer};

@@ -1,4 +1,4 @@
-//! The messages of SCRAM-SHA-256 (RFC 5802), without channel binding. The database checks the proof.
+//! The messages of SCRAM-SHA-256 (RFC 5802), with or without channel binding. The database checks the proof.
 
 use super::message::{Fields, utf8};
 use super::wire::{SessionError, Wire, violation};
@@ -8,30 +8,42 @@ use vivarium_schema::auth::scram::{Challenge, ITERATIONS};
 use vivarium_storage::runtime::{Instant, Runtime};
 
 const MECHANISM: &str = "SCRAM-SHA-256";
+const BOUND_MECHANISM: &str = "SCRAM-SHA-256-PLUS";
+/// How the first message of a client that binds the channel begins.
+const BOUND_HEADER: &str = "p=tls-server-end-point,,";
 const SASL: u32 = 10;
 const SASL_CONTINUE: u32 = 11;
 const SASL_FINAL: u32 = 12;
 
 /// Runs the exchange. Returns the token that the client has proved it holds, if any.
+///
+/// `end_point` is the hash of the certificate, if the connection can be bound to it.
 pub(super) fn exchange(
     wire: &mut Wire,
     challenge: &Challenge,
+    end_point: Option<&[u8]>,
     runtime: &Runtime,
     deadline: Instant,
 ) -> Result<Option<Token>, SessionError> {
     let malformed = || violation("malformed SCRAM message");
-    wire.output.authentication(SASL, format!("{MECHANISM}\0\0").as_bytes());
+    let bound = end_point.map(|_| format!("{BOUND_MECHANISM}\0")).unwrap_or_default();
+    wire.output.authentication(SASL, format!("{bound}{MECHANISM}\0\0").as_bytes());
     wire.flush(deadline)?;
     let initial = wire.read_password(deadline)?;
     let mut fields = Fields(&initial);
-    if fields.text()? != MECHANISM {
-        return Err(violation(format!("the only mechanism is {MECHANISM}")));
-    }
-    let first = utf8(fields.value()?.ok_or_else(malformed)?)?;
-    // `y` means that the client supports channel binding but has seen that this server does not offer it.
-    let (header, first) = first.split_at_checked(3).ok_or_else(malformed)?;
-    let client_nonce = first.split(',').nth(1).and_then(|part| part.strip_prefix("r="));
-    let client_nonce = client_nonce.filter(|_| ["n,,", "y,,"].contains(&header)).ok_or_else(malformed)?;
+    let (mechanism, first) = (fields.text()?, utf8(fields.value()?.ok_or_else(malformed)?)?);
+    let (header, binding) = match (mechanism, end_point) {
+        (BOUND_MECHANISM, Some(end_point)) => (BOUND_HEADER, end_point),
+        // `y` means that the client supports channel binding but has not seen it offered.
+        (MECHANISM, None) if first.starts_with('y') => ("y,,", &[][..]),
+        (MECHANISM, Some(_)) if first.starts_with('y') => {
+            return Err(violation("the offer of channel binding has not reached the client"));
+        }
+        (MECHANISM, _) => ("n,,", &[][..]),
+        _ => return Err(violation("the client has chosen a mechanism that was not offered")),
+    };
+    let first = first.strip_prefix(header).ok_or_else(malformed)?;
+    let client_nonce = first.split(',').nth(1).and_then(|part| part.strip_prefix("r=")).ok_or_else(malformed)?;
 
     let random: Vec<u8> = (0..3).flat_map(|_| runtime.random().to_be_bytes()).collect();
     let nonce = format!("{client_nonce}{}", BASE64_STANDARD.encode(random));
@@ -42,7 +54,11 @@ pub(super) fn exchange(
     let last = wire.read_password(deadline)?;
     let (last, proof) = utf8(&last)?.rsplit_once(",p=").ok_or_else(malformed)?;
     let proof = BASE64_STANDARD.decode(proof).ok().and_then(|proof| proof.try_into().ok()).ok_or_else(malformed)?;
-    if !last.split(',').take(2).eq([format!("c={}", BASE64_STANDARD.encode(header)), format!("r={nonce}")]) {
+    if !last
+        .split(',')
+        .take(2)
+        .eq([format!("c={}", BASE64_STANDARD.encode([header.as_bytes(), binding].concat())), format!("r={nonce}")])
+    {
         return Err(malformed());
     }
     let proven = challenge.verify_proof(format!("{first},{answer},{last}").as_bytes(), proof);

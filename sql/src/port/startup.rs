@@ -49,7 +49,15 @@ pub(super) fn run(
     wire: &mut Wire,
 ) -> Result<Option<SignedIn>, SessionError> {
     let deadline = runtime::now() + port.options.arrival_max.min(SIGN_IN_MAX);
-    let (client, mut is_encrypted) = (guard.client(), false);
+    let (client, mut tls) = (guard.client(), None);
+    if client.is_offered_tls && wire.begins_with_tls(deadline) {
+        // Without a request for TLS, only ALPN shows that the client means this protocol.
+        if !tls.insert(wire.encrypt(|socket| guard.start_tls(socket))?).has_alpn {
+            return Err(violation(
+                "received direct SSL connection request without ALPN protocol negotiation extension",
+            ));
+        }
+    }
     for _ in 0..REQUESTS_MAX {
         let body = wire.read_startup(deadline)?;
         let mut fields = Fields(&body);
@@ -59,15 +67,14 @@ pub(super) fn run(
                 return Ok(None);
             }
             request @ (TLS_REQUEST | GSS_REQUEST) => {
-                let accepts = request == TLS_REQUEST && client.is_offered_tls && !is_encrypted;
+                let accepts = request == TLS_REQUEST && client.is_offered_tls && tls.is_none();
                 wire.output.byte(if accepts { b'S' } else { b'N' });
                 wire.flush(deadline)?;
                 if accepts {
-                    wire.encrypt(|socket| guard.start_tls(socket))?;
-                    is_encrypted = true;
+                    tls = Some(wire.encrypt(|socket| guard.start_tls(socket))?);
                 }
             }
-            _ if !is_encrypted && !client.is_private => {
+            _ if tls.is_none() && !client.is_private => {
                 let error = Error::new(
                     SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
                     "connections from other machines need TLS",
@@ -77,7 +84,8 @@ pub(super) fn run(
             _ if port.is_stopping() => return Err(shutting_down().into()),
             version => {
                 let startup = Startup::read(version, fields, wire)?;
-                let signed_in = SignIn { port, guard, wire, deadline }.run(startup)?;
+                let end_point = tls.and_then(|handshake| handshake.end_point);
+                let signed_in = SignIn { port, guard, wire, deadline, end_point }.run(startup)?;
                 guard.open_session(backend).map_err(|limit| too_many(&limit))?;
                 wire.output.authentication(AUTHENTICATED, &[]);
                 return Ok(Some(signed_in));
@@ -146,6 +154,7 @@ struct SignIn<'a> {
     guard: &'a dyn Guard,
     wire: &'a mut Wire,
     deadline: Instant,
+    end_point: Option<Vec<u8>>,
 }
 
 impl SignIn<'_> {
@@ -191,7 +200,7 @@ impl SignIn<'_> {
             return Ok(session);
         }
         let token = if challenge.takes_scram() {
-            scram::exchange(self.wire, &challenge, &self.port.runtime, self.deadline)?
+            scram::exchange(self.wire, &challenge, self.end_point.as_deref(), &self.port.runtime, self.deadline)?
         } else {
             self.wire.output.authentication(CLEARTEXT_PASSWORD, &[]);
             self.wire.flush(self.deadline)?;

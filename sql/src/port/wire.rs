@@ -3,7 +3,7 @@
 //! Invariant: memory for a message is allocated as its bytes arrive, never from its declared length.
 
 use super::message::{Message, Output};
-use super::{Options, Stream, lock};
+use super::{Handshake, Options, Stream, lock};
 use crate::session::memory::Held;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -18,6 +18,8 @@ const READ_BYTES: usize = 16 << 10;
 const STARTUP_BYTES_MAX: usize = 10_000;
 /// Less of a message than this is not counted: the number of sessions bounds the total.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
+/// The type of TLS's first record.
+const TLS_HANDSHAKE: u8 = 22;
 /// A `Sync`. No message is shorter.
 const SYNC: [u8; 5] = [b'S', 0, 0, 0, 4];
 /// The deadline of reads that do not wait.
@@ -87,6 +89,11 @@ impl Socket {
         *lock(&self.0.1) = deadline;
     }
 
+    fn peek(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.0.set_read_timeout(self.time_left()?)?;
+        self.0.0.peek(buffer)
+    }
+
     fn time_left(&self) -> io::Result<Option<Duration>> {
         let left = lock(&self.0.1).saturating_duration_since(runtime::now());
         if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(Some(left)) }
@@ -139,16 +146,24 @@ impl Wire {
     /// Continues in TLS.
     pub(super) fn encrypt(
         &mut self,
-        start: impl FnOnce(Socket) -> io::Result<Box<dyn Stream>>,
-    ) -> Result<(), SessionError> {
+        start: impl FnOnce(Socket) -> io::Result<(Box<dyn Stream>, Handshake)>,
+    ) -> Result<Handshake, SessionError> {
         let mut link = lock(&self.link);
         // A man in the middle could have injected these bytes to pass them off as encrypted.
         if !link.unread.is_empty() {
             return Err(violation("received unencrypted data after the request for TLS"));
         }
         let socket = link.socket.clone().ok_or(SessionError::Closed)?;
-        link.stream = start(socket).map_err(|_| SessionError::Closed)?;
-        Ok(())
+        let (stream, handshake) = start(socket).map_err(|_| SessionError::Closed)?;
+        link.stream = stream;
+        Ok(handshake)
+    }
+
+    /// Whether the connection begins with a handshake of TLS. No startup message is long enough to begin alike.
+    pub(super) fn begins_with_tls(&self, deadline: Instant) -> bool {
+        let (link, mut first) = (self.link_until(deadline), [0]);
+        // The read that follows meets the same failure.
+        link.socket.as_ref().is_some_and(|socket| socket.peek(&mut first).is_ok()) && first == [TLS_HANDSHAKE]
     }
 
     /// Reads a message without a type byte: the first of a connection.

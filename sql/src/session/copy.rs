@@ -12,6 +12,7 @@ use crate::scan::{Schema, TableSource};
 use crate::tables::{Table, quote};
 use crate::write::{Cells, Insert, Memory, positions};
 use sqlparser::ast::{self, CopySource, CopyTarget};
+use std::borrow::Cow;
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
 use vivarium_sql_engine::{Binder, Error, Execution, Query, Result, SqlState, Value, object_name, parse};
@@ -176,6 +177,9 @@ impl Session<'_> {
         if self.transaction.is_blank() {
             self.commit()?;
         }
+        if let Cow::Owned(decoded) = self.wire.output.encoding.decode(&data)? {
+            data = decoded;
+        }
         self.steps.push_front(SessionStep::CopyRows(statement.clone(), Rc::new(data)));
         Ok(())
     }
@@ -200,6 +204,7 @@ impl Session<'_> {
     fn copy_line(&mut self, format: &CopyFormat, fields: &[Option<String>]) -> Result<(), SessionError> {
         let mut line = Vec::new();
         format.write(fields, &mut line);
+        let line = self.wire.output.encoding.encode(&line)?;
         self.wire.output.message(b'd', &[&line]);
         self.send_if_large()
     }

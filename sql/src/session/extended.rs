@@ -67,9 +67,12 @@ impl Session<'_> {
     }
 
     fn parameter(&mut self, bytes: Option<&[u8]>, ty: Type, format: Format) -> Result<Value> {
+        let encoding = self.wire.output.encoding;
+        let encoding = if format == Format::Binary { encoding.of_binary(ty)? } else { encoding };
+        let bytes = bytes.map(|bytes| encoding.decode(bytes)).transpose()?;
         let names_object =
             matches!(ty.element().unwrap_or(ty), Type::RegClass | Type::RegType | Type::RegNamespace | Type::RegRole);
-        match (bytes, format) {
+        match (bytes.as_deref(), format) {
             (None, _) => Ok(Value::Null),
             (Some(bytes), Format::Binary) => Value::from_binary(bytes, ty),
             (Some(bytes), Format::Text) if names_object => {

@@ -25,6 +25,7 @@ mod utility;
 pub(crate) use context::Context;
 pub(crate) use script::ScriptLimits;
 
+use crate::port::encoding::Encoding;
 use crate::port::message::{Fields, Formats, Message, Severity};
 use crate::port::startup::SignedIn;
 use crate::port::wire::{SessionError, Wire, violation};
@@ -175,6 +176,7 @@ impl<'w> Session<'w> {
 
     fn perform(&mut self, step: &SessionStep) -> Result<(), SessionError> {
         self.begin_turn();
+        self.follow_encoding();
         let message = match step {
             SessionStep::Message(message) => message,
             SessionStep::Statement(statement) => return self.simple(statement),
@@ -187,7 +189,11 @@ impl<'w> Session<'w> {
                 return Ok(self.end_implicit()?);
             }
         };
-        let fields = Fields(&message.body);
+        if message.tag == b'Q' {
+            self.steps.push_front(SessionStep::End);
+        }
+        let body = self.wire.output.encoding.decode_message(message)?;
+        let fields = Fields(&body);
         match message.tag {
             b'Q' => self.query(fields)?,
             b'P' => self.parse(fields)?,
@@ -208,7 +214,6 @@ impl<'w> Session<'w> {
     }
 
     fn query(&mut self, mut fields: Fields<'_>) -> Result<(), Error> {
-        self.steps.push_front(SessionStep::End);
         self.statements.close("");
         let text = fields.text()?;
         fields.end()?;
@@ -308,7 +313,15 @@ impl<'w> Session<'w> {
         self.send()
     }
 
+    /// Applies `client_encoding` from here on. The answer of a script is JSON, and so UTF-8.
+    fn follow_encoding(&mut self) {
+        if self.script.is_none() {
+            self.wire.output.encoding = Encoding::named(self.context.settings().value("client_encoding"));
+        }
+    }
+
     fn report_settings(&mut self) {
+        self.follow_encoding();
         let settings = self.context.settings();
         for (name, reported) in REPORTED.into_iter().zip(&mut self.reported) {
             let value = settings.value(name);

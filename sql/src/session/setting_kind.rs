@@ -68,7 +68,9 @@ impl Kind {
                 "utf8" | "unicode" => "UTF8".to_owned(),
                 // psql requests this in the C locale: no conversion.
                 "sqlascii" => "SQL_ASCII".to_owned(),
-                _ => return Err(lacking("It is always UTF8.")),
+                "latin1" | "iso88591" => "LATIN1".to_owned(),
+                "win1252" | "windows1252" => "WIN1252".to_owned(),
+                _ => return Err(lacking("It is UTF8, LATIN1 or WIN1252.")),
             },
             (Kind::DateStyle, value) if words(value).any(|word| ["sql", "postgres", "german"].contains(&word)) => {
                 return Err(lacking("Dates are always written in the style ISO."));

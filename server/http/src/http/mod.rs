@@ -9,6 +9,7 @@ mod backup;
 mod batch;
 mod body;
 mod bulk;
+mod channel_binding;
 mod client_address;
 mod connection;
 mod context;

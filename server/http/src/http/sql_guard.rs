@@ -24,7 +24,9 @@ use vivarium_schema::auth::{Identity, Origin};
 use vivarium_schema::database::{Databases, MAIN_NAME};
 use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{ApiError, Code, Database, Session};
-use vivarium_sql::port::{Allowance, Backend, Client, Guard, Permit, RunningStatement, Socket, SqlState, Stream};
+use vivarium_sql::port::{
+    Allowance, Backend, Client, Guard, Handshake, Permit, RunningStatement, Socket, SqlState, Stream,
+};
 
 /// The guard of one connection.
 pub struct SqlGuard {
@@ -153,10 +155,15 @@ impl Guard for SqlGuard {
         Client { is_offered_tls: self.tls.is_some(), is_private: self.is_private }
     }
 
-    fn start_tls(&self, socket: Socket) -> io::Result<Box<dyn Stream>> {
-        let mut config = self.tls.as_ref().ok_or(io::ErrorKind::Unsupported)?.config();
+    fn start_tls(&self, mut socket: Socket) -> io::Result<(Box<dyn Stream>, Handshake)> {
+        let (mut config, end_point) = self.tls.as_ref().ok_or(io::ErrorKind::Unsupported)?.config();
         config.alpn_protocols = vec![b"postgresql".to_vec()];
-        Ok(Box::new(StreamOwned::new(ServerConnection::new(Arc::new(config)).map_err(io::Error::other)?, socket)))
+        let mut connection = ServerConnection::new(Arc::new(config)).map_err(io::Error::other)?;
+        connection.complete_io(&mut socket)?;
+        // The client of a proxy sees the proxy's certificate.
+        let end_point = end_point.filter(|_| !self.service.options().sql.behind_proxy);
+        let handshake = Handshake { has_alpn: connection.alpn_protocol().is_some(), end_point };
+        Ok((Box::new(StreamOwned::new(connection, socket)), handshake))
     }
 
     fn databases(&self) -> Result<Databases, ApiError> {

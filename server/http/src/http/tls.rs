@@ -2,6 +2,7 @@
 //!
 //! Invariant: the certificate in use matches its key. Handshakes run on the request threads, so they never delay Raft.
 
+use super::channel_binding;
 use crate::config::{SettingsError, TlsFiles};
 use crate::text_file;
 use arc_swap::ArcSwap;
@@ -30,9 +31,15 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 pub struct Tls {
     certificate: PathBuf,
     key: PathBuf,
-    config: ArcSwap<ServerConfig>,
+    config: ArcSwap<Loaded>,
     at_start: PemPair,
     handshake_max: Duration,
+}
+
+/// A certificate with its key, ready for use.
+struct Loaded {
+    server: Arc<ServerConfig>,
+    end_point: Option<Vec<u8>>,
 }
 
 /// The contents of both files.
@@ -57,9 +64,10 @@ impl Tls {
         Ok(Some(Arc::new(Tls { certificate, key, config, at_start, handshake_max: arrival_max.min(HANDSHAKE_MAX) })))
     }
 
-    /// A copy of the current configuration, for the SQL port.
-    pub fn config(&self) -> ServerConfig {
-        ServerConfig::clone(&self.config.load())
+    /// A copy of the current configuration, and the hash of its certificate for channel binding. For the SQL port.
+    pub fn config(&self) -> (ServerConfig, Option<Vec<u8>>) {
+        let loaded = self.config.load();
+        (ServerConfig::clone(&loaded.server), loaded.end_point.clone())
     }
 
     /// Reloads the files whenever they change, until it is dropped. Open connections are unaffected.
@@ -98,11 +106,12 @@ impl PemPair {
         Ok(PemPair { certificate: read(certificate)?, key: read(key)? })
     }
 
-    fn config(&self) -> Result<Arc<ServerConfig>, String> {
+    fn config(&self) -> Result<Arc<Loaded>, String> {
         // The parser's errors are dropped: they may quote a line of the key.
         let chain = CertificateDer::pem_slice_iter(&self.certificate).collect::<Result<Vec<_>, _>>().ok();
         let chain = chain.filter(|chain| !chain.is_empty()).ok_or("the certificate file holds no PEM certificate")?;
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "the key file holds no unencrypted PEM key")?;
+        let end_point = channel_binding::end_point(&chain[0]);
         let mut config = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
@@ -110,7 +119,7 @@ impl PemPair {
             .with_single_cert(chain, key)
             .map_err(|error| format!("the key does not match the certificate ({error})"))?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        Ok(Arc::new(config))
+        Ok(Arc::new(Loaded { server: Arc::new(config), end_point }))
     }
 }
 
@@ -130,7 +139,7 @@ impl ClientStream {
     /// Wraps an accepted socket.
     pub fn new(socket: TcpStream, tls: Option<&Tls>) -> ClientStream {
         let Some(tls) = tls else { return ClientStream::Plain(socket) };
-        let handshake = TlsAcceptor::from(tls.config.load_full()).accept(socket);
+        let handshake = TlsAcceptor::from(Arc::clone(&tls.config.load().server)).accept(socket);
         ClientStream::Handshaking(Box::pin(timeout(tls.handshake_max, handshake)))
     }
 

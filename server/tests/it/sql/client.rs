@@ -32,6 +32,8 @@ pub struct Client {
     address: String,
     /// The body of `BackendKeyData`.
     pub cancel_key: Vec<u8>,
+    /// The header of SCRAM, and the hash of the certificate that it binds the sign-in to.
+    pub binding: (&'static str, Vec<u8>),
 }
 
 /// The messages up to a `ReadyForQuery`, or up to the end of the connection.
@@ -43,15 +45,24 @@ impl Client {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.set_nodelay(true).unwrap();
-        Client { stream: Box::new(stream), address: address.to_owned(), cancel_key: Vec::new() }
+        Client {
+            stream: Box::new(stream),
+            address: address.to_owned(),
+            cancel_key: Vec::new(),
+            binding: ("n,,", Vec::new()),
+        }
     }
 
     /// Asks for TLS; `None` if the server declines.
     pub fn encrypted(mut self, config: ClientConfig) -> Option<Client> {
         self.send_untagged(&TLS_REQUEST.to_be_bytes());
-        let answer = self.receive_byte();
+        (self.receive_byte() == b'S').then(|| self.directly_encrypted(config))
+    }
+
+    /// Begins TLS without asking.
+    pub fn directly_encrypted(self, config: ClientConfig) -> Client {
         let connection = ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap();
-        (answer == b'S').then(|| Client { stream: Box::new(StreamOwned::new(connection, self.stream)), ..self })
+        Client { stream: Box::new(StreamOwned::new(connection, self.stream)), ..self }
     }
 
     pub fn sign_in(mut self, parameters: &[(&str, &str)], password: &str) -> Result<Client, String> {
@@ -64,11 +75,14 @@ impl Client {
                 (b'E', _) => return Err(field(&body, b'C')),
                 (b'R', ([.., 3], _)) => self.send(b'p', &[password.as_bytes(), &[0]]),
                 (b'R', ([.., 10], _)) => {
-                    self.send(b'p', &[b"SCRAM-SHA-256\0", &sized(format!("n,,{first}").as_bytes())])
+                    let (header, plus) = (self.binding.0, if self.binding.1.is_empty() { "" } else { "-PLUS" });
+                    let mechanism = format!("SCRAM-SHA-256{plus}\0");
+                    self.send(b'p', &[mechanism.as_bytes(), &sized(format!("{header}{first}").as_bytes())])
                 }
                 (b'R', ([.., 11], challenge)) => {
                     let last;
-                    (last, signature) = prove(password, first, str::from_utf8(challenge).unwrap());
+                    let binding = [self.binding.0.as_bytes(), &self.binding.1].concat();
+                    (last, signature) = prove(password, first, str::from_utf8(challenge).unwrap(), &binding);
                     self.send(b'p', &[last.as_bytes()]);
                 }
                 (b'R', ([.., 12], verifier)) => assert_eq!(verifier, std::mem::take(&mut signature).as_bytes()),
@@ -264,7 +278,7 @@ fn field(report: &[u8], name: u8) -> String {
 }
 
 /// The client's last message of SCRAM, and the server's that must follow.
-fn prove(password: &str, first: &str, challenge: &str) -> (String, String) {
+fn prove(password: &str, first: &str, challenge: &str, binding: &[u8]) -> (String, String) {
     let [nonce, salt, iterations] = Vec::from_iter(challenge.split(',').map(|part| &part[2..]))[..] else {
         panic!("{challenge}")
     };
@@ -272,7 +286,7 @@ fn prove(password: &str, first: &str, challenge: &str) -> (String, String) {
     pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations.parse().unwrap(), &salt, password.as_bytes(), &mut salted);
     let sign =
         |key: &[u8], text: &str| hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec();
-    let (client_key, last) = (sign(&salted, "Client Key"), format!("c=biws,r={nonce}"));
+    let (client_key, last) = (sign(&salted, "Client Key"), format!("c={},r={nonce}", BASE64_STANDARD.encode(binding)));
     let all = format!("{first},{challenge},{last}");
     let signature = sign(digest::digest(&digest::SHA256, &client_key).as_ref(), &all);
     let proof: Vec<u8> = client_key.iter().zip(signature).map(|(one, other)| one ^ other).collect();

@@ -76,7 +76,7 @@ fn settings_are_honoured_reported_and_reset() {
         session.rows("DISCARD ALL; SHOW TIME ZONE; SHOW TRANSACTION ISOLATION LEVEL"),
         "Asia/Tokyo serializable"
     );
-    session.fails("SET client_encoding = 'LATIN1'", "0A000");
+    session.fails("SET client_encoding = 'KOI8R'", "0A000");
     session.fails("SET is_superuser = on", "55P02");
     session.fails("SET statement_timeout = '20ms'; SELECT pg_sleep(100)", "57014");
     assert_eq!(session.rows("SHOW statement_timeout"), "0", "the failed text took its setting back");

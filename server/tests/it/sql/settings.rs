@@ -1,5 +1,6 @@
 //! The settings that clients send as they connect. The expected values are those of PostgreSQL 15.
 
+use super::client::{bind, execute, parse};
 use super::fixture::SqlServer;
 
 #[test]
@@ -41,4 +42,30 @@ fn a_sessions_own_timeouts_end_it() {
     assert_eq!(server.session("SET transaction_timeout = '1s'; BEGIN").answer().code(), "25P04");
     let answer = server.session("").query("SET transaction_timeout = 20; SELECT pg_sleep(100)");
     assert_eq!((answer.code(), answer.report(b'E', b'S')), ("25P04".to_owned(), "FATAL".to_owned()));
+}
+
+#[test]
+fn texts_are_converted_from_and_to_the_clients_encoding() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE words (word text); SET client_encoding = 'windows-1252'");
+    session.send(b'Q', &[b"INSERT INTO words VALUES ('\xe4\x80') RETURNING word AS \xe9\0"]);
+    let answer = session.answer();
+    assert!(answer.bodies(b'T').next().unwrap().starts_with(b"\0\x01\xe9\0"));
+    assert!(answer.bodies(b'D').next().unwrap().ends_with(b"\x02\xe4\x80"));
+    for format in [0, 1] {
+        let insert = parse("", "INSERT INTO words VALUES ($1) RETURNING word");
+        let answer = session.extended(&[insert, bind("", "", format, &[b"\x9f"]), execute("", 0)]);
+        assert!(answer.bodies(b'D').next().unwrap().ends_with(b"\x01\x9f"));
+    }
+    session.start("COPY words FROM STDIN");
+    session.answer();
+    session.send(b'd', &[b"\xdf\n"]);
+    session.send(b'c', &[]);
+    assert_eq!(session.answer().code(), "");
+    assert_eq!(server.session("").rows("SELECT word FROM words ORDER BY 1"), "ß ä€ Ÿ Ÿ");
+    assert_eq!(session.query("COPY (SELECT min(word) FROM words) TO STDOUT").bodies(b'd').next().unwrap(), b"\xdf\n");
+
+    session.send(b'Q', &[b"SELECT '\x81'\0"]);
+    assert_eq!(session.answer().code(), "22P05");
+    session.fails("SET client_encoding = latin1; SELECT chr(8364)", "22P05");
 }

@@ -4,6 +4,9 @@ use super::client::{Client, TLS_REQUEST};
 use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query, unknown_token};
 use crate::harness::{TestDir, fail};
+use ring::digest::{SHA256, digest};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
 use vivarium_schema::auth::TokenKind;
 
 #[test]
@@ -40,6 +43,25 @@ fn tls_has_the_certificate_of_http() {
     assert!(Client::connect(&plain.address).encrypted(config).is_none());
     assert_eq!(hasty.receive_byte(), b'S');
     assert_eq!(hasty.answer().code(), "08P01");
+}
+
+#[test]
+fn tls_may_begin_at_once_and_bind_the_sign_in() {
+    let (server, mut config, token) = SqlServer::with_tls();
+    let certificate = CertificateDer::from_pem_file(server.dir.path("certificate.pem")).unwrap();
+    let hash = digest(&SHA256, &certificate).as_ref().to_vec();
+    let without_alpn = Client::connect(&server.address).directly_encrypted(config.clone());
+    assert_eq!(without_alpn.sign_in(&[("user", "admin")], &token).err().unwrap(), "08P01");
+
+    config.alpn_protocols = vec![b"postgresql".to_vec()];
+    let sign_in = |binding| {
+        let mut client = Client::connect(&server.address).directly_encrypted(config.clone());
+        client.binding = binding;
+        client.sign_in(&[("user", "admin")], &token).map(|mut session| session.rows("SELECT 1"))
+    };
+    assert_eq!(sign_in(("p=tls-server-end-point,,", hash)).unwrap(), "1");
+    assert_eq!(sign_in(("p=tls-server-end-point,,", vec![7; 32])).unwrap_err(), "08P01", "another certificate");
+    assert_eq!(sign_in(("y,,", Vec::new())).unwrap_err(), "08P01", "the offer was removed on the way");
 }
 
 #[test]
