@@ -288,6 +288,7 @@ impl Type {
         self.category() == 'N' && !self.is_oid()
     }
 
+    /// Whether it is `text`, `varchar`, `char(n)` or `name`.
     pub fn is_string(self) -> bool {
         self.category() == 'S'
     }

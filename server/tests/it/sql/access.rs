@@ -50,6 +50,14 @@ fn administer(server: &SqlServer, admin: &str, mutation: &str) {
 }
 
 #[test]
+fn without_row_security_a_table_is_read_whole_or_not_at_all() {
+    let (server, admin) = office();
+    let text = "SET row_security = off; SELECT count(*) FROM people";
+    as_role(&server, &admin, "clerk").fails(text, "42501");
+    assert_eq!(as_role(&server, &admin, "reader").rows(text), "3");
+}
+
+#[test]
 fn a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest() {
     let (server, admin) = office();
     let mut clerk = as_role(&server, &admin, "clerk");

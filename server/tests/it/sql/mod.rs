@@ -5,10 +5,12 @@ mod bounds;
 pub mod client;
 mod databases;
 pub mod fixture;
+mod memory_figure;
 mod migrations;
 mod protocol;
 mod reads;
 mod schema_transactions;
+mod sessions;
 mod settings;
 mod sign_in;
 mod transactions;
@@ -33,6 +35,12 @@ fn planted_bugs_are_detected() {
         ("partial-pushdown-counts-as-exact", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),
         ("sql-retry-repeats-output", "sql::transactions::statements_outside_a_block_are_retried_and_answered_once"),
+        ("memory-budget-never-refuses", "sql::sessions::what_sessions_hold_counts_in_one_budget"),
+        ("slow-reader-keeps-its-slots", "sql::sessions::a_client_that_does_not_read_holds_no_slot_and_loses_no_row"),
+        (
+            "sql-session-outlives-its-key",
+            "sql::sessions::sessions_have_quotas_leave_room_for_admins_and_end_with_their_key",
+        ),
     ] {
         vivarium_storage::runtime::mutation_testing::assert_killed(bug, test);
     }
