@@ -37,3 +37,27 @@ fn a_batch_that_is_applied_again_is_detected() {
     let test = "postgres::changes::a_batch_is_applied_once_and_whole_or_not_at_all";
     vivarium_storage::runtime::mutation_testing::assert_killed("import-position-not-checked", test);
 }
+
+#[test]
+fn clearing_and_sweeping_run_no_delete_rule() {
+    let folder = TestDir::new();
+    let sdl = "type Visit @collection { id: ID! path: String! seen: Boolean }
+        type Note @collection { id: ID! visit: Visit! @relation(onDelete: CASCADE) }";
+    let server = Server::start(&["--data", &folder.text("data"), "--schema", &folder.write("schema.graphql", sdl)]);
+    let create = |plural: &str, record: Value| server.post(&format!("/rest/{plural}"), None, &record).json()["id"].clone();
+    let [noted, seen, _] = [None, Some(true), None].map(|seen| create("visits", json!({ "path": "/", "seen": seen })));
+    server.data("mutation ($id: ID!) { createNote(data: { visit: { connect: { id: $id } } }) { note { id } } }", json!({ "id": noted }));
+    let step = |action: Value| send(&server, (Value::Null, Value::Null), &[action]);
+    assert_eq!(step(json!({ "clear": { "first": 5 } }))["errors"][0]["extensions"]["code"], "REFERENCE_VIOLATION");
+    assert_eq!(step(json!({ "sweep": { "fields": ["path"], "first": 5 } }))["kept"], json!([seen, noted]));
+    assert_eq!(step(json!({ "count": { "first": 5 } }))["count"], 2);
+    assert_eq!(step(json!({ "release": { "ids": [noted, seen] } }))["kept"], json!([noted]));
+    assert_eq!(step(json!({ "count": { "first": 5 } }))["count"], 1);
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "bugs are planted in debug builds only")]
+fn a_sweep_that_cascades_is_detected() {
+    let test = "postgres::changes::clearing_and_sweeping_run_no_delete_rule";
+    vivarium_storage::runtime::mutation_testing::assert_killed("restart-runs-delete-rules", test);
+}

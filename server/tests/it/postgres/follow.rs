@@ -1,76 +1,10 @@
 //! `--follow`: the rows match after any changes and any interruption, or the command fails with advice.
 
-use super::source::{Postgres, interrupt};
+use super::follower::{Follower, TIMEOUT, await_that, position};
+use super::source::Postgres;
 use super::target::Target;
-use crate::harness::{pause, succeed};
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
-
-const TIMEOUT: Duration = Duration::from_secs(180);
-
-/// A running follower, killed on drop.
-struct Follower {
-    child: Child,
-    lines: Receiver<String>,
-    said: String,
-}
-
-impl Follower {
-    fn start(postgres: &Postgres, target: &Target, arguments: &[&str]) -> Follower {
-        let mut command = target.command(&[&["--from", &postgres.url, "--follow"], arguments].concat());
-        let mut child = command.stderr(Stdio::piped()).spawn().unwrap();
-        let (words, (sender, lines)) = (BufReader::new(child.stderr.take().unwrap()), channel());
-        std::thread::spawn(move || words.lines().map_while(Result::ok).try_for_each(|line| sender.send(line + "\n")));
-        Follower { child, lines, said: String::new() }
-    }
-
-    fn following(postgres: &Postgres, target: &Target, arguments: &[&str]) -> Follower {
-        Follower::start(postgres, target, arguments).after("Following")
-    }
-
-    fn after(mut self, words: &str) -> Follower {
-        while !self.said.contains(words) {
-            self.said += &self.lines.recv_timeout(TIMEOUT).unwrap_or_else(|_| panic!("no {words:?} in: {}", self.said));
-        }
-        self
-    }
-
-    /// Sends Ctrl-C, after which every earlier commit is imported.
-    fn stop(self) {
-        interrupt(&self.child);
-        self.end(0, "pg_drop_replication_slot");
-    }
-
-    fn end(mut self, code: i32, words: &str) {
-        while let Ok(line) = self.lines.recv_timeout(TIMEOUT) {
-            self.said += &line;
-        }
-        assert!(self.said.contains(words), "{}", self.said);
-        assert_eq!(self.child.wait().unwrap().code(), Some(code), "{}", self.said);
-    }
-}
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-fn await_that(what: &str, holds: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < TIMEOUT, "{what}");
-        pause(Duration::from_millis(20));
-    }
-}
-
-fn position(target: &Target) -> String {
-    target.server.get("/kv/vivarium.import/position%2Fpostgres", None).text().to_owned()
-}
+use std::time::Instant;
 
 /// Transactions of a busy shop. Each must be applied exactly once.
 fn traffic(n: usize) -> String {
@@ -94,7 +28,7 @@ fn traffic(n: usize) -> String {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn a_follower_that_is_killed_under_writes_loses_and_doubles_nothing() {
+fn long_a_follower_that_is_killed_under_writes_loses_and_doubles_nothing() {
     let (mut postgres, target, is_done) = (Postgres::with_shop(), Target::start(), AtomicBool::new(false));
     let position = || position(&target);
     let follower = std::thread::scope(|scope| {
@@ -165,13 +99,11 @@ fn a_transaction_of_several_commits_is_resumed_in_its_middle() {
     let follower = Follower::following(&postgres, &target, &[]);
     // Rows without a key would be doubled by a second application. The check refuses the second commit.
     let open = target.sdl();
-    let apply =
-        |sdl: &str| succeed(&["schema", "apply", "--url", &target.server.url, &target.folder.write("s.graphql", sdl)]);
-    apply(&open.replace("total: Int!", "total: Int! @check(expr: { gte: 0 })"));
+    target.apply(&open.replace("total: Int!", "total: Int! @check(expr: { gte: 0 })"));
     postgres.run("BEGIN; INSERT INTO hits SELECT generate_series(1, 5000); INSERT INTO totals VALUES (-1); COMMIT;");
     follower.end(4, "cannot be applied. ");
     assert!(position(&target).contains("\"steps\":[5000,5001]"), "{}", position(&target));
-    apply(&open);
+    target.apply(&open);
     let rows = "SELECT count(*), count(DISTINCT n), sum(n) FROM hits;";
     Follower::following(&postgres, &target, &[]).stop();
     assert_eq!([target.sql(rows), target.sql("SELECT * FROM totals;")], [postgres.run(rows), "-1\n".to_owned()]);
@@ -183,7 +115,7 @@ fn a_transaction_of_several_commits_is_resumed_in_its_middle() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn a_delete_rule_that_the_source_has_not_run_does_not_run_here() {
+fn long_a_delete_rule_that_the_source_has_not_run_does_not_run_here() {
     for referrer in [
         "id int PRIMARY KEY, a int REFERENCES parents ON DELETE CASCADE",
         "id int PRIMARY KEY, a int REFERENCES parents ON DELETE SET NULL",

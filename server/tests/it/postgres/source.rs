@@ -1,6 +1,8 @@
-//! A PostgreSQL server in a temporary folder, with a shop. It listens only on a socket in that folder.
+//! A PostgreSQL server in a temporary folder, with a shop. It listens on a socket in that folder, and on loopback on request.
 
+use crate::harness::cluster::free_address;
 use std::io::{BufRead, BufReader, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -40,6 +42,42 @@ impl Postgres {
         postgres
     }
 
+    /// A file in the server's folder, whose data are in `data`.
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Writes a file that only the server's user can read.
+    pub fn write(&self, name: &str, text: &str) {
+        std::fs::write(self.path(name), text).unwrap();
+        std::fs::set_permissions(self.path(name), std::fs::Permissions::from_mode(0o600)).unwrap();
+        if rustix::process::geteuid().is_root() {
+            std::os::unix::fs::chown(self.path(name), Some(NOBODY), Some(NOBODY)).unwrap();
+        }
+    }
+
+    /// Restarts with more settings.
+    pub fn configure(&mut self, settings: &str) {
+        let earlier = std::fs::read_to_string(self.path("data/postgresql.conf")).unwrap();
+        self.write("data/postgresql.conf", &format!("{earlier}{settings}\n"));
+        self.restart();
+    }
+
+    /// Restarts with more settings and on loopback too. Returns the port.
+    pub fn listen(&mut self, settings: &str) -> String {
+        let port = free_address().replace("127.0.0.1:", "");
+        self.url += &format!("&port={port}");
+        self.configure(&format!("listen_addresses = '127.0.0.1'\nport = {port}\n{settings}"));
+        port
+    }
+
+    /// Stops the server, and copies its data to or from a snapshot.
+    pub fn copy_data(&mut self, from: &str, to: &str) {
+        self.stop();
+        let _ = std::fs::remove_dir_all(self.path(to));
+        output(self.server_program("cp").args(["-a", from, to]), "");
+    }
+
     pub fn with_shop() -> Postgres {
         let postgres = Postgres::start("logical");
         postgres.run(include_str!("shop.sql"));
@@ -51,7 +89,7 @@ impl Postgres {
         self.stop();
         let mut child = self.server_program("postgres").args(["-D", "data"]).stderr(Stdio::piped()).spawn().unwrap();
         let mut log = BufReader::new(child.stderr.take().unwrap()).lines().map_while(Result::ok);
-        assert!(log.any(|line| line.contains("ready to accept connections")), "PostgreSQL has ended");
+        assert!(log.any(|line| line.contains("ready to accept")), "PostgreSQL has ended");
         std::thread::spawn(move || log.count());
         self.child = Some(child);
     }
@@ -69,7 +107,7 @@ impl Postgres {
         );
     }
 
-    fn server_program(&self, name: &str) -> Command {
+    pub fn server_program(&self, name: &str) -> Command {
         // Debian keeps these out of the path.
         let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
         let found = versions.map(|version| version.path().join("bin").join(name)).filter(|path| path.exists()).max();

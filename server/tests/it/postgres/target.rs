@@ -57,6 +57,10 @@ impl Target {
         succeed(&["schema", "print", "--url", &self.server.url])
     }
 
+    pub fn apply(&self, sdl: &str) {
+        succeed(&["schema", "apply", "--url", &self.server.url, &self.folder.write("schema.graphql", sdl)]);
+    }
+
     pub fn sql(&self, statements: &str) -> String {
         psql(&self.sql_url, statements)
     }

@@ -1,0 +1,54 @@
+//! `--restart` makes the rows equal again, and loses nothing that was written only here.
+
+use super::follower::{Follower, await_that};
+use super::source::Postgres;
+use super::target::Target;
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_restart_keeps_what_no_follower_has_brought() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run(
+        "CREATE TABLE teams (id integer PRIMARY KEY);
+         CREATE TABLE users (id integer PRIMARY KEY, email text UNIQUE, team integer NOT NULL REFERENCES teams, boss integer REFERENCES users);
+         INSERT INTO teams VALUES (1), (2);
+         INSERT INTO users VALUES (1, 'a', 1, 2), (2, 'b', 1, NULL), (3, 'c', 2, 1), (4, 'd', 2, 1), (5, 'e', 2, NULL);",
+    );
+    Follower::following(&postgres, &target, &[]).stop();
+    target.sql(
+        "CREATE TABLE notes (id integer PRIMARY KEY, user_id integer NOT NULL REFERENCES users ON DELETE CASCADE);
+         ALTER TABLE users ADD COLUMN score integer;
+         INSERT INTO notes VALUES (1, 1), (2, 3); UPDATE users SET score = 7 WHERE id IN (2, 4); INSERT INTO users VALUES (6, 'own', 1);",
+    );
+    postgres.run(
+        "DELETE FROM users WHERE id IN (3, 4); INSERT INTO teams VALUES (3); UPDATE users SET email = 'x', team = 3 WHERE id < 2;
+         UPDATE users SET team = 3 WHERE id = 2; DELETE FROM teams WHERE id = 1; INSERT INTO users VALUES (6, 'a', 3, 1), (7, 'd', 3, 6);
+         UPDATE users SET boss = 7 WHERE id = 2;",
+    );
+    let follower = Follower::following(&postgres, &target, &["--restart"]);
+    assert!(follower.said.contains("User keeps 1 record that the source lacks"), "{}", follower.said);
+    follower.stop();
+    let rows = "SELECT id, email, team, boss FROM users WHERE id <> 3 ORDER BY id; SELECT * FROM teams ORDER BY id;";
+    assert_eq!(target.sql(rows), postgres.run(rows));
+    assert_eq!(target.sql("SELECT * FROM notes ORDER BY id; SELECT id FROM users WHERE score = 7;"), "1|1\n2|3\n2\n");
+    let saved = std::fs::read_to_string(target.folder.path("postgres.users.replaced.jsonl")).unwrap();
+    assert!(saved.lines().count() == 1 && saved.contains("\"own\""), "{saved}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn long_more_references_than_one_step_clears_are_truncated_and_replaced() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    let fill = "INSERT INTO carts VALUES (1); INSERT INTO items SELECT n, 1, nullif(n - 1, 0) FROM generate_series(1, 1001) n;";
+    postgres.run(&format!(
+        "CREATE TABLE carts (id int PRIMARY KEY);
+         CREATE TABLE items (id int PRIMARY KEY, cart int NOT NULL REFERENCES carts, earlier int REFERENCES items); {fill}"
+    ));
+    let counts = "SELECT count(*) FROM carts; SELECT count(*), count(earlier) FROM items;";
+    Follower::following(&postgres, &target, &[]).stop();
+    let follower = Follower::following(&postgres, &target, &["--restart"]);
+    assert_eq!(target.sql(counts), "1\n1001|1000\n");
+    postgres.run("TRUNCATE carts CASCADE;");
+    await_that("the tables are empty", || target.sql(counts) == "0\n0|0\n");
+    follower.stop();
+}
