@@ -2,6 +2,7 @@
 //!
 //! Invariant: every column that has values is mapped, or the mapping fails.
 
+use super::column::Column;
 use super::decoding::Datum;
 use super::source::{self, SourceSchema};
 use super::tokens::Name;
@@ -11,7 +12,7 @@ use crate::tables::{self, Start, Tables};
 use serde_json::{Map, Value as Json};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use vivarium_schema::catalog::{Collection, Field, FieldKind, snake_case};
+use vivarium_schema::catalog::{Collection, ColumnType, Field, FieldKind, snake_case};
 use vivarium_schema::database::bulk::{Action, Step};
 use vivarium_schema::scalar::Representation;
 use vivarium_schema::{Catalog, GlobalId};
@@ -73,6 +74,8 @@ pub(super) struct ColumnMapping {
 enum Conversion {
     /// The field takes PostgreSQL's text.
     Text,
+    /// `char(n)` is stored without the spaces at its end.
+    Trimmed,
     Typed,
     /// The name of each label in the enum.
     Labels(BTreeMap<String, String>),
@@ -237,6 +240,10 @@ impl ColumnMapping {
         let converted = || convert(text, self.ty, zone);
         let value = match &self.conversion {
             Conversion::Text => Some(text.into()),
+            Conversion::Trimmed => {
+                let trim = |json: &Json| json.as_str().map_or(Json::Null, |text| text.trim_end_matches(' ').into());
+                converted().map(|json| json.as_array().map_or_else(|| trim(&json), |items| items.iter().map(trim).collect()))
+            }
             Conversion::Typed => converted(),
             Conversion::Labels(names) => {
                 let name = |json: &Json| {
@@ -257,13 +264,13 @@ impl Builder<'_> {
         let collection = self.catalog.collection(here.collection).expect("a table is of a collection");
         let references = here.foreign_keys.iter().filter_map(|key| self.reference(table, here, key).transpose());
         let references: Vec<Reference> = references.collect::<Result<_, _>>()?;
-        let column = |(cell, column): (usize, &source::Column)| {
+        let column = |(cell, column): (usize, &Column)| {
             let ty = column.ty.map_or(Type::Text, |(ty, _)| ty);
             let mut mapped = ColumnMapping { name: column.name.clone(), ty, field: None, conversion: Conversion::Text };
             if !references.iter().any(|reference| reference.cells.contains(&cell)) {
                 let missing = || format!("Its table {} has no field for the column {}.", here.name, column.name);
                 let field = field(collection, here, &column.name).ok_or_else(missing)?;
-                (mapped.field, mapped.conversion) = (Some(field.name.clone()), self.conversion(field));
+                (mapped.field, mapped.conversion) = (Some(field.name.clone()), self.conversion(field, ty));
             }
             Ok(mapped)
         };
@@ -329,7 +336,7 @@ impl Builder<'_> {
         })
     }
 
-    fn conversion(&self, field: &Field) -> Conversion {
+    fn conversion(&self, field: &Field, ty: Type) -> Conversion {
         match field.kind {
             FieldKind::Enum(id) => {
                 let values = self.catalog.enum_type(id).into_iter().flat_map(|declared| &declared.values);
@@ -337,6 +344,7 @@ impl Builder<'_> {
                     self.enums.iter().filter(|each| each.id == id).flat_map(|each| each.labels.iter().cloned());
                 Conversion::Labels(labels.zip(values.map(|value| value.name.clone())).collect())
             }
+            _ if ty.element().unwrap_or(ty) == Type::Bpchar && matches!(field.column_type(), Some((ColumnType::Char, _))) => Conversion::Trimmed,
             FieldKind::Scalar(scalar) if field.list.is_none() && scalar.representation() == Representation::String => {
                 Conversion::Text
             }
@@ -350,7 +358,7 @@ impl Builder<'_> {
 }
 
 /// The field that stores a column's values. A `@hidden` field has no column, and is found by its derived name.
-fn field<'c>(collection: &'c Collection, here: &tables::Table, name: &str) -> Option<&'c Field> {
+pub(super) fn field<'c>(collection: &'c Collection, here: &tables::Table, name: &str) -> Option<&'c Field> {
     let is_named = |field: &&Field| field.column_names().first().map_or(snake_case(&field.name), String::clone) == name;
     let found = match here.position(name).map(|at| &here.columns[at].start) {
         Some(Start::Field(path)) if path.len() == 1 => collection.field(path[0]),

@@ -4,8 +4,11 @@
 //! the record of each row. [`NetChanges`] merges the [`Message`]s of a replication slot, and a [`Plan`]
 //! orders them.
 
+mod column;
+mod constraints;
 pub mod copy;
 mod decoding;
+mod extend;
 mod ids;
 mod mapping;
 mod net_changes;
@@ -23,6 +26,7 @@ mod translate;
 mod value;
 
 pub use decoding::{Datum, Lsn, Message};
+pub use extend::extend;
 pub use ids::IMPORTED_ID_MAX;
 pub use mapping::{Mapping, Shape, TableMapping};
 pub use net_changes::NetChanges;

@@ -2,14 +2,12 @@
 //!
 //! Invariant: every declaration is either reflected in the tables or produces a [`Remark`].
 
+use super::column::Column;
 use super::remark::Remark;
 use super::selection::Selection;
 use super::tokens::{Cursor, Name};
-use std::collections::{BTreeMap, BTreeSet};
-use vivarium_sql_engine::{NO_MODIFIER, Type, parse_type};
+use std::collections::BTreeMap;
 
-/// The words that end a column's type or its default.
-const CLAUSES: [&str; 7] = ["DEFAULT", "NOT NULL", "COLLATE", "GENERATED", "CONSTRAINT", "OPTIONS", "COMPRESSION"];
 /// The words before a kind of object in `CREATE`.
 const ADJECTIVES: [&str; 6] = ["OR REPLACE", "UNLOGGED", "TRUSTED", "PROCEDURAL", "DEFAULT", "CONSTRAINT"];
 /// The kinds of objects that have several words.
@@ -35,7 +33,7 @@ pub struct SourceSchema {
     places: BTreeMap<Name, usize>,
     pub(super) enums: BTreeMap<Name, Vec<String>>,
     /// Each as a column that has the domain's type and constraints.
-    domains: BTreeMap<Name, Column>,
+    pub(super) domains: BTreeMap<Name, Column>,
     /// The attributes of each composite type, which a typed table has as its columns.
     composites: BTreeMap<Name, Vec<Column>>,
     /// The next value of each sequence; `None` if its increment is not 1.
@@ -55,33 +53,13 @@ pub struct Table {
     pub(super) columns: Vec<Column>,
     /// The columns of its primary key.
     pub(super) key: Vec<String>,
+    pub(super) key_name: String,
     pub(super) foreign_keys: Vec<ForeignKey>,
-    /// Conditions, in their parentheses.
-    pub(super) checks: Vec<String>,
+    /// Names, and conditions in their parentheses.
+    pub(super) checks: Vec<(String, String)>,
     /// Unique constraints too.
     pub(super) indexes: Vec<Index>,
     pub(super) comment: Option<String>,
-}
-
-#[derive(Clone, Debug)]
-pub(super) struct Column {
-    pub(super) name: String,
-    /// The type as the dump writes it.
-    pub(super) declared: String,
-    /// `None` for a type that the engine lacks. An enum is a text.
-    pub(super) ty: Option<(Type, i32)>,
-    pub(super) enum_name: Option<Name>,
-    pub(super) not_null: bool,
-    pub(super) default: Option<String>,
-    pub(super) sequence: Option<Name>,
-    /// A dump contains no values for it.
-    pub(super) is_generated: bool,
-    pub(super) comment: Option<String>,
-    /// The start of the first value that does not fit its scalar type.
-    pub(super) misfit: Option<String>,
-    pub(super) has_json_null: bool,
-    /// For `citext`: a hash of each value as it is spelled.
-    pub(super) spellings: Option<BTreeSet<u64>>,
 }
 
 #[derive(Clone, Debug)]
@@ -91,13 +69,19 @@ pub(super) struct ForeignKey {
     pub(super) target: Name,
     pub(super) target_columns: Vec<String>,
     pub(super) on_delete: &'static str,
+    /// All that follows the target's columns: `MATCH`, the actions, `DEFERRABLE`.
+    pub(super) options: String,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Index {
     pub(super) name: String,
-    pub(super) columns: Vec<String>,
+    /// `None` if it is partial, has an expression, or has another method than B-tree and hash.
+    pub(super) columns: Option<Vec<String>>,
     pub(super) is_unique: bool,
+    pub(super) is_constraint: bool,
+    /// What follows the table's name, or the word `UNIQUE` of a constraint.
+    pub(super) definition: String,
 }
 
 impl Table {
@@ -296,40 +280,6 @@ impl SourceSchema {
         }
     }
 
-    /// Reads a type and the clauses after it.
-    fn column(&self, name: String, mut definition: Cursor<'_>) -> Option<Column> {
-        let declared = definition.until(&CLAUSES);
-        let (element, is_array) = declared.strip_suffix("[]").map_or((declared, false), |element| (element, true));
-        let own = Cursor::new(element).name()?;
-        let mut column = self.domains.get(&own).cloned().unwrap_or_else(|| {
-            let spellings = (own.name == "citext").then(BTreeSet::new);
-            let enum_name = self.enums.get(&own).is_some_and(|labels| !labels.is_empty()).then_some(own);
-            let ty = if enum_name.is_some() { Some((Type::Text, NO_MODIFIER)) } else { engine_type(element) };
-            Column {
-                name: String::new(),
-                declared: element.to_owned(),
-                ty,
-                enum_name,
-                not_null: false,
-                default: None,
-                sequence: None,
-                is_generated: false,
-                comment: None,
-                misfit: None,
-                has_json_null: false,
-                spellings,
-            }
-        });
-        if is_array {
-            let single = column.ty.filter(|(ty, _)| !matches!(ty, Type::Array(_)));
-            column.ty = single.and_then(|(ty, modifier)| Some((ty.array()?, modifier)));
-            (column.declared, column.not_null, column.default) = (column.declared + "[]", false, None);
-        }
-        column.name = name;
-        column.read_clauses(definition);
-        Some(column)
-    }
-
     fn constraint(&mut self, at: usize, mut clause: Cursor<'_>) -> Option<()> {
         let name = if clause.eat("CONSTRAINT") { clause.identifier()? } else { String::new() };
         let object = format!("{name} of {}", self.tables[at].name);
@@ -337,24 +287,26 @@ impl SourceSchema {
         if clause.has("NOT VALID") || clause.has("NOT ENFORCED") {
             self.remark("constraint", object, "left out: it is not validated, so rows may break it");
         } else if clause.eat("CHECK") {
-            table.checks.push(clause.token()?.to_owned());
+            table.checks.push((name, clause.token()?.to_owned()));
         } else if clause.eat("NOT NULL") {
             table.column_mut(&clause.identifier()?)?.not_null = true;
         } else if clause.eat("PRIMARY KEY")
             && let Some(columns) = clause.identifiers()
         {
-            table.key = columns;
+            (table.key, table.key_name) = (columns, name);
         } else if clause.eat("UNIQUE") {
-            self.plain_index(at, name, true, clause);
+            let (columns, definition) = (index_columns(clause), clause.rest().to_owned());
+            table.indexes.push(Index { name, columns, is_unique: true, is_constraint: true, definition });
         } else if clause.eat("FOREIGN KEY")
             && let Some(columns) = clause.identifiers()
         {
             let target = clause.eat("REFERENCES").then(|| clause.name())??;
             let target_columns = clause.identifiers()?;
+            let options = clause.rest().to_owned();
             let actions = ["CASCADE", "SET NULL", "SET DEFAULT"];
             let action = clause.seek("ON DELETE").then(|| actions.into_iter().find(|action| clause.sees(action)));
             let on_delete = action.flatten().unwrap_or("RESTRICT");
-            table.foreign_keys.push(ForeignKey { name, columns, target, target_columns, on_delete });
+            table.foreign_keys.push(ForeignKey { name, columns, target, target_columns, on_delete, options });
         } else {
             self.remark("constraint", object, LEFT_OUT);
         }
@@ -366,27 +318,12 @@ impl SourceSchema {
         statement.eat("ONLY");
         // The index of a materialized view is omitted along with the view.
         let Some(at) = self.find(&statement.name()?) else { return Some(()) };
+        let definition = statement.rest().to_owned();
         let method = statement.eat("USING").then(|| statement.identifier()).flatten();
-        if matches!(method.as_deref(), Some("btree" | "hash")) && !statement.has("WHERE") {
-            self.plain_index(at, name, is_unique, statement);
-        } else if self.tables[at].parent.is_none() {
-            self.remark("index", name, "left out: it is partial, or not a B-tree");
-        }
+        let is_ordinary = matches!(method.as_deref(), Some("btree" | "hash")) && !statement.has("WHERE");
+        let columns = index_columns(statement).filter(|_| is_ordinary);
+        self.tables[at].indexes.push(Index { name, columns, is_unique, is_constraint: false, definition });
         Some(())
-    }
-
-    /// Notes an index whose elements are columns. Their order and operator classes do not change which rows it admits.
-    fn plain_index(&mut self, at: usize, name: String, is_unique: bool, mut clause: Cursor<'_>) {
-        if clause.has("NULLS NOT DISTINCT") {
-            self.remark("index", &name, "nulls count as distinct");
-            clause.eat("NULLS NOT DISTINCT");
-        }
-        let column = |mut element: Cursor<'_>| element.identifier().filter(|_| !element.rest().starts_with(['(', '.']));
-        match clause.list().and_then(|elements| elements.into_iter().map(column).collect()) {
-            Some(columns) => self.tables[at].indexes.push(Index { name, columns, is_unique }),
-            None if self.tables[at].parent.is_none() => self.remark("index", name, "left out: it has an expression"),
-            None => {}
-        }
     }
 
     fn sequence(&mut self, name: Name, options: Cursor<'_>) {
@@ -417,7 +354,9 @@ impl SourceSchema {
             column.set_default(statement.rest());
         } else if statement.eat("SET NOT NULL") {
             column.not_null = true;
-        } else if statement.seek("AS IDENTITY") {
+        } else if statement.eat("ADD GENERATED") {
+            column.identity = ["ALWAYS", "BY DEFAULT"].into_iter().find(|kind| statement.eat(kind));
+            statement.eat("AS IDENTITY");
             let mut options = *statement.list()?.first()?;
             let name = options.seek("SEQUENCE NAME").then(|| options.name())??;
             column.sequence = Some(name.clone());
@@ -458,42 +397,9 @@ impl SourceSchema {
     }
 }
 
-impl Column {
-    /// Reads what follows the type.
-    fn read_clauses(&mut self, mut clauses: Cursor<'_>) {
-        self.not_null |= clauses.has("NOT NULL");
-        self.is_generated = clauses.has("GENERATED") && !clauses.has("IDENTITY");
-        if clauses.seek("DEFAULT") {
-            self.set_default(clauses.until(&CLAUSES));
-        }
-    }
-
-    fn set_default(&mut self, expression: &str) {
-        let mut call = Cursor::new(expression);
-        let (function, arguments) = (call.name(), call.list().filter(|_| call.is_empty()));
-        (self.sequence, self.default) =
-            match (function.as_ref().map(|function| function.name.as_str()), arguments.as_deref()) {
-                (Some("nextval"), Some(&[mut name])) if name.rest().starts_with('\'') => {
-                    (name.text().and_then(|name| Cursor::new(&name).name()), None)
-                }
-                // The extensions pgcrypto and uuid-ossp have it in a schema of their own.
-                (Some("gen_random_uuid" | "uuid_generate_v4"), Some([])) => {
-                    (None, Some("gen_random_uuid()".to_owned()))
-                }
-                _ => (None, (!Cursor::new(expression).sees("NULL")).then(|| expression.to_owned())),
-            };
-    }
-}
-
-/// The type that the engine has for one of PostgreSQL's, if a scalar holds its values.
-fn engine_type(declared: &str) -> Option<(Type, i32)> {
-    use Type as T;
-    if Cursor::new(declared).sees("interval") {
-        return Some((T::Interval, NO_MODIFIER));
-    }
-    let (ty, modifier) = parse_type(declared).ok()?;
-    let is_number = matches!(ty, T::Int2 | T::Int4 | T::Int8 | T::Float4 | T::Float8 | T::Numeric);
-    let is_time = matches!(ty, T::Date | T::Time | T::Timestamp | T::TimestampTz);
-    let is_other = matches!(ty, T::Bool | T::Text | T::Varchar | T::Bpchar | T::Bytea | T::Uuid | T::Json | T::Jsonb);
-    (is_number || is_time || is_other).then_some((ty, modifier))
+/// The elements of an index, if all are columns. Their order and operator classes do not change which rows it admits.
+fn index_columns(mut clause: Cursor<'_>) -> Option<Vec<String>> {
+    clause.eat("NULLS NOT DISTINCT");
+    let column = |mut element: Cursor<'_>| element.identifier().filter(|_| !element.rest().starts_with(['(', '.']));
+    clause.list()?.into_iter().map(column).collect()
 }

@@ -167,8 +167,8 @@ impl Survey {
         }
         let names = Vec::from_iter(changed.iter().take(NAMED_MAX).map(|name| name.as_str())).join(", ");
         let message = format!(
-            "The schema of the source has changed: {names}. No later change was applied.\nChange the schema here to match (--dry-run \
-             writes one), then copy all rows again with --follow --restart."
+            "The schema of the source has changed: {names}. No later change was applied.\n--follow --restart adds new tables, columns and \
+             labels here, and copies all rows again. Make other changes of the schema first: --dry-run writes one."
         );
         Err(CliError::new(Exit::Refused, message))
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use vivarium_schema::{Catalog, sdl};
-use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, translate};
+use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, extend, translate};
 
 /// The most remarks that are printed. The SDL has all of them.
 const REMARKS_SHOWN: usize = 50;
@@ -48,12 +48,17 @@ pub fn propose(source: &SourceSchema, name: &str, settings: &PostgresOptions) ->
 /// With `--strict`, when something is not carried over. When the server's tables do not match the source's.
 pub fn prepare(client: &Client, source: &SourceSchema, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     let (catalog, version) = fetch(client)?;
-    if Mapping::overlaps(source, &catalog) {
+    let sdl = if Mapping::overlaps(source, &catalog) {
         translated(source, &Catalog::default(), settings)?;
-        output::print_info("The database already has these tables. Its schema is unchanged.");
-        return map(source, &catalog, settings);
-    }
-    let sdl = translated(source, &catalog, settings)?.sdl;
+        let Some(sdl) = extension(source, &catalog, settings)? else {
+            output::print_info("The database already has these tables. Its schema is unchanged.");
+            return map(source, &catalog, settings);
+        };
+        output::print_info("The schema gets the tables, columns and enum labels that it lacks.");
+        sdl
+    } else {
+        translated(source, &catalog, settings)?.sdl
+    };
     let applied: Value = client.admin_field(APPLY, &json!({ "sdl": sdl, "version": version }))?;
     if applied["__typename"] != "AppliedSchema" {
         let reason = applied["reason"].as_str().or(applied["errors"][0]["message"].as_str());
@@ -76,6 +81,34 @@ pub fn existing(
     Mapping::overlaps(source, &catalog).then(|| map(source, &catalog, settings)).transpose()
 }
 
+/// Whether the server has tables of the source. Changes nothing.
+///
+/// # Errors
+/// When they would not match after [`prepare`].
+pub fn check(client: &Client, source: &SourceSchema, settings: &PostgresOptions) -> Result<bool, CliError> {
+    let (catalog, _) = fetch(client)?;
+    if !Mapping::overlaps(source, &catalog) {
+        return Ok(false);
+    }
+    let extended = extension(source, &catalog, settings)?.and_then(|sdl| sdl::declare(&sdl, None).ok());
+    map(source, &extended.unwrap_or(catalog), settings).map(|_| true)
+}
+
+/// With `--restart`: the schema with what the source has gained, if it has gained anything.
+fn extension(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Option<String>, CliError> {
+    if !settings.restart {
+        return Ok(None);
+    }
+    extend(source, catalog, timestamps(settings)).map_err(|reason| {
+        let advice = "Apply a matching schema: --dry-run writes one.";
+        CliError::new(Exit::Refused, format!("The schema cannot be extended for the source: {reason}.\n{advice}"))
+    })
+}
+
+fn timestamps(settings: &PostgresOptions) -> Timestamps {
+    if settings.read.time_zone.is_some() { Timestamps::Zoned } else { Timestamps::Unzoned }
+}
+
 fn map(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     Mapping::new(source, catalog, settings.zone()?).map_err(|reason| {
         let advice = "Import into an empty database, or apply a matching schema: --dry-run writes one.";
@@ -96,8 +129,7 @@ fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
 
 /// Translates the schema and reports what is not carried over.
 fn translated(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
-    let timestamps = if settings.read.time_zone.is_some() { Timestamps::Zoned } else { Timestamps::Unzoned };
-    let translation = translate(source, catalog, timestamps).map_err(|reason| CliError::new(Exit::Refused, reason))?;
+    let translation = translate(source, catalog, timestamps(settings)).map_err(|reason| CliError::new(Exit::Refused, reason))?;
     if translation.remarks.is_empty() {
         return Ok(translation);
     }

@@ -12,7 +12,7 @@ use super::{OnSummary, schema};
 use crate::terminal::{CliError, Exit, output};
 use std::io::Read;
 use std::sync::Arc;
-use vivarium_sql::dump::Mapping;
+use vivarium_sql::dump::{Mapping, SourceSchema};
 
 /// What becomes of the records of an earlier copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,10 +29,10 @@ impl Follower<'_> {
     pub fn copy(&mut self, tell: OnSummary<'_>) -> Result<(), CliError> {
         Survey::read(&mut self.psql, &self.selection)?;
         let (history, _) = History::read(&mut self.open_connection()?)?;
-        let existing = self.existing()?;
-        let has_tables = existing.is_some();
+        let source = self.declarations()?;
+        let has_tables = schema::check(self.client, &source, self.settings)?;
         let is_first = self.position.value.is_none();
-        if let Some(mapping) = existing.filter(|_| is_first && !self.settings.restart) {
+        if is_first && !self.settings.restart && let Some(mapping) = schema::existing(self.client, &source, self.settings)? {
             self.refuse_records(&mapping)?;
         }
         let (slot, time_zone) = (self.slot.name().to_owned(), self.settings.read.time_zone.clone());
@@ -64,7 +64,7 @@ impl Follower<'_> {
     /// When they do not match, or either server fails.
     pub fn mapping(&self) -> Result<Mapping, CliError> {
         let gone = "The imported tables no longer exist in this database. --follow --restart copies them again.";
-        self.existing()?.ok_or_else(|| CliError::new(Exit::Refused, gone))
+        schema::existing(self.client, &self.declarations()?, self.settings)?.ok_or_else(|| CliError::new(Exit::Refused, gone))
     }
 
     /// Compares the source's tables with the stored layout, and stores theirs.
@@ -100,11 +100,11 @@ impl Follower<'_> {
         Ok(survey)
     }
 
-    fn existing(&self) -> Result<Option<Mapping>, CliError> {
+    fn declarations(&self) -> Result<SourceSchema, CliError> {
         let mut dump = Dump::new(self.settings.zone()?, &self.selection)?;
         dump.add_database(self.url, &["--schema-only"])?;
         dump.check_selection()?;
-        schema::existing(self.client, &dump.source, self.settings)
+        Ok(dump.source)
     }
 
     fn copy_snapshot(&mut self, earlier: Earlier, tell: OnSummary<'_>) -> Result<(), CliError> {

@@ -37,6 +37,27 @@ fn a_restart_keeps_what_no_follower_has_brought() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn long_a_restart_adds_what_the_source_has_gained() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run(
+        "CREATE TYPE size AS ENUM ('small', 'large'); CREATE TABLE items (id integer PRIMARY KEY, size size);
+         INSERT INTO items VALUES (1, 'large');",
+    );
+    let follower = Follower::following(&postgres, &target, &[]);
+    postgres.run(
+        "ALTER TYPE size ADD VALUE 'medium' BEFORE 'large'; CREATE TYPE kind AS ENUM ('shop');
+         CREATE TABLE stores (id integer PRIMARY KEY, kind kind, best integer REFERENCES items); INSERT INTO stores VALUES (1, 'shop', 1);
+         ALTER TABLE items ADD code char(3) NOT NULL DEFAULT 'a', ADD store integer REFERENCES stores;
+         INSERT INTO items VALUES (2, 'medium', 'b', 1);",
+    );
+    follower.end(4, "The schema of the source has changed");
+    Follower::following(&postgres, &target, &["--restart"]).stop();
+    let rows = "SELECT id, size, code, store FROM items ORDER BY size; SELECT id, kind, best FROM stores;";
+    assert_eq!(target.sql(rows), postgres.run(rows));
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn long_more_references_than_one_step_clears_are_truncated_and_replaced() {
     let (postgres, target) = (Postgres::start("logical"), Target::start());
     let fill = "INSERT INTO carts VALUES (1); INSERT INTO items SELECT n, 1, nullif(n - 1, 0) FROM generate_series(1, 1001) n;";

@@ -1,0 +1,117 @@
+//! Declares what a created table has besides its columns: indexes, foreign keys, checks, defaults and comments.
+//!
+//! Each is tried as the source declares it, and then in a plainer form with a remark.
+
+use super::excerpt;
+use super::source::{ForeignKey, Index};
+use super::translate::{Translator, list, quote};
+use crate::tables::names::literal;
+
+/// An import fills such a reference after its record, and a follower empties it before it deletes the record.
+const CIRCULAR: &str = "left out: it reads a reference of a cycle, which is null for a while";
+
+impl Translator<'_> {
+    pub(super) fn constrain(&mut self, place: usize) {
+        let (table, name) = (self.table(place), quote(&self.tables[place].1));
+        // A unique reference is one to one, so indexes come before foreign keys.
+        table.indexes.iter().for_each(|index| self.add_index(place, index));
+        table.foreign_keys.iter().for_each(|key| self.add_foreign_key(place, key));
+        for (own, check) in &table.checks {
+            let object = format!("{own} of {}", table.name);
+            if self.reads_cycle(place, check) {
+                self.remark("check", object, CIRCULAR);
+            } else {
+                self.attempt("check", object, &format!("ALTER TABLE {name} ADD {}CHECK {check}", named(own)));
+            }
+        }
+        if let Some(comment) = &table.comment {
+            self.attempt("comment", &table.name, &format!("COMMENT ON TABLE {name} IS {}", literal(comment)));
+        }
+        for column in table.stored() {
+            let (object, quoted) = (format!("{}.{}", table.name, column.name), quote(&column.name));
+            if let Some(default) = &column.default {
+                let statement = format!("ALTER TABLE {name} ALTER COLUMN {quoted} SET DEFAULT {default}");
+                self.attempt("default", &object, &statement);
+            }
+            if let Some(comment) = &column.comment {
+                self.attempt("comment", &object, &format!("COMMENT ON COLUMN {name}.{quoted} IS {}", literal(comment)));
+            }
+        }
+    }
+
+    pub(super) fn add_foreign_key(&mut self, place: usize, key: &ForeignKey) {
+        let table = quote(&self.tables[place].1);
+        let outcome = self.foreign_key(place, key).and_then(|clause| {
+            let Err(reason) = self.apply(&format!("ALTER TABLE {table} ADD {}{clause} {}", named(&key.name), key.options)) else {
+                return Ok(None);
+            };
+            self.apply(&format!("ALTER TABLE {table} ADD {clause} ON DELETE {}", key.plain_on_delete()))?;
+            Ok(Some(format!("keeps only ON DELETE {}: {reason}", key.plain_on_delete())))
+        });
+        if let Some(outcome) = outcome.unwrap_or_else(|reason| Some(format!("its columns are plain values: {reason}"))) {
+            self.remark("foreign key", &key.name, outcome);
+        }
+    }
+
+    /// The clause of a foreign key without its name and options, or why it has none.
+    pub(super) fn foreign_key(&self, place: usize, key: &ForeignKey) -> Result<String, String> {
+        let target = self.target(key).ok_or("it does not refer to the primary key of an imported table")?;
+        if target >= place && key.columns.iter().any(|name| self.table(place).key.contains(name)) {
+            return Err("it is part of the primary key, and of a reference cycle".to_owned());
+        }
+        let is_respelled = |(own, other): (&String, &String)| {
+            let spellings = |place: usize, name: &str| self.table(place).column(name)?.spellings.as_ref();
+            spellings(place, own).zip(spellings(target, other)).is_some_and(|(own, other)| !own.is_subset(other))
+        };
+        if key.columns.iter().zip(&key.target_columns).any(is_respelled) {
+            return Err("it is citext, and differs from its key in case".to_owned());
+        }
+        let (columns, target) = (list(&key.columns), quote(&self.tables[target].1));
+        Ok(format!("FOREIGN KEY ({columns}) REFERENCES {target} ({})", list(&key.target_columns)))
+    }
+
+    fn add_index(&mut self, place: usize, index: &Index) {
+        if index.is_unique && index.columns.is_none() && self.reads_cycle(place, &index.definition) {
+            return self.remark("index", &index.name, CIRCULAR);
+        }
+        let table = quote(&self.tables[place].1);
+        let statement = |name: &str, definition: &str| match (index.is_constraint, index.is_unique) {
+            (true, _) => format!("ALTER TABLE {table} ADD {}UNIQUE {definition}", named(name)),
+            (false, is_unique) => {
+                let name = if name.is_empty() { String::new() } else { quote(name) };
+                format!("CREATE {}INDEX {name} ON {table} {definition}", if is_unique { "UNIQUE " } else { "" })
+            }
+        };
+        let Err(reason) = self.apply(&statement(&index.name, &index.definition)) else { return };
+        let plain = index.columns.as_ref().map(|columns| format!("({})", list(columns)));
+        let outcome = if self.apply(&statement("", &index.definition)).is_ok() {
+            "gets another name"
+        } else if plain.is_some_and(|plain| self.apply(&statement(&index.name, &plain)).or_else(|_| self.apply(&statement("", &plain))).is_ok()) {
+            "keeps only its columns"
+        } else {
+            "left out"
+        };
+        self.remark("index", &index.name, format!("{outcome}: {reason}"));
+    }
+
+    /// Whether a text has the name of such a column as a word.
+    fn reads_cycle(&self, place: usize, text: &str) -> bool {
+        let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+        let has = |name: &&String| {
+            text.match_indices(name.as_str()).any(|(at, _)| !text[..at].ends_with(is_word) && !text[at + name.len()..].starts_with(is_word))
+        };
+        self.circular(place).iter().any(has)
+    }
+}
+
+impl ForeignKey {
+    /// Its `ON DELETE` as a relation can have it.
+    fn plain_on_delete(&self) -> &'static str {
+        if self.on_delete == "SET DEFAULT" { "RESTRICT" } else { self.on_delete }
+    }
+}
+
+/// What precedes a constraint with this name, which may be empty.
+pub(super) fn named(name: &str) -> String {
+    if name.is_empty() { String::new() } else { format!("CONSTRAINT {} ", quote(name)) }
+}
