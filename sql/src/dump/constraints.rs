@@ -42,13 +42,16 @@ impl Translator<'_> {
     pub(super) fn add_foreign_key(&mut self, place: usize, key: &ForeignKey) {
         let table = quote(&self.tables[place].1);
         let outcome = self.foreign_key(place, key).and_then(|clause| {
-            let Err(reason) = self.apply(&format!("ALTER TABLE {table} ADD {}{clause} {}", named(&key.name), key.options)) else {
+            let Err(reason) =
+                self.apply(&format!("ALTER TABLE {table} ADD {}{clause} {}", named(&key.name), key.options))
+            else {
                 return Ok(None);
             };
             self.apply(&format!("ALTER TABLE {table} ADD {clause} ON DELETE {}", key.plain_on_delete()))?;
             Ok(Some(format!("keeps only ON DELETE {}: {reason}", key.plain_on_delete())))
         });
-        if let Some(outcome) = outcome.unwrap_or_else(|reason| Some(format!("its columns are plain values: {reason}"))) {
+        if let Some(outcome) = outcome.unwrap_or_else(|reason| Some(format!("its columns are plain values: {reason}")))
+        {
             self.remark("foreign key", &key.name, outcome);
         }
     }
@@ -86,7 +89,9 @@ impl Translator<'_> {
         let plain = index.columns.as_ref().map(|columns| format!("({})", list(columns)));
         let outcome = if self.apply(&statement("", &index.definition)).is_ok() {
             "gets another name"
-        } else if plain.is_some_and(|plain| self.apply(&statement(&index.name, &plain)).or_else(|_| self.apply(&statement("", &plain))).is_ok()) {
+        } else if plain.is_some_and(|plain| {
+            self.apply(&statement(&index.name, &plain)).or_else(|_| self.apply(&statement("", &plain))).is_ok()
+        }) {
             "keeps only its columns"
         } else {
             "left out"
@@ -98,7 +103,8 @@ impl Translator<'_> {
     fn reads_cycle(&self, place: usize, text: &str) -> bool {
         let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
         let has = |name: &&String| {
-            text.match_indices(name.as_str()).any(|(at, _)| !text[..at].ends_with(is_word) && !text[at + name.len()..].starts_with(is_word))
+            text.match_indices(name.as_str())
+                .any(|(at, _)| !text[..at].ends_with(is_word) && !text[at + name.len()..].starts_with(is_word))
         };
         self.circular(place).iter().any(has)
     }

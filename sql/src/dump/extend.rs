@@ -69,7 +69,11 @@ impl Translator<'_> {
         for (at, label) in labels.iter().enumerate().filter(|(_, label)| !declared.labels.contains(label)) {
             let next = labels[at..].iter().find(|label| declared.labels.contains(label));
             let before = next.map(|next| format!(" BEFORE {}", literal(next))).unwrap_or_default();
-            self.apply(&format!("ALTER TYPE {} ADD VALUE IF NOT EXISTS {}{before}", quote(&declared.name), literal(label)))?;
+            self.apply(&format!(
+                "ALTER TYPE {} ADD VALUE IF NOT EXISTS {}{before}",
+                quote(&declared.name),
+                literal(label)
+            ))?;
         }
         Ok(())
     }

@@ -242,7 +242,8 @@ impl ColumnMapping {
             Conversion::Text => Some(text.into()),
             Conversion::Trimmed => {
                 let trim = |json: &Json| json.as_str().map_or(Json::Null, |text| text.trim_end_matches(' ').into());
-                converted().map(|json| json.as_array().map_or_else(|| trim(&json), |items| items.iter().map(trim).collect()))
+                converted()
+                    .map(|json| json.as_array().map_or_else(|| trim(&json), |items| items.iter().map(trim).collect()))
             }
             Conversion::Typed => converted(),
             Conversion::Labels(names) => {
@@ -344,7 +345,11 @@ impl Builder<'_> {
                     self.enums.iter().filter(|each| each.id == id).flat_map(|each| each.labels.iter().cloned());
                 Conversion::Labels(labels.zip(values.map(|value| value.name.clone())).collect())
             }
-            _ if ty.element().unwrap_or(ty) == Type::Bpchar && matches!(field.column_type(), Some((ColumnType::Char, _))) => Conversion::Trimmed,
+            _ if ty.element().unwrap_or(ty) == Type::Bpchar
+                && matches!(field.column_type(), Some((ColumnType::Char, _))) =>
+            {
+                Conversion::Trimmed
+            }
             FieldKind::Scalar(scalar) if field.list.is_none() && scalar.representation() == Representation::String => {
                 Conversion::Text
             }

@@ -23,7 +23,10 @@ impl SourceSchema {
         table.columns.iter().all(|column| is_end(&column.name) && table.key.contains(&column.name))
             && [one, other].iter().all(|key| self.target(key).is_some())
             && table.checks.is_empty()
-            && table.indexes.iter().all(|index| !index.is_unique || index.columns.as_ref().is_none_or(|all| all.len() == table.key.len()))
+            && table
+                .indexes
+                .iter()
+                .all(|index| !index.is_unique || index.columns.as_ref().is_none_or(|all| all.len() == table.key.len()))
             && !is_target
     }
 

@@ -71,21 +71,22 @@ pub(super) fn reason(error: Error) -> String {
 
 impl<'s> Translator<'s> {
     pub(super) fn new(source: &'s SourceSchema, catalog: &Catalog, timestamps: Timestamps) -> Result<Self, String> {
-    let selected = || (0..source.tables.len()).filter(|at| source.is_selected(*at));
-    let columns = || selected().flat_map(|at| &source.tables[at].columns);
-    let used =
-        BTreeSet::from_iter(source.tables.iter().flat_map(|table| &table.columns).flat_map(|column| &column.sequence));
-    let unused = source.sequences.keys().filter(|name| !used.contains(name) && source.selection.includes(name));
-    let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column uses it"));
-    Ok(Translator {
-        source,
-        timestamps,
-        tables: source.named(),
-        enums: local_names(columns().filter_map(|column| column.enum_name.as_ref())),
-        draft: Draft::new(catalog).map_err(reason)?.linking(),
-        remarks: source.remarks.iter().cloned().chain(unused).collect(),
-        checks_each: false,
-    })
+        let selected = || (0..source.tables.len()).filter(|at| source.is_selected(*at));
+        let columns = || selected().flat_map(|at| &source.tables[at].columns);
+        let used = BTreeSet::from_iter(
+            source.tables.iter().flat_map(|table| &table.columns).flat_map(|column| &column.sequence),
+        );
+        let unused = source.sequences.keys().filter(|name| !used.contains(name) && source.selection.includes(name));
+        let unused = unused.map(|name| Remark::new("sequence", name, "left out: no column uses it"));
+        Ok(Translator {
+            source,
+            timestamps,
+            tables: source.named(),
+            enums: local_names(columns().filter_map(|column| column.enum_name.as_ref())),
+            draft: Draft::new(catalog).map_err(reason)?.linking(),
+            remarks: source.remarks.iter().cloned().chain(unused).collect(),
+            checks_each: false,
+        })
     }
 
     fn finish(mut self) -> Result<Translation, String> {
@@ -117,7 +118,9 @@ impl<'s> Translator<'s> {
         records.iter().for_each(|place| self.constrain(*place));
         for place in links {
             let table = self.table(place);
-            let declared = |key: &ForeignKey| self.foreign_key(place, key).map(|clause| format!("{}{clause} {}", named(&key.name), key.options));
+            let declared = |key: &ForeignKey| {
+                self.foreign_key(place, key).map(|clause| format!("{}{clause} {}", named(&key.name), key.options))
+            };
             let keys = table.foreign_keys.iter().map(declared).collect::<Result<Vec<_>, _>>();
             if keys.and_then(|keys| self.apply(&self.definition(place, Detail::All, &keys))).is_err() {
                 self.create(place)?;
@@ -138,9 +141,12 @@ impl<'s> Translator<'s> {
         }
         table.columns.iter().for_each(|column| self.remark_column(place, column));
         let mut refusal = String::new();
-        for (detail, lost) in
-            [(Detail::All, ""), (Detail::WithoutName, "key's name"), (Detail::WithoutLimits, "limits"), (Detail::WithoutKey, "limits and primary key")]
-        {
+        for (detail, lost) in [
+            (Detail::All, ""),
+            (Detail::WithoutName, "key's name"),
+            (Detail::WithoutLimits, "limits"),
+            (Detail::WithoutKey, "limits and primary key"),
+        ] {
             match self.apply(&self.definition(place, detail, &[])) {
                 Ok(()) if detail == Detail::All => return Ok(()),
                 Ok(()) => {
@@ -158,7 +164,9 @@ impl<'s> Translator<'s> {
         let column = |column: &Column| {
             let not_null = if self.is_required(place, column) { " NOT NULL" } else { "" };
             let kind = column.identity.unwrap_or("BY DEFAULT");
-            let identity = self.start(place, column).map(|start| format!(" GENERATED {kind} AS IDENTITY (START WITH {start} MINVALUE {})", start.min(1)));
+            let identity = self
+                .start(place, column)
+                .map(|start| format!(" GENERATED {kind} AS IDENTITY (START WITH {start} MINVALUE {})", start.min(1)));
             format!(
                 "{} {}{not_null}{}",
                 quote(&column.name),
@@ -166,21 +174,28 @@ impl<'s> Translator<'s> {
                 identity.unwrap_or_default()
             )
         };
-        let key = (detail > Detail::WithoutKey && !table.key.is_empty())
-            .then(|| format!("{}PRIMARY KEY ({})", named(if detail == Detail::All { &table.key_name } else { "" }), list(&table.key)));
+        let key = (detail > Detail::WithoutKey && !table.key.is_empty()).then(|| {
+            format!(
+                "{}PRIMARY KEY ({})",
+                named(if detail == Detail::All { &table.key_name } else { "" }),
+                list(&table.key)
+            )
+        });
         let elements = Vec::from_iter(table.stored().map(column).chain(key).chain(constraints.iter().cloned()));
         format!("CREATE TABLE {} ({})", quote(&self.tables[place].1), elements.join(", "))
     }
 
     /// One reference of a cycle is written after its record, so it cannot be required.
     fn is_required(&self, place: usize, column: &Column) -> bool {
-        let is_relaxed = (column.has_json_null && column.misfit.is_none()) || self.circular(place).contains(&&column.name);
+        let is_relaxed =
+            (column.has_json_null && column.misfit.is_none()) || self.circular(place).contains(&&column.name);
         column.not_null && (!is_relaxed || self.table(place).key.contains(&column.name))
     }
 
     /// The columns of the references that lead to the table itself, or to a later one. They are null for a while.
     pub(super) fn circular(&self, place: usize) -> Vec<&'s String> {
-        let keys = self.table(place).foreign_keys.iter().filter(|key| self.target(key).is_some_and(|target| target >= place));
+        let keys =
+            self.table(place).foreign_keys.iter().filter(|key| self.target(key).is_some_and(|target| target >= place));
         keys.flat_map(|key| &key.columns).collect()
     }
 
@@ -227,9 +242,7 @@ impl<'s> Translator<'s> {
             {
                 Some("timestamps without a zone are taken as UTC; --time-zone names another".to_owned())
             }
-            (Some((ty, modifier)), _) if !keeps_limit(ty, modifier) => {
-                Some(format!("{declared} loses its limit"))
-            }
+            (Some((ty, modifier)), _) if !keeps_limit(ty, modifier) => Some(format!("{declared} loses its limit")),
             _ => column.has_json_null.then(|| "JSON's null becomes null".to_owned()),
         };
         self.remarks.extend(outcome.map(|outcome| Remark::new("column type", &object, outcome)));

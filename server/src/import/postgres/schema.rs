@@ -129,7 +129,8 @@ fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
 
 /// Translates the schema and reports what is not carried over.
 fn translated(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
-    let translation = translate(source, catalog, timestamps(settings)).map_err(|reason| CliError::new(Exit::Refused, reason))?;
+    let translation =
+        translate(source, catalog, timestamps(settings)).map_err(|reason| CliError::new(Exit::Refused, reason))?;
     if translation.remarks.is_empty() {
         return Ok(translation);
     }

@@ -32,7 +32,10 @@ impl Follower<'_> {
         let source = self.declarations()?;
         let has_tables = schema::check(self.client, &source, self.settings)?;
         let is_first = self.position.value.is_none();
-        if is_first && !self.settings.restart && let Some(mapping) = schema::existing(self.client, &source, self.settings)? {
+        if is_first
+            && !self.settings.restart
+            && let Some(mapping) = schema::existing(self.client, &source, self.settings)?
+        {
             self.refuse_records(&mapping)?;
         }
         let (slot, time_zone) = (self.slot.name().to_owned(), self.settings.read.time_zone.clone());
@@ -64,7 +67,8 @@ impl Follower<'_> {
     /// When they do not match, or either server fails.
     pub fn mapping(&self) -> Result<Mapping, CliError> {
         let gone = "The imported tables no longer exist in this database. --follow --restart copies them again.";
-        schema::existing(self.client, &self.declarations()?, self.settings)?.ok_or_else(|| CliError::new(Exit::Refused, gone))
+        schema::existing(self.client, &self.declarations()?, self.settings)?
+            .ok_or_else(|| CliError::new(Exit::Refused, gone))
     }
 
     /// Compares the source's tables with the stored layout, and stores theirs.

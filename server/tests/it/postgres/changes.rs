@@ -44,9 +44,13 @@ fn clearing_and_sweeping_run_no_delete_rule() {
     let sdl = "type Visit @collection { id: ID! path: String! seen: Boolean }
         type Note @collection { id: ID! visit: Visit! @relation(onDelete: CASCADE) }";
     let server = Server::start(&["--data", &folder.text("data"), "--schema", &folder.write("schema.graphql", sdl)]);
-    let create = |plural: &str, record: Value| server.post(&format!("/rest/{plural}"), None, &record).json()["id"].clone();
+    let create =
+        |plural: &str, record: Value| server.post(&format!("/rest/{plural}"), None, &record).json()["id"].clone();
     let [noted, seen, _] = [None, Some(true), None].map(|seen| create("visits", json!({ "path": "/", "seen": seen })));
-    server.data("mutation ($id: ID!) { createNote(data: { visit: { connect: { id: $id } } }) { note { id } } }", json!({ "id": noted }));
+    server.data(
+        "mutation ($id: ID!) { createNote(data: { visit: { connect: { id: $id } } }) { note { id } } }",
+        json!({ "id": noted }),
+    );
     let step = |action: Value| send(&server, (Value::Null, Value::Null), &[action]);
     assert_eq!(step(json!({ "clear": { "first": 5 } }))["errors"][0]["extensions"]["code"], "REFERENCE_VIOLATION");
     assert_eq!(step(json!({ "sweep": { "fields": ["path"], "first": 5 } }))["kept"], json!([seen, noted]));

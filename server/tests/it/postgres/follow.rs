@@ -178,6 +178,8 @@ fn what_cannot_be_followed_is_refused_in_words() {
     postgres
         .run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots; ALTER TABLE notes ADD text text;");
     refused(&[], 4, "is gone");
-    target.apply(&target.sdl().replace("type Note @collection", "type Note @collection @access(to: [READ], role: \"reader\")"));
+    target.apply(
+        &target.sdl().replace("type Note @collection", "type Note @collection @access(to: [READ], role: \"reader\")"),
+    );
     refused(&["--restart"], 4, "no field for the column text");
 }

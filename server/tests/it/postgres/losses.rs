@@ -9,7 +9,8 @@ const ROWS: &str = "SELECT * FROM items ORDER BY id;";
 /// Runs a test of this module with a planted bug, for which it must fail.
 fn assert_killed(bug: &str, test: &str) {
     let mut command = std::process::Command::new(std::env::current_exe().unwrap());
-    let output = command.args(["--ignored", "--exact", &format!("postgres::losses::{test}")]).env("PLANTED_BUG", bug).output();
+    let output =
+        command.args(["--ignored", "--exact", &format!("postgres::losses::{test}")]).env("PLANTED_BUG", bug).output();
     let report = String::from_utf8(output.unwrap().stdout).unwrap();
     assert!(report.contains("0 passed; 1 failed"), "{test} does not detect {bug}:\n{report}");
 }
@@ -30,7 +31,10 @@ fn long_a_source_that_went_back_in_time_is_noticed() {
     for (since, words) in [
         (String::new(), "its log ends at"),
         (grow(300_000), "it lacks the transaction"),
-        (format!("INSERT INTO items VALUES (2); {} INSERT INTO items VALUES (3);", grow(300_000)), "another transaction"),
+        (
+            format!("INSERT INTO items VALUES (2); {} INSERT INTO items VALUES (3);", grow(300_000)),
+            "another transaction",
+        ),
     ] {
         postgres.copy_data("snapshot", "data");
         postgres.restart();
@@ -68,7 +72,9 @@ fn long_writes_that_the_log_lacks_arrive_or_stop_the_follower() {
          CREATE TABLE events (id integer PRIMARY KEY) PARTITION BY LIST (id);
          CREATE TABLE other (id integer PRIMARY KEY); INSERT INTO other VALUES (1);",
     );
-    let unlogged = |writes: &str| format!("BEGIN; ALTER TABLE items SET UNLOGGED; {writes}; ALTER TABLE items SET LOGGED; COMMIT;");
+    let unlogged = |writes: &str| {
+        format!("BEGIN; ALTER TABLE items SET UNLOGGED; {writes}; ALTER TABLE items SET LOGGED; COMMIT;")
+    };
     let follower = Follower::following(&postgres, &target, &["--exclude-table", "other"]);
     postgres.run(&unlogged("UPDATE items SET n = 7 WHERE id = 1; INSERT INTO items VALUES (3, 3), (4, 4)"));
     await_that("the rows arrive", || target.sql(ROWS) == postgres.run(ROWS));

@@ -35,10 +35,12 @@ fn chosen_tables_are_followed_whatever_the_settings_of_the_source() {
          ALTER USER app SET datestyle = 'SQL, DMY'; ALTER USER app SET standard_conforming_strings = off;"
     ));
     postgres.url = postgres.url.replace("/postgres?", "/app?client_encoding=UTF8&");
-    let item = r"INSERT INTO items VALUES (DEFAULT, '2026-04-03', 0.1::float8 + 0.2, '-1 day -2 hours', 'high', 'Zoë \', 1);";
+    let item =
+        r"INSERT INTO items VALUES (DEFAULT, '2026-04-03', 0.1::float8 + 0.2, '-1 day -2 hours', 'high', 'Zoë \', 1);";
     postgres.run(&format!("{PLATFORM} {item}"));
     let url = postgres.url.replace("shop@", "app@") + "&options=-c%20lock_timeout%3D5s";
-    let follow = |arguments: &[&str]| Follower::spawn(&mut target.command(&[&["--from", &url, "--follow"], arguments].concat()));
+    let follow =
+        |arguments: &[&str]| Follower::spawn(&mut target.command(&[&["--from", &url, "--follow"], arguments].concat()));
     follow(&["--table", "item"]).end(2, "--table item matches no table");
     let follower = follow(&["--schema", "public", "--exclude-table", "l*"]).after("Following");
     assert!(!follower.said.contains("platform."), "{}", follower.said);
@@ -84,7 +86,8 @@ fn long_a_database_is_imported_through_a_pooler() {
         address.replace("127.0.0.1:", "")
     );
     postgres.write("pgbouncer.ini", &settings);
-    let program = if std::path::Path::new("/usr/sbin/pgbouncer").exists() { "/usr/sbin/pgbouncer" } else { "pgbouncer" };
+    let program =
+        if std::path::Path::new("/usr/sbin/pgbouncer").exists() { "/usr/sbin/pgbouncer" } else { "pgbouncer" };
     let _pooler = Pooler(postgres.server_program(program).arg("pgbouncer.ini").stderr(Stdio::null()).spawn().unwrap());
     await_that("the pooler listens", || std::net::TcpStream::connect(&address).is_ok());
     let url = |database: &str| format!("postgres://shop@{address}/{database}");
@@ -147,7 +150,9 @@ fn long_an_open_transaction_does_not_make_the_source_read_its_log_again() {
     let job = job.args([&other, "-Xq"]).env("PGPASSWORD", PASSWORD).stdin(Stdio::piped());
     let mut job = job.spawn().unwrap();
     std::io::Write::write_all(job.stdin.as_mut().unwrap(), b"BEGIN; CREATE TABLE job ();\n").unwrap();
-    await_that("it is open", || postgres.run("SELECT count(backend_xid) FROM pg_stat_activity WHERE datname = 'other';") == "1\n");
+    await_that("it is open", || {
+        postgres.run("SELECT count(backend_xid) FROM pg_stat_activity WHERE datname = 'other';") == "1\n"
+    });
     psql(&other, "SELECT pg_logical_emit_message(false, '', repeat('x', 1000000)) FROM generate_series(1, 20);");
     insert(1);
     let before = bytes_read();
@@ -174,9 +179,10 @@ fn long_a_position_of_an_earlier_release_resumes() {
     };
     // With `options` in the URL, that release wrote names without their schema.
     for (id, name) in [(2, "public.items"), (3, "items")] {
-        rewrite("position/postgres", &|state| {
-            json!({ "slot": state["slot"], "stage": "following", "timeZone": null, "lsn": state["lsn"], "steps": null })
-        });
+        rewrite(
+            "position/postgres",
+            &|state| json!({ "slot": state["slot"], "stage": "following", "timeZone": null, "lsn": state["lsn"], "steps": null }),
+        );
         rewrite("tables/postgres", &|tables| {
             let table = &tables["public.items"];
             json!({ name: { "shape": table["shape"], "file": table["file"], "columns": table["columns"] } })
