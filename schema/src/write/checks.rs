@@ -1,6 +1,6 @@
 //! `@check` constraints: compiled once for each call, and evaluated for every written document.
 
-use super::violation;
+use super::{Deferred, violation};
 use crate::catalog::{Catalog, Check, Collection, Field, FieldKind, TypeId};
 use crate::error::ApiErrorCollector;
 use crate::filter::CompiledCheck;
@@ -13,13 +13,18 @@ use vivarium_storage::runtime::mutant;
 use vivarium_storage::{CollectionId, Document, ValueRef};
 
 /// The compiled checks of the types that a call has written.
-#[derive(Default)]
 pub(super) struct Checks {
+    /// An error has the position of its check.
+    has_positions: bool,
     collections: BTreeMap<CollectionId, Vec<CompiledCheck>>,
     embedded: BTreeMap<TypeId, Vec<CompiledCheck>>,
 }
 
 impl Checks {
+    pub(super) fn new(deferred: &Deferred) -> Checks {
+        Checks { has_positions: deferred.is_for_sql(), collections: BTreeMap::new(), embedded: BTreeMap::new() }
+    }
+
     /// Collects the checks that a document violates: those of its collection and of its embedded values.
     pub(super) fn evaluate(
         &mut self,
@@ -35,7 +40,8 @@ impl Checks {
                 vacant.insert(all(&collection.checks, compile)?);
             }
             let compiled = &self.collections[&collection.id];
-            for (check, _) in collection.checks.iter().zip(compiled).filter(|(_, compiled)| !compiled.holds(document)) {
+            for (at, check) in collection.checks.iter().enumerate().filter(|(at, _)| !compiled[*at].holds(document)) {
+                let placed = |failure: ApiError| if self.has_positions { failure.with("check", at) } else { failure };
                 let is_closed = |field: &Field| {
                     policy.is_some_and(|policy| !policy.names(collection, field))
                         && !mutant("violation-quotes-hidden-fields")
@@ -45,11 +51,11 @@ impl Checks {
                     .iter()
                     .any(|field| is_closed(field) && violation::mentions(&check.predicate, &field.name))
                 {
-                    broken.take::<()>(Err(path.blame(violation::check_over_hidden(check))));
+                    broken.take::<()>(Err(placed(path.blame(violation::check_over_hidden(check)))));
                     continue;
                 }
                 let held = |field: &Field| !document.field(field.id).is_null();
-                broken.take::<()>(Err(blamed((&collection.name, &collection.fields), check, held, path)));
+                broken.take::<()>(Err(placed(blamed((&collection.name, &collection.fields), check, held, path))));
             }
         }
         for field in &collection.fields {

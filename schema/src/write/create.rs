@@ -220,7 +220,8 @@ fn write<'f>(
             working_set.check_chosen_id(collection, id, &InputPath::Root(path))?;
             working_set.load_documents(collection.id, [id]).await?;
             if working_set.exists(collection.id, id) {
-                return Err(InputPath::Root(path).blame(violation::id_taken(collection, id)).into());
+                let failure = working_set.deferred.about(violation::id_taken(collection, id), collection, id);
+                return Err(InputPath::Root(path).blame(failure).into());
             }
         }
         check_references(working_set, &draft.references).await?;

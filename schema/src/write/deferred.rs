@@ -4,9 +4,12 @@
 //! Invariant: the last record to take a shared key has its entry. The others have entries with their id appended, so
 //! that index scans find them all. Such entries are never committed.
 
+use super::violation;
 use crate::ApiError;
+use crate::catalog::Collection;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::{CollectionId, DocumentId, Key, key};
 
@@ -21,6 +24,8 @@ pub struct Deferred {
     broken: Vec<usize>,
     /// Records that were restored with an expiry in the past, and the positions of their errors in `failures`.
     pub(super) overdue: Vec<(CollectionId, DocumentId, usize)>,
+    /// Set for SQL: the absent records that references may lead to until the commit.
+    placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
 }
 
 /// A record that shares a key.
@@ -43,6 +48,27 @@ pub(super) enum KeyRelease {
 }
 
 impl Deferred {
+    /// For a call of an SQL transaction, whose errors also name their `record` and their `check`.
+    pub(crate) fn for_sql(placeholders: Arc<BTreeSet<(CollectionId, DocumentId)>>) -> Deferred {
+        Deferred { placeholders: Some(placeholders), ..Deferred::default() }
+    }
+
+    pub(super) fn is_for_sql(&self) -> bool {
+        self.placeholders.is_some()
+    }
+
+    pub(super) fn is_placeholder(&self, collection: CollectionId, id: DocumentId) -> bool {
+        self.placeholders.as_ref().is_some_and(|all| all.contains(&(collection, id)))
+    }
+
+    /// For SQL, adds the record that errors are about. SQL reads its values under the caller's rules.
+    pub(super) fn about(&self, mut failure: ApiError, collection: &Collection, id: DocumentId) -> ApiError {
+        if self.is_for_sql() {
+            failure.each(&mut |each| each.extra.push(("record", violation::global(collection, id).into())));
+        }
+        failure
+    }
+
     /// Reports the last write of each key that is still shared, and all final violations.
     ///
     /// # Errors

@@ -197,7 +197,7 @@ async fn restrict(
                     (holder.collection, &path),
                     (holder.collection, &stays),
                 );
-                return Err(place.blame(failure).into());
+                return Err(place.blame(working_set.deferred.about(failure, target_type, target)).into());
             }
         }
     }
@@ -230,9 +230,8 @@ async fn restrict_visible(
             stays.retain(|other| going.is_none_or(|going| !going.contains(other)));
             if !stays.is_empty() {
                 let (target, others) = (working_set.collection(target), working_set.collection(index.target));
-                return Err(place
-                    .blame(violation::restricted((target, id), (owner, &path.join(".")), (others, &stays)))
-                    .into());
+                let failure = violation::restricted((target, id), (owner, &path.join(".")), (others, &stays));
+                return Err(place.blame(working_set.deferred.about(failure, target, id)).into());
             }
         }
     }
@@ -296,6 +295,7 @@ async fn links(
                     (side.declared, side.name),
                     (working_set.collection(side.other), &stays),
                 );
+                let failure = working_set.deferred.about(failure, working_set.collection(side.collection), id);
                 return Err(path.blame(failure).into());
             }
             match planner.plan(&mut working_set.view.including_hidden(), indexes, id, others, path).await? {

@@ -17,6 +17,7 @@ mod edit;
 pub mod entries;
 mod expired;
 mod hidden;
+mod key_change;
 mod links;
 mod print;
 mod relation;
@@ -33,7 +34,7 @@ use crate::input_path::InputPath;
 use crate::view::{Record, View};
 use crate::{Input, PathItem, TransactionError};
 use vivarium_storage::runtime::Runtime;
-use vivarium_storage::{DocumentId, Version};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Version};
 use working_set::WorkingSet;
 
 pub use crate::sequence::Sequences;
@@ -193,6 +194,21 @@ impl Writer<'_> {
         version: Version,
     ) -> Result<Created, TransactionError> {
         Box::pin(restore::restore(&mut self.working_set(), collection, ids, version)).await
+    }
+
+    /// Points a reference of each record to another record with the same key. Nothing else of it changes.
+    pub(crate) async fn repoint(
+        &mut self,
+        (holder, field): (CollectionId, FieldId),
+        records: &[(DocumentId, DocumentId)],
+    ) -> Result<(), TransactionError> {
+        let mut working_set = self.working_set();
+        (working_set.origin, working_set.keeps_keys) = (Origin::Copy, true);
+        let field = working_set.collection(holder).field(field).expect("a foreign key is a field of its collection");
+        for (id, to) in records {
+            working_set.set_reference(holder, *id, field, Some(*to), &InputPath::Root(&[])).await?;
+        }
+        Ok(())
     }
 
     /// Checks the deferred constraints. This must succeed before the transaction commits.

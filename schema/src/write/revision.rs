@@ -2,7 +2,7 @@
 
 use super::deferred::{KeyRelease, suffixed_key};
 use super::working_set::WorkingSet;
-use super::{Origin, entries, violation};
+use super::{Origin, entries, key_change, violation};
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind, Index};
 use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
@@ -22,6 +22,8 @@ pub(super) struct Revision<'c> {
     pub(super) added: Vec<(Key, Vec<u8>, &'c Index)>,
     /// Entries that it no longer has.
     removed: Vec<(Key, &'c Index)>,
+    /// The fields of unique keys whose values it changes.
+    changed_keys: Vec<FieldId>,
     /// The checks that it violates.
     pub(super) broken: Option<ApiError>,
 }
@@ -108,7 +110,8 @@ impl<'a> WorkingSet<'a> {
         let shown = seen.as_deref().map_or(after, Document::trusted);
         self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, path, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
-        let mut revision = Revision { collection, id, document: Vec::new(), added, removed, broken };
+        let mut revision =
+            Revision { collection, id, document: Vec::new(), added, removed, changed_keys: Vec::new(), broken };
         for index in collection.indexes.iter().filter(|index| index.ready || !mutant("concurrent-writes-not-migrated"))
         {
             let of = |document| entries::of_document(self.catalog, self.database, collection, index, id, document);
@@ -119,6 +122,10 @@ impl<'a> WorkingSet<'a> {
                 && index.elements.iter().take(looked_at).all(|element| same(before, after, &element.path))
             {
                 continue;
+            }
+            if let Some(before) = before.filter(|_| index.unique) {
+                let changed = index.elements.iter().filter(|element| !same(before, after, &element.path));
+                revision.changed_keys.extend(changed.map(|element| element.path[0]));
             }
             let new = of(after).map_err(|failure| path.blame(failure))?;
             let old = before.map(of).transpose()?.unwrap_or_default();
@@ -145,13 +152,18 @@ impl<'a> WorkingSet<'a> {
             let failure = self.unique_violation(revision.collection, index, &revision.document, path);
             self.deferred.refuse(failure);
         }
+        let changed = if self.keeps_keys { Vec::new() } else { revision.changed_keys.clone() };
+        let is_guarded = !changed.is_empty() && key_change::is_guarded(self.catalog, revision.collection.id, &changed);
+        let cleared = if is_guarded { key_change::plan(self, &revision, changed, path).await? } else { Vec::new() };
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");
             let collection = revision.collection.id;
             self.set_reference(collection, holder, field, None, path).await?;
         }
-        let Revision { collection, id, document, added, removed, broken } = revision;
-        broken.into_iter().for_each(|broken| self.deferred.refuse(broken));
+        let Revision { collection, id, document, added, removed, broken, .. } = revision;
+        if let Some(broken) = broken.map(|broken| self.deferred.about(broken, collection, id)) {
+            self.deferred.refuse(broken);
+        }
         for (key, index) in removed.into_iter().filter(|_| !mutant("update-skips-index-entry")) {
             if index.unique { self.release(key, id) } else { self.delete_entry(key) }
         }
@@ -161,13 +173,14 @@ impl<'a> WorkingSet<'a> {
                 && !mutant("unique-check-skipped")
             {
                 let failure = self.unique_violation(collection, index, &document, path);
+                let failure = self.deferred.about(failure, collection, id);
                 self.deferred.share(&key, there, id, failure);
                 self.put_entry(suffixed_key(&key, there), there.0.to_vec(), there);
             }
             self.put_entry(key, value, id);
         }
         self.put_document(collection.id, id, document);
-        Ok(())
+        if cleared.is_empty() { Ok(()) } else { key_change::clear(self, cleared, path).await }
     }
 
     /// Records the expired records that hold unique keys of a revision. They share those until they are evicted.

@@ -159,6 +159,19 @@ pub(super) fn restricted_by_hidden(collection: &Collection) -> ApiError {
     )
 }
 
+/// A record's key cannot change because of a reference, which is `None` if the caller may not see it.
+pub(super) fn key_in_use(target: &Collection, by: Option<(&Collection, &Field)>) -> ApiError {
+    let refused = format!("The key of this {} cannot be changed while", target.name);
+    let Some((owner, field)) = by else {
+        return ApiError::new(Code::ReferenceViolation, format!("{refused} other records refer to it."));
+    };
+    let coordinate = format!("{}.{}", owner.name, field.name);
+    let message = format!("{refused} {coordinate} refers to it: disconnect that first, or declare another onUpdate.");
+    ApiError::new(Code::ReferenceViolation, message)
+        .with("constraint", coordinate)
+        .with("fields", vec![field.name.clone()])
+}
+
 /// True where a filter has a condition for a field.
 pub(super) fn mentions(filter: &Input, name: &str) -> bool {
     match filter {

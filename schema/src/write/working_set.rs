@@ -31,6 +31,8 @@ pub(super) struct WorkingSet<'a> {
     pub(super) now_micros: i64,
     pub(super) deferred: &'a mut Deferred,
     pub(super) origin: Origin,
+    /// Its writes leave every key as SQL shows it, so no `onUpdate` applies.
+    pub(super) keeps_keys: bool,
     /// Ids that an import has drawn for the records that it creates, the last record's first.
     pub(super) drawn_ids: Vec<Option<DocumentId>>,
     /// Records that may still be written through relations.
@@ -59,6 +61,7 @@ enum CachedDocument {
 
 impl<'a> WorkingSet<'a> {
     pub(super) fn of(writer: &'a mut Writer<'_>) -> WorkingSet<'a> {
+        let checks = Checks::new(writer.deferred);
         WorkingSet {
             catalog: writer.view.catalog(),
             database: writer.view.database(),
@@ -68,9 +71,10 @@ impl<'a> WorkingSet<'a> {
             now_micros: writer.now_micros,
             deferred: writer.deferred,
             origin: writer.origin,
+            keeps_keys: false,
             drawn_ids: Vec::new(),
             nested_left: NESTED_MAX,
-            checks: Checks::default(),
+            checks,
             permits: BTreeMap::new(),
             visible: BTreeSet::new(),
             expired: BTreeSet::new(),
@@ -166,7 +170,8 @@ impl<'a> WorkingSet<'a> {
         self.load(documents).await?;
         self.load_entries(entries).await?;
         for target in guarded {
-            let Some(id) = self.resolve(target) else { continue };
+            let found = self.resolve(target).filter(|id| !self.deferred.is_placeholder(target.collection, *id));
+            let Some(id) = found else { continue };
             if self.is_expired(target.collection, id).await? {
                 self.expired.insert((target.collection, id));
             } else if self.may(AccessOperation::Read, target.collection, id).await? {
@@ -198,7 +203,9 @@ impl<'a> WorkingSet<'a> {
 
     fn resolve(&self, target: &Target) -> Option<DocumentId> {
         match &target.record {
-            RecordKey::Id(id) => self.exists(target.collection, *id).then_some(*id),
+            RecordKey::Id(id) => (self.exists(target.collection, *id)
+                || self.deferred.is_placeholder(target.collection, *id))
+            .then_some(*id),
             other => other.entries().iter().find_map(|key| self.entry(key)),
         }
     }

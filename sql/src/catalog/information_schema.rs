@@ -5,7 +5,6 @@ use super::layout::Rows;
 use super::objects::{Attribute, Constraint, DATABASE_OWNER, Kind, PUBLIC_OID, Relation, Rule, sequence_max};
 use crate::tables::IndexKind;
 use crate::tables::value::MODIFIER_OFFSET;
-use vivarium_schema::catalog::OnDelete;
 use vivarium_sql_engine::Type;
 
 pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
@@ -124,11 +123,7 @@ impl Writer<'_> {
                 }
             }
             ("referential_constraints", Rule::Reference { index, declared, .. }) => {
-                let on_delete = match declared.on_delete {
-                    OnDelete::Restrict => "NO ACTION",
-                    OnDelete::Cascade => "CASCADE",
-                    OnDelete::SetNull => "SET NULL",
-                };
+                let on_delete = declared.on_delete.words();
                 self.rows.add().set("update_rule", "NO ACTION").set("delete_rule", on_delete);
                 self.name("constraint", &table.schema, name);
                 self.name("unique_constraint", &relations[index].schema, &relations[index].name);

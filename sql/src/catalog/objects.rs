@@ -241,7 +241,7 @@ impl Objects {
     }
 
     fn add_index(&mut self, table: &Table, index: &Index) {
-        let (oid, is_constraint) = (self.take_oid(), index.kind <= IndexKind::Unique);
+        let (oid, is_constraint) = (self.take_oid(), index.is_constraint);
         let columns = index.columns.iter().enumerate();
         self.add(Relation {
             oid,

@@ -8,7 +8,6 @@ use super::operator_class::{self, HEAP, class_oid, method_oid};
 use super::pg_depend;
 use super::pg_type::{self, DEFAULT_COLLATION, collation, is_by_value, procedures, storage};
 use crate::tables::IndexKind;
-use vivarium_schema::catalog::OnDelete;
 use vivarium_sql_engine::{Row, Type, Value};
 
 pub(super) const PG_ATTRDEF: u32 = 2604;
@@ -143,11 +142,7 @@ fn constraints(catalog: &SystemCatalog, rows: &mut Rows) {
             }
             Rule::Check(check) => rows.set("contype", "c").set("conbin", catalog.requalified(&check.condition)),
             Rule::Reference { target, columns, index, declared } => {
-                let on_delete = match declared.on_delete {
-                    OnDelete::Restrict => "a",
-                    OnDelete::Cascade => "c",
-                    OnDelete::SetNull => "n",
-                };
+                let on_delete = declared.on_delete.code();
                 rows.set("contype", "f")
                     .set("confrelid", *target)
                     .set("confkey", array(columns))

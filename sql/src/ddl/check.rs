@@ -1,45 +1,54 @@
-//! `CHECK` as `@check`: conditions that compare columns with constants.
+//! `CHECK` as `@check`: a filter where it compares columns with constants, and formulas for the rest.
 
 use super::default::{Constant, DEPTH_MAX, call, constant};
-use super::schema::{CheckEntry, Schema, Slot};
+use super::schema::{CheckEntry, Schema, Slot, texts};
 use crate::tables::condition::{COMPARISONS, length_pattern};
-use crate::tables::names::{self, Scope};
-use sqlparser::ast::{BinaryOperator as Operator, Expr, UnaryOperator};
+use crate::tables::names;
+use sqlparser::ast::{BinaryOperator as Operator, Expr, UnaryOperator, Value, ValueWithSpan};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
 use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 
 impl Schema {
     pub(super) fn add_check(&mut self, table: &str, expr: &Expr, given: Option<String>) -> Result<()> {
-        let mut translator = Translator { schema: self, table, slots: Vec::new(), limits_length: false };
-        let predicate = translator.predicate(expr, DEPTH_MAX)?;
-        let Translator { slots, limits_length, .. } = translator;
-        let columns = Vec::from_iter(slots.iter().map(|slot| slot.sql.name.clone()));
-        let fields = Vec::from_iter(slots.iter().map(|slot| slot.path[0].clone()));
+        let expr = self.own_expression(table, expr)?;
+        let shown = self.deparse(table, &expr);
+        let read = shown.iter().flat_map(|shown| &shown.columns);
+        let columns = Vec::from_iter(read.map(|at| self.tables[table].columns[*at].sql.name.clone()));
+        let only = if columns.len() == 1 { &columns[..] } else { &[] };
+        let name = given.unwrap_or_else(|| self.constraint_name(table, only, "check"));
+        self.refuse_constraint(table, &name)?;
+        if shown.as_ref().is_some_and(|shown| !matches!(shown.ty(), Type::Bool | Type::Unknown)) {
+            return Err(Error::new(SqlState::DATATYPE_MISMATCH, "argument of CHECK must be type boolean"));
+        }
+        let is_derived = name == names::check(table, &Vec::from_iter(columns.iter().map(String::as_str)));
+        let is_plain = self.is_plain_test(table, &expr);
+
+        let mut translator = Translator { schema: self, table, name: &name, fields: Vec::new(), limits_length: false };
+        let predicate = translator.predicate(&expr, DEPTH_MAX)?;
+        let Translator { fields, limits_length, .. } = translator;
         let probed = self
             .probe(table, &fields, |it| it.directives.push(Directive::new("check").with("expr", predicate.clone())));
         probed.map_err(|detail| unsupported().with_detail(detail))?;
-
-        let derived = names::check(table, &Vec::from_iter(columns.iter().map(String::as_str)));
-        let mut scope = Scope::default();
-        self.tables[table].checks.iter().for_each(|check| drop(scope.take(&check.name)));
-        let name = given.unwrap_or_else(|| scope.take_check(&derived));
-        self.refuse_constraint(table, &name)?;
+        shown.ok_or_else(unsupported)?;
+        let is_column = |field: &String| self.tables[table].columns.iter().any(|slot| slot.path == [field.as_str()]);
+        let has_formula = !fields.iter().all(is_column);
         let (field, filter) = match &predicate {
-            Input::Object(members) if members.len() == 1 && fields.contains(&members[0].0) => {
+            Input::Object(members) if members.len() == 1 && is_column(&members[0].0) => {
                 (Some(members[0].0.clone()), members[0].1.clone())
             }
             _ => (None, predicate),
         };
         let mut directive = Directive::new("check").with("expr", filter.clone());
         // Without a message, a length limit would be read back as the type `varchar`.
-        let message = (name != derived || limits_length).then(|| Input::String(names::check_message(&name)));
-        directive.set("message", message);
-        match &field {
-            Some(field) => self.member(table, field).directives.push(directive),
-            None => self.item(table).directives.push(directive),
-        }
-        self.entry(table).checks.push(CheckEntry { name, columns, field, filter });
+        let has_message = !is_derived || limits_length || has_formula;
+        directive.set("message", has_message.then(|| Input::String(names::check_message(&name))));
+        directive.set("condition", (!is_plain).then(|| Input::String(expr.to_string())));
+        let mut check = CheckEntry { name, columns, field, filter, twins: 0 };
+        let directives = self.check_directives(table, &check);
+        check.twins = directives.iter().filter(|each| check.has_filter(each)).count();
+        directives.push(directive);
+        self.entry(table).checks.push(check);
         Ok(())
     }
 
@@ -47,21 +56,90 @@ impl Schema {
     pub(super) fn drop_check(&mut self, table: &str, name: &str) {
         let checks = &mut self.entry(table).checks;
         let check = checks.remove(checks.iter().position(|check| check.name == name).expect("the check was looked up"));
-        let directives = match &check.field {
+        let is_later =
+            |it: &&mut CheckEntry| (&it.field, &it.filter) == (&check.field, &check.filter) && it.twins > check.twins;
+        checks.iter_mut().filter(is_later).for_each(|later| later.twins -= 1);
+        let directives = self.check_directives(table, &check);
+        let removed = directives.remove(check.position(directives));
+        if check.field.is_none() && removed.argument("condition").is_some() {
+            self.remove_formulas(table, &tested_fields(&check.filter));
+        }
+    }
+
+    /// Renames a check that is known to exist.
+    pub(super) fn name_check(&mut self, table: &str, old: &str, new: &str) {
+        let check = self.entry(table).checks.iter_mut().find(|it| it.name == old).expect("the check was looked up");
+        new.clone_into(&mut check.name);
+        let check = check.clone();
+        let directives = self.check_directives(table, &check);
+        let at = check.position(directives);
+        let is_in_message = texts(directives[at].argument("message")) == [names::check_message(old)];
+        if is_in_message {
+            directives[at].set("message", Some(Input::String(names::check_message(new))));
+        }
+        directives[at].set("sql", (!is_in_message).then(|| Input::String(new.to_owned())));
+    }
+
+    fn check_directives(&mut self, table: &str, check: &CheckEntry) -> &mut Vec<Directive> {
+        match &check.field {
             Some(field) => &mut self.member(table, field).directives,
             None => &mut self.item(table).directives,
+        }
+    }
+
+    /// Whether a condition is printed from its filter as it was written: one column against literals.
+    fn is_plain_test(&self, table: &str, expr: &Expr) -> bool {
+        let (column, operands) = match expr {
+            Expr::BinaryOp { left, op, right } if COMPARISONS.iter().any(|(_, each)| *each == op.to_string()) => {
+                (left, vec![&**right])
+            }
+            Expr::Between { expr, negated: false, low, high } => (expr, vec![&**low, &**high]),
+            Expr::InList { expr, list, .. } => (expr, list.iter().collect()),
+            _ => return false,
         };
-        let is_it = |each: &Directive| each.name == "check" && each.argument("expr") == Some(&check.filter);
-        let at = directives.iter().rposition(is_it).expect("names are in sync with the SDL");
-        directives.remove(at);
+        let Expr::Identifier(column) = &**column else { return false };
+        let is_number = self.column(table, &identifier(column)).is_ok_and(|slot| slot.sql.ty.category() == 'N');
+        operands.into_iter().all(|operand| match operand {
+            Expr::Value(ValueWithSpan { value: Value::Number(digits, _), .. }) => digits.parse::<i16>().is_ok(),
+            Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(_), .. }) => !is_number,
+            _ => false,
+        })
+    }
+}
+
+impl CheckEntry {
+    fn has_filter(&self, directive: &Directive) -> bool {
+        directive.name == "check" && directive.argument("expr") == Some(&self.filter)
+    }
+
+    fn position(&self, directives: &[Directive]) -> usize {
+        let same = directives.iter().enumerate().filter(|(_, each)| self.has_filter(each));
+        same.take(self.twins + 1).last().expect("names are in sync with the SDL").0
+    }
+}
+
+/// The fields that a filter of a type tests.
+fn tested_fields(filter: &Input) -> Vec<String> {
+    match filter {
+        Input::List(parts) => parts.iter().flat_map(tested_fields).collect(),
+        Input::Object(members) => {
+            let fields = |(name, part): &(String, Input)| match name.as_str() {
+                "and" | "or" | "not" => tested_fields(part),
+                _ => vec![name.clone()],
+            };
+            members.iter().flat_map(fields).collect()
+        }
+        _ => Vec::new(),
     }
 }
 
 struct Translator<'a> {
-    schema: &'a Schema,
+    schema: &'a mut Schema,
     table: &'a str,
-    /// The columns that the condition has referenced so far.
-    slots: Vec<Slot>,
+    /// The name of the check.
+    name: &'a str,
+    /// The fields that the filter has tested so far.
+    fields: Vec<String>,
     limits_length: bool,
 }
 
@@ -70,17 +148,36 @@ impl Translator<'_> {
         let depth = depth
             .checked_sub(1)
             .ok_or_else(|| Error::new(SqlState::STATEMENT_TOO_COMPLEX, "the check nests too deep"))?;
-        let negated = |predicate: Input, negated: bool| if negated { object("not", predicate) } else { predicate };
         match unnested(expr) {
             Expr::BinaryOp { op: op @ (Operator::And | Operator::Or), .. } => {
                 let parts = chain(unnested(expr), op).into_iter().map(|part| self.predicate(part, depth));
                 let parts = parts.collect::<Result<_>>()?;
                 Ok(if *op == Operator::And { all(parts) } else { object("or", Input::List(parts)) })
             }
-            Expr::UnaryOp { op: UnaryOperator::Not, expr } => Ok(negated(self.predicate(expr, depth)?, true)),
-            Expr::IsNull(column) => self.test(column, "isNull", |_, _| Ok(Input::Bool(true))),
-            Expr::IsNotNull(column) => self.test(column, "isNull", |_, _| Ok(Input::Bool(false))),
-            column @ Expr::Identifier(_) => self.test(column, "eq", |_, _| Ok(Input::Bool(true))),
+            Expr::UnaryOp { op: UnaryOperator::Not, expr } => Ok(object("not", self.predicate(expr, depth)?)),
+            test => match self.filter(test) {
+                Err(error) if error.code == SqlState::FEATURE_NOT_SUPPORTED => self.formula(test),
+                filter => filter,
+            },
+        }
+    }
+
+    /// A test of a hidden field that computes the condition.
+    fn formula(&mut self, expr: &Expr) -> Result<Input> {
+        let formula = self.schema.formula(self.table, expr);
+        let field = formula.and_then(|formula| self.schema.add_formula(self.table, self.name, Type::Bool, formula));
+        let field = field.map_err(|error| Error { message: unsupported().message, ..error })?;
+        self.fields.push(field.clone());
+        Ok(object(&field, object("eq", Input::Bool(true))))
+    }
+
+    /// A test of one column against constants.
+    fn filter(&mut self, expr: &Expr) -> Result<Input> {
+        let negated = |predicate: Input, negated: bool| if negated { object("not", predicate) } else { predicate };
+        match expr {
+            Expr::IsNull(column) => self.test(column, "isNull", Input::Bool(true)),
+            Expr::IsNotNull(column) => self.test(column, "isNull", Input::Bool(false)),
+            column @ Expr::Identifier(_) => self.test(column, "eq", Input::Bool(true)),
             Expr::InList { expr, list, negated } => {
                 let items = list.iter().map(constant).collect::<Option<_>>().map(Constant::List);
                 self.among(expr, if *negated { "notIn" } else { "in" }, items)
@@ -132,15 +229,21 @@ impl Translator<'_> {
 
     fn compare(&mut self, column: &Expr, operator: &str, operand: &Expr) -> Result<Input> {
         let operand = constant(operand).filter(|operand| *operand != Constant::Null).ok_or_else(unsupported)?;
-        let (schema, table) = (self.schema, self.table);
-        self.test(column, operator, |field, ty| schema.operand(table, (field, ty), &operand))
+        let slot = self.column(column)?;
+        // A filter on an integer takes no fraction.
+        let is_fraction = matches!(&operand, Constant::Text(text) if text.contains('.') && text.parse::<f64>().is_ok());
+        if is_fraction && slot.sql.ty.is_integer() {
+            return Err(unsupported());
+        }
+        let operand = self.schema.operand(self.table, (&slot.path[0], slot.sql.ty), &operand)?;
+        self.test(column, operator, operand)
     }
 
     fn among(&mut self, column: &Expr, operator: &str, items: Option<Constant>) -> Result<Input> {
-        let (schema, table, items) = (self.schema, self.table, items.ok_or_else(unsupported)?);
-        self.test(column, operator, |field, ty| {
-            schema.operand(table, (field, ty.array().ok_or_else(unsupported)?), &items)
-        })
+        let (items, slot) = (items.ok_or_else(unsupported)?, self.column(column)?);
+        let ty = slot.sql.ty.array().ok_or_else(unsupported)?;
+        let items = self.schema.operand(self.table, (&slot.path[0], ty), &items)?;
+        self.test(column, operator, items)
     }
 
     fn length(&mut self, column: &Expr, least: u32, most: Option<u32>) -> Result<Input> {
@@ -161,14 +264,8 @@ impl Translator<'_> {
         Ok(object(&slot.path[0], Input::Object(filter)))
     }
 
-    fn test(
-        &mut self,
-        column: &Expr,
-        operator: &str,
-        operand: impl FnOnce(&str, Type) -> Result<Input>,
-    ) -> Result<Input> {
-        let slot = self.column(column)?;
-        Ok(object(&slot.path[0], object(operator, operand(&slot.path[0], slot.sql.ty)?)))
+    fn test(&mut self, column: &Expr, operator: &str, operand: Input) -> Result<Input> {
+        Ok(object(&self.column(column)?.path[0], object(operator, operand)))
     }
 
     /// The column that an expression refers to, ignoring the casts that `pg_dump` adds and that affect no comparison.
@@ -190,9 +287,7 @@ impl Translator<'_> {
         if !cast.is_none_or(widens) {
             return Err(unsupported());
         }
-        if self.slots.iter().all(|each| each.sql.name != name) {
-            self.slots.push(slot.clone());
-        }
+        self.fields.push(slot.path[0].clone());
         Ok(slot.clone())
     }
 }

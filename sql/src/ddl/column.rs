@@ -92,7 +92,7 @@ impl Schema {
         if entry.foreign_key(column).is_some_and(|key| key.columns.len() > 1) {
             return Err(Error::unsupported("dropping one column of a foreign key").with_hint("Drop the key first."));
         }
-        for index in entry.indexes.iter().filter(|index| has_column(&index.columns)) {
+        for index in entry.indexes.iter().filter(|index| has_column(&index.columns) || has_column(&index.include)) {
             self.remove_index(table, &index.name);
         }
         for check in entry.checks.iter().filter(|check| has_column(&check.columns)) {
@@ -109,6 +109,8 @@ impl Schema {
     pub(super) fn rename_column(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
         let field = self.own_field(table, old)?;
         self.refuse_column(table, new)?;
+        self.pin_constraint_names(table, Some(old));
+        self.rename_in_expressions(table, old, new);
         new.clone_into(&mut self.slot(table, old).sql.name);
         let rename = |name: &mut String| {
             if name == old {
@@ -134,8 +136,11 @@ impl Schema {
         if is_required(member) {
             return Ok(());
         }
-        if member.argument("relation", "onDelete") == Some(&Input::Enum("SET_NULL".into())) {
-            return Err(Error::unsupported(format_args!("NOT NULL on \"{column}\", which is ON DELETE SET NULL,")));
+        let actions = [member.argument("relation", "onDelete"), member.argument("foreignKey", "onUpdate")];
+        if actions.contains(&Some(&Input::Enum("SET_NULL".into()))) {
+            return Err(Error::unsupported(format_args!(
+                "NOT NULL on \"{column}\", which a foreign key sets to null,"
+            )));
         }
         member.field_type.push('!');
         // A schema change would fill nulls with the default, but this statement must fail instead.

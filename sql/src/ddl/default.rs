@@ -88,10 +88,6 @@ impl Schema {
         Ok(())
     }
 
-    pub(super) fn set_constant(&mut self, table: &str, column: &str, constant: &Constant) -> Result<()> {
-        self.declare_constant((table, column), constant, None)
-    }
-
     /// The default of a column that is not numbered, for [`Schema::set_default`] once its field has changed.
     pub(super) fn declared_default(&mut self, table: &str, column: &str) -> Option<Expr> {
         let (field, ty) = (self.own_field(table, column).ok()?, self.column(table, column).ok()?.sql.ty);

@@ -1,109 +1,153 @@
-//! Foreign keys as relations. The fields of their columns are replaced by one reference field, which would lose the
-//! columns' values, so the table must be empty or the columns new.
+//! Foreign keys as relations: one reference field with `@foreignKey` takes the place of the fields of their columns.
 
 use super::column::FIELDS_MAX;
-use super::column_type::FieldType;
+use super::constraint::{deferral, deferral_argument};
 use super::naming::camel_case;
-use super::schema::{
-    IndexEntry, ReferenceEntry, Schema, is_required, list, named_type, one_or_list, texts, unqualified,
-};
-use crate::tables::{IndexKind, names};
-use sqlparser::ast::{ForeignKeyConstraint, ReferentialAction};
+use super::schema::{ReferenceEntry, Schema, is_required, named_type, one_or_list, texts, unqualified};
+use crate::tables::{IndexKind, can_refer, names};
+use sqlparser::ast::{ConstraintReferenceMatchKind, DataType, ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::capitalize;
 use vivarium_schema::sdl::outline::{Directive, Item};
-use vivarium_sql_engine::{Error, Result, SqlState, identifier};
+use vivarium_sql_engine::{Error, NO_MODIFIER, Result, SqlState, Type, identifier};
 
 impl Schema {
-    pub(super) fn add_foreign_key(
-        &mut self,
-        table: &str,
-        columns: &[String],
-        constraint: &ForeignKeyConstraint,
-        given: Option<String>,
-    ) -> Result<()> {
-        let key = self.reference(table, columns, constraint)?;
-        let fields = self.replaced_fields(table, &key)?;
+    pub(super) fn add_foreign_key(&mut self, table: &str, constraint: &ForeignKeyConstraint) -> Result<()> {
+        let key = self.reference(table, constraint)?;
         self.refuse_constraint(table, &key.name)?;
-        if given.is_some_and(|given| given != key.name) {
-            self.notices.push(format!("the foreign key is called \"{}\": its name follows from its columns", key.name));
-        }
-        if matches!(constraint.on_update, Some(ReferentialAction::Restrict | ReferentialAction::NoAction)) {
-            self.notices.push(format!("\"{}\" is ON UPDATE CASCADE, as every foreign key is", key.name));
-        }
-        if constraint.characteristics.as_ref().is_some_and(|given| given.deferrable == Some(true)) {
-            self.notices.push(format!("\"{}\" is not deferrable: each statement checks it", key.name));
-        }
+        let fields = self.replaced_fields(table, &key)?;
         let [type_name, target_type] = [table, &key.target].map(|table| self.tables[table].type_name.clone());
-        let on_delete = on_delete(constraint)?;
         let required = Vec::from_iter(fields.iter().map(|field| is_required(self.member(table, field))));
-        if required.contains(&true) && (required.contains(&false) || on_delete == Some("SET_NULL")) {
-            return Err(Error::unsupported(
-                "a foreign key that is NOT NULL in part, or NOT NULL and ON DELETE SET NULL,",
-            ));
+        let sets_null = [constraint.on_delete, constraint.on_update].contains(&Some(ReferentialAction::SetNull));
+        if required.contains(&true) && (required.contains(&false) || sets_null) {
+            return Err(Error::unsupported("a foreign key that is NOT NULL in part, or NOT NULL and SET NULL,"));
         }
         let (field, inverse) = self.relation_names(table, &key, &fields)?;
-        self.free_name(&format!("{type_name}.{field}"))?;
-        self.free_name(&format!("{target_type}.{inverse}"))?;
-        if key.columns.iter().any(|column| !self.slot(table, column).is_empty) {
-            let hint =
-                "Add a column with REFERENCES, fill it with UPDATE, drop the old column, and rename the new one.";
-            self.require_empty(table, "making a column a foreign key", hint);
-        }
-
         let mut member = Item::member(&field, &format!("{target_type}{}", if required[0] { "!" } else { "" }));
         member.set_argument("relation", "inverse", Some(Input::String(inverse.clone())));
-        member.set_argument("relation", "onDelete", on_delete.map(|name| Input::Enum(name.to_owned())));
+        member.set_argument("relation", "onDelete", on_delete(constraint)?.map(|name| Input::Enum(name.to_owned())));
         member.set_argument("column", "references", self.referenced_fields(&key)?);
-        let default = self.default_text(table, &key.columns[0]);
-        self.replace_fields(table, &key, &fields, member);
+        member.directives.extend(self.foreign_key_directive(table, &key, constraint)?);
+
+        self.free_name(&format!("{type_name}.{field}"))?;
+        self.free_name(&format!("{target_type}.{inverse}"))?;
+        let has_values = self.begin_replacement(table, &key.columns)?;
+        let default = self.declared_default(table, &key.columns[0]);
+        self.join_fields(table, &key, &fields, member);
         let mut other_side = Item::member(&inverse, &format!("[{type_name}!]!"));
         other_side.set_argument("relation", "inverse", Some(Input::String(field.clone())));
         self.definition_mut(&target_type).push(other_side);
         let column = key.columns[0].clone();
         self.entry(table).foreign_keys.push(key);
         self.name_columns(table, &field);
-        default.map_or(Ok(()), |default| self.set_constant(table, &column, &default))
+        default.map_or(Ok(()), |default| self.set_default(table, &column, &default))?;
+        if has_values {
+            self.note_refusable(table);
+            self.carry_values(table, &fields, &[field])?;
+        }
+        Ok(())
     }
 
     /// Drops a foreign key that is known to exist, and keeps its columns.
     pub(super) fn drop_foreign_key(&mut self, table: &str, name: &str) -> Result<()> {
-        let entry = self.records(table)?.clone();
-        let key = entry.foreign_keys.iter().find(|key| key.name == name).expect("the key was looked up");
+        let key = self.records(table)?.foreign_keys.iter().find(|key| key.name == name).cloned();
+        let key = key.expect("the key was looked up");
         let field = self.own_field(table, &key.columns[0])?;
-        let old = self.member(table, &field).clone();
-        if self.references_to(table).any(|(_, other)| other.target_columns.iter().any(|it| key.columns.contains(it))) {
-            return Err(Error::unsupported(format_args!(
-                "dropping {name}, whose columns another foreign key refers to,"
-            )));
-        }
         // The field's rules would not carry over to the new fields.
-        if old.directive("access").is_some() {
+        if self.member(table, &field).directive("access").is_some() {
             return Err(Error::unsupported(format_args!("dropping {name}, whose field has @access rules,")));
         }
-        let hint = "Drop the table or the column instead, or copy the values to a new column first.";
-        self.require_empty(table, "dropping a foreign key", hint);
-        let indexes = Vec::from_iter(entry.indexes.iter().filter(|it| it.columns.contains(&key.columns[0])));
-        indexes.iter().for_each(|index| self.remove_index(table, &index.name));
-        self.remove_other_side(&entry.type_name, &field);
-        let at = self.item(table).members.iter().position(|member| member.name == field).expect("it was found above");
-        self.remove_member(&entry.type_name, &field);
-        self.entry(table).foreign_keys.retain(|each| each.name != name);
-        for (offset, column) in key.columns.iter().enumerate() {
-            let (sql, new) = (self.column(table, column)?.sql.clone(), self.column_field(table, column)?);
-            // Existing rows have no value for a new required field, and a field that keeps its name would be converted.
-            if is_required(&old) || new == field {
-                self.note_refusable(table);
+        let has_values = self.begin_replacement(table, &key.columns)?;
+        let default = self.declared_default(table, &key.columns[0]);
+        let fields = self.split_reference(table, &key, &field)?;
+        default.map_or(Ok(()), |default| self.set_default(table, &key.columns[0], &default))?;
+        if has_values { self.carry_values(table, &[field], &fields) } else { Ok(()) }
+    }
+
+    /// Renames a foreign key that is known to exist.
+    pub(super) fn name_foreign_key(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
+        let at = self.tables[table].foreign_keys.iter().position(|key| key.name == old).expect("the key was looked up");
+        let field = self.own_field(table, &self.tables[table].foreign_keys[at].columns[0])?;
+        set_foreign_key_argument(self.member(table, &field), "name", Some(Input::String(new.to_owned())));
+        new.clone_into(&mut self.entry(table).foreign_keys[at].name);
+        Ok(())
+    }
+
+    /// `ALTER COLUMN ... TYPE` of a foreign key's column. No value is stored in it, so none can be converted.
+    pub(super) fn retype_reference(&mut self, table: &str, column: &str, data_type: &DataType) -> Result<()> {
+        let key = self.tables[table].foreign_key(column).expect("the key was looked up").clone();
+        let at = key.columns.iter().position(|each| each == column).expect("the key has the column");
+        let [old, there] = [(table, column), (key.target.as_str(), key.target_columns[at].as_str())]
+            .map(|(table, column)| self.column(table, column).map(|slot| (slot.sql.ty, slot.sql.modifier)));
+        let (old, there) = (old?, there?);
+        let holds = |new: (Type, i32), (ty, modifier): (Type, i32)| match new.0 {
+            Type::Int2 | Type::Int4 | Type::Int8 => ty.is_integer() && ty.length() <= new.0.length(),
+            Type::Text | Type::Varchar => {
+                matches!(ty, Type::Text | Type::Varchar) && (new.1 == NO_MODIFIER || (0..=new.1).contains(&modifier))
             }
-            let mut member = Item::member(&new, if is_required(&old) { "Int!" } else { "Int" });
-            FieldType::of(sql.ty, sql.modifier)?.apply(&mut member);
-            member.set_argument("column", "default", old.argument("column", "default").cloned());
-            self.item(table).insert(at + offset, member);
-            self.slot(table, column).path = vec![new.clone()];
-            self.name_columns(table, &new);
+            _ => new == (ty, modifier),
+        };
+        let new =
+            Type::from_ast(data_type).ok().filter(|new| holds(*new, old) || holds(*new, there)).ok_or_else(|| {
+                Error::unsupported(format_args!("this change of the type of \"{column}\", which is a foreign key,"))
+                    .with_hint("Drop the foreign key, change the type, and add the key again.")
+            })?;
+        let sql = &mut self.slot(table, column).sql;
+        (sql.ty, sql.modifier) = new;
+        let (field, types) = (self.own_field(table, column)?, self.own_types(table, &key)?);
+        set_foreign_key_argument(self.member(table, &field), "types", types);
+        Ok(())
+    }
+
+    /// Spells out the types of the foreign keys to a column, before its own type changes.
+    pub(super) fn pin_reference_types(&mut self, table: &str, column: &str) {
+        let keys = self.references_to(table).filter(|(_, key)| key.target_columns.iter().any(|each| each == column));
+        for (from, key) in Vec::from_iter(keys.map(|(from, key)| (from.clone(), key.clone()))) {
+            // Links and embedded references have no directive, and follow their key.
+            if let (Ok(field), Ok(types)) = (self.own_field(&from, &key.columns[0]), self.types(&from, &key.columns)) {
+                set_foreign_key_argument(self.member(&from, &field), "types", Some(one_or_list(&types)));
+            }
         }
-        let mut declared = indexes.into_iter().filter(|index| index.kind != IndexKind::Relation);
-        declared.try_for_each(|index| self.add_index(table, &index.columns, index.kind, Some(index.name.clone())))
+    }
+
+    /// `None` where the reference says it all.
+    fn foreign_key_directive(
+        &self,
+        table: &str,
+        key: &ReferenceEntry,
+        constraint: &ForeignKeyConstraint,
+    ) -> Result<Option<Directive>> {
+        if constraint.match_kind == Some(ConstraintReferenceMatchKind::Partial) {
+            return Err(Error::unsupported("MATCH PARTIAL"));
+        }
+        let on_update = match constraint.on_update {
+            None | Some(ReferentialAction::NoAction) => None,
+            Some(ReferentialAction::Restrict) => Some("RESTRICT"),
+            Some(ReferentialAction::Cascade) => Some("CASCADE"),
+            Some(ReferentialAction::SetNull) => Some("SET_NULL"),
+            Some(ReferentialAction::SetDefault) => return Err(Error::unsupported("ON UPDATE SET DEFAULT")),
+        };
+        let is_derived = key.name == names::constraint(table, key.columns.iter().map(String::as_str), "fkey");
+        let is_full = constraint.match_kind == Some(ConstraintReferenceMatchKind::Full);
+        let mut directive = Directive::new("foreignKey");
+        directive.set("name", (!is_derived).then(|| Input::String(key.name.clone())));
+        directive.set("onUpdate", on_update.map(|name| Input::Enum(name.to_owned())));
+        directive.set("deferrable", deferral_argument(deferral(constraint.characteristics.as_ref())?));
+        directive.set("matchFull", is_full.then_some(Input::Bool(true)));
+        directive.set("types", self.own_types(table, key)?);
+        Ok((directive != following() || constraint.on_delete == Some(ReferentialAction::Restrict)).then_some(directive))
+    }
+
+    /// `types` of `@foreignKey`, unless they are those of the key.
+    fn own_types(&self, table: &str, key: &ReferenceEntry) -> Result<Option<Input>> {
+        let own = self.types(table, &key.columns)?;
+        Ok((own != self.types(&key.target, &key.target_columns)?).then(|| one_or_list(&own)))
+    }
+
+    fn types(&self, table: &str, columns: &[String]) -> Result<Vec<String>> {
+        let name =
+            |column: &String| self.column(table, column).map(|slot| slot.sql.ty.with_modifier(slot.sql.modifier));
+        columns.iter().map(name).collect()
     }
 
     /// Removes the field on the other side of a relation, if there is one.
@@ -134,7 +178,9 @@ impl Schema {
     }
 
     /// Resolves the two ends of a foreign key, in the order of its table's columns.
-    fn reference(&self, table: &str, columns: &[String], constraint: &ForeignKeyConstraint) -> Result<ReferenceEntry> {
+    fn reference(&self, table: &str, constraint: &ForeignKeyConstraint) -> Result<ReferenceEntry> {
+        let columns = Vec::from_iter(constraint.columns.iter().map(identifier));
+        let name = constraint.name.as_ref().map_or_else(|| self.constraint_name(table, &columns, "fkey"), identifier);
         let (target, target_columns) = self.referenced(constraint)?;
         if columns.len() != target_columns.len() {
             let message = "number of referencing and referenced columns for foreign key disagree";
@@ -143,9 +189,7 @@ impl Schema {
         let mut pairs = Vec::new();
         for (column, target_column) in columns.iter().zip(target_columns) {
             let (here, there) = (self.column(table, column)?.sql.ty, self.column(&target, &target_column)?.sql.ty);
-            if here != there
-                && !(here.is_integer() && there.is_integer() || here.category() == 'S' && there.category() == 'S')
-            {
+            if !can_refer(here, there) {
                 let detail = format!(
                     "Key columns \"{column}\" and \"{target_column}\" are of incompatible types: {here} and {there}."
                 );
@@ -161,7 +205,6 @@ impl Schema {
                 .with_hint("They are one field: declare them one after the other."));
         }
         let (columns, target_columns): (Vec<_>, _) = pairs.into_iter().map(|(_, here, there)| (here, there)).unzip();
-        let name = names::constraint(table, columns.iter().map(String::as_str), "fkey");
         Ok(ReferenceEntry { name, columns, target, target_columns })
     }
 
@@ -180,7 +223,7 @@ impl Schema {
             columns.clone_from(&entry.primary_key().ok_or_else(missing)?.columns);
         }
         columns.iter().try_for_each(|column| self.column(&target, column).map(drop))?;
-        if !entry.indexes.iter().any(|index| index.kind <= IndexKind::Unique && has_columns(index, &columns)) {
+        if !entry.indexes.iter().any(|index| index.is_key_over(&columns)) {
             let message =
                 format!("there is no unique constraint matching given keys for referenced table \"{target}\"");
             return Err(Error::new(SqlState::INVALID_FOREIGN_KEY, message));
@@ -208,6 +251,13 @@ impl Schema {
         }
         let fields = key.columns.iter().map(|column| self.own_field(table, column)).collect::<Result<Vec<_>>>()?;
         let item = self.definition(&entry.type_name).expect("names are in sync with the SDL");
+        let is_read = |member: &Item| {
+            let formula = texts(member.argument("computed", "expr")).concat();
+            formula.split(|it: char| !it.is_alphanumeric() && it != '_').any(|word| fields.iter().any(|it| it == word))
+        };
+        if item.members.iter().any(is_read) {
+            return refuse("a column that an expression reads");
+        }
         let mut directives = item.members.iter().filter(|it| fields.contains(&it.name)).flat_map(|it| &it.directives);
         let is_default =
             |it: &Directive| it.name == "default" || it.name == "column" && it.argument("default").is_some();
@@ -263,67 +313,28 @@ impl Schema {
         }
         Ok(Some(one_or_list(&paths)))
     }
+}
 
-    /// Replaces `fields` with `member`, in the type and everywhere they are named.
-    fn replace_fields(&mut self, table: &str, key: &ReferenceEntry, fields: &[String], mut member: Item) {
-        let (type_name, field) = (self.tables[table].type_name.clone(), member.name.clone());
-        let plain =
-            self.tables[table].indexes.iter().find(|it| it.kind == IndexKind::Plain && it.columns == key.columns);
-        if let Some(name) = plain.map(|index| index.name.clone()) {
-            self.remove_index(table, &name);
-        }
-        let old = self.member(table, &fields[0]);
-        member.directives.extend(old.directive("unique").cloned());
-        member.set_argument("column", "default", old.argument("column", "default").cloned());
-        let was_numbered = old.directive("autoIncrement").is_some();
-        old.replace(member);
-        if was_numbered {
-            self.notices.push(format!("column \"{}\" is a foreign key, and does not auto-increment", key.columns[0]));
-        }
-        for other in &fields[1..] {
-            let members = &self.item(table).members;
-            // The reference may have taken the name of one of them.
-            let at = members.iter().rposition(|member| member.name == *other).expect("names are in sync with the SDL");
-            self.item(table).remove(at);
-        }
-        let replace = |directive: &mut Directive, argument: &str| {
-            let mut names = texts(directive.argument(argument));
-            if names.iter().any(|name| fields.contains(name)) {
-                names.iter_mut().filter(|name| fields.contains(name)).for_each(|name| name.clone_from(&field));
-                names.dedup();
-                directive.set(argument, Some(if argument == "fields" { list(&names) } else { one_or_list(&names) }));
-            }
-        };
-        for directive in &mut self.item(table).directives {
-            replace(directive, if directive.name == "table" { "key" } else { "fields" });
-        }
-        let members = self.outline.definitions.iter_mut().flat_map(|item| &mut item.members);
-        let directives = members.filter(|it| named_type(it) == type_name).flat_map(|member| &mut member.directives);
-        directives.for_each(|directive| replace(directive, "references"));
-        for (column, target_column) in key.columns.iter().zip(&key.target_columns) {
-            let shown = self.slot(&key.target, target_column).sql.clone();
-            let slot = self.slot(table, column);
-            (slot.path, slot.sql.ty, slot.sql.modifier) = (vec![field.clone()], shown.ty, shown.modifier);
-        }
-        let (indexes, kind) = (&mut self.entry(table).indexes, IndexKind::Relation);
-        if indexes.iter().all(|index| index.columns != key.columns) {
-            let name = names::index(table, key.columns.iter().map(String::as_str), kind);
-            indexes.push(IndexEntry { name, columns: key.columns.clone(), kind });
-        }
+/// What a reference without `@foreignKey` does.
+fn following() -> Directive {
+    Directive::new("foreignKey").with("onUpdate", Input::Enum("CASCADE".to_owned()))
+}
+
+fn set_foreign_key_argument(member: &mut Item, argument: &str, value: Option<Input>) {
+    if value.is_some() && member.directive("foreignKey").is_none() {
+        member.directives.push(following());
+    }
+    let directive = member.directives.iter_mut().find(|directive| directive.name == "foreignKey");
+    if let Some(directive) = directive {
+        directive.set(argument, value);
     }
 }
 
-fn has_columns(index: &IndexEntry, columns: &[String]) -> bool {
-    index.columns.len() == columns.len() && index.columns.iter().all(|column| columns.contains(column))
-}
-
-/// `onDelete` of `@relation`; `None` for its default, which restricts. A reference follows every update of its key.
+/// `onDelete` of `@relation`; `None` for its default.
 pub(super) fn on_delete(constraint: &ForeignKeyConstraint) -> Result<Option<&'static str>> {
-    if let Some(action @ (ReferentialAction::SetNull | ReferentialAction::SetDefault)) = &constraint.on_update {
-        return Err(Error::unsupported(format_args!("ON UPDATE {action}")));
-    }
     match constraint.on_delete {
-        None | Some(ReferentialAction::Restrict | ReferentialAction::NoAction) => Ok(None),
+        None | Some(ReferentialAction::NoAction) => Ok(None),
+        Some(ReferentialAction::Restrict) => Ok(Some("RESTRICT")),
         Some(ReferentialAction::Cascade) => Ok(Some("CASCADE")),
         Some(ReferentialAction::SetNull) => Ok(Some("SET_NULL")),
         Some(ReferentialAction::SetDefault) => Err(Error::unsupported("ON DELETE SET DEFAULT")),

@@ -1,38 +1,69 @@
-//! Primary keys, unique constraints and indexes: `@table(key:)`, `@unique` and `@index`.
+//! Primary keys, unique constraints and indexes: `@table(key:)`, `@unique` and `@index`, one directive for each.
 
 use super::Dropping;
+use super::constraint::{beside, deferral, deferral_argument};
 use super::schema::{IndexEntry, Schema, has_dependents, list, one_or_list, texts, unqualified};
-use crate::tables::{IndexKind, names};
-use sqlparser::ast::{self, Expr, IndexColumn, IndexType, ObjectName};
+use crate::tables::{Deferral, IndexKind, names};
+use sqlparser::ast::{self, Expr, Ident, IndexColumn, IndexType, ObjectName};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
 use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
 
 /// The SDL's limits.
-const ELEMENTS_MAX: usize = 8;
+pub(super) const ELEMENTS_MAX: usize = 8;
 const INDEXES_MAX: usize = 64;
+
+/// A key or an index, as a statement declares it.
+pub(super) struct NewIndex<'a> {
+    pub(super) name: Option<String>,
+    /// Never `UniquePartial`, which follows from the rest.
+    pub(super) kind: IndexKind,
+    pub(super) is_constraint: bool,
+    pub(super) deferral: Deferral,
+    /// `None` is `btree`.
+    pub(super) method: Option<&'static str>,
+    pub(super) elements: &'a [IndexColumn],
+    pub(super) include: &'a [Ident],
+    pub(super) predicate: Option<&'a Expr>,
+}
+
+impl NewIndex<'_> {
+    /// An index without elements.
+    pub(super) fn plain(name: Option<String>) -> Self {
+        let (kind, deferral) = (IndexKind::Plain, Deferral::Never);
+        NewIndex {
+            name,
+            kind,
+            is_constraint: false,
+            deferral,
+            method: None,
+            elements: &[],
+            include: &[],
+            predicate: None,
+        }
+    }
+
+    /// A constraint without elements.
+    pub(super) fn key(kind: IndexKind, name: Option<String>, deferral: Deferral) -> Self {
+        NewIndex { kind, is_constraint: true, deferral, ..NewIndex::plain(name) }
+    }
+}
 
 impl Schema {
     pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
-        let (table, name) = (unqualified(&create.table_name)?, create.name.as_ref().map(unqualified).transpose()?);
-        let entry = self.table(&table)?;
-        if let Some(name) = name.as_ref().filter(|name| create.if_not_exists && self.has_relation(&index_name(name))) {
+        let table = unqualified(&create.table_name)?;
+        let name = create.name.as_ref().map(unqualified).transpose()?.map(|key| names::split(&key).1.to_owned());
+        let exists = |key: &str| self.has_relation(key) || self.find_index(key).is_ok();
+        let is_link_table = self.table(&table)?.links.is_some();
+        if let Some(name) = name.as_ref().filter(|name| create.if_not_exists && exists(&beside(&table, name))) {
             self.notices.push(format!("relation \"{name}\" already exists, skipping"));
             return Ok(());
-        }
-        if create.predicate.is_some() {
-            return Err(Error::unsupported("a partial index").with_hint("Index all rows: leave WHERE out."));
         }
         if create.nulls_distinct == Some(false) {
             return Err(Error::unsupported("NULLS NOT DISTINCT"));
         }
-        if let Some(method) =
-            create.using.as_ref().filter(|it| !matches!(it, IndexType::BTree | IndexType::Hash | IndexType::BRIN))
-        {
-            return Err(Error::unsupported(format_args!("an index USING {method}"))
-                .with_hint("Every index is ordered: leave USING out."));
-        }
-        if entry.links.is_some() && !create.unique {
+        let method = method(create)?;
+        if is_link_table && !create.unique {
             self.notices.push(format!("\"{table}\" is a many-to-many relation, and indexed from both ends already"));
             return Ok(());
         }
@@ -40,66 +71,87 @@ impl Schema {
             self.note_refusable(&table);
         }
         let kind = if create.unique { IndexKind::Unique } else { IndexKind::Plain };
-        self.add_index(&table, &column_names(&create.columns)?, kind, name)
+        let (elements, include, predicate) = (&create.columns[..], &create.include[..], create.predicate.as_ref());
+        self.add_index(&table, NewIndex { kind, method, elements, include, predicate, ..NewIndex::plain(name) })
     }
 
-    pub(super) fn add_index(
-        &mut self,
-        table: &str,
-        columns: &[String],
-        kind: IndexKind,
-        given: Option<String>,
-    ) -> Result<()> {
+    pub(super) fn add_index(&mut self, table: &str, new: NewIndex<'_>) -> Result<()> {
         let entry = self.records(table)?;
-        if kind == IndexKind::Primary && entry.primary_key().is_some() {
-            return Err(Error::new(
-                SqlState::INVALID_TABLE_DEFINITION,
-                format!("multiple primary keys for table \"{table}\" are not allowed"),
-            ));
+        if new.kind == IndexKind::Primary && entry.primary_key().is_some() {
+            let message = format!("multiple primary keys for table \"{table}\" are not allowed");
+            return Err(Error::new(SqlState::INVALID_TABLE_DEFINITION, message));
         }
-        let derived = names::index(table, columns.iter().map(String::as_str), kind);
-        let given = given.map(|name| index_name(&name)).filter(|name| *name != index_name(&derived));
-        let paths = self.index_paths(table, columns, kind)?;
-        let same = entry.indexes.iter().find(|index| index.columns == columns).cloned();
-        if let Some(name) = &given {
-            self.refuse_taken(name)?;
+        if entry.indexes.len() >= INDEXES_MAX {
+            let message = format!("a table has at most {INDEXES_MAX} indexes");
+            return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        match same {
-            Some(same) if same.kind <= kind || kind == IndexKind::Plain => {
-                self.notices.push(format!("no index is added: \"{}\" has the same columns", same.name));
-                return Ok(());
-            }
-            Some(same) => self.remove_index(table, &same.name),
-            None if paths.is_empty() => {
-                self.notices.push("no index is added: every index ends with the id".to_owned());
-                return Ok(());
-            }
-            None => {}
-        }
-        if self.tables[table].indexes.iter().filter(|index| index.kind != IndexKind::Relation).count() >= INDEXES_MAX {
-            return Err(Error::new(
-                SqlState::PROGRAM_LIMIT_EXCEEDED,
-                format!("a table has at most {INDEXES_MAX} indexes"),
-            ));
-        }
+        let include = Vec::from_iter(new.include.iter().map(identifier));
+        include.iter().try_for_each(|column| self.column(table, column).map(drop))?;
+        let parts = self.index_parts(table, &new)?;
+        let name = self.index_name(table, &new, &[&parts.labels[..], &include[..]].concat())?;
+        let paths = self.stored_paths(table, &name, &parts, new.kind)?;
+        let is_key = new.kind <= IndexKind::Unique && parts.is_over_columns();
+        let kind = if is_key || new.kind == IndexKind::Plain { new.kind } else { IndexKind::UniquePartial };
+        let index =
+            IndexEntry { name, columns: parts.columns.clone(), kind, is_constraint: new.is_constraint, include };
+
+        let mut directive = Directive::new(if kind == IndexKind::Plain { "index" } else { "unique" });
+        let is_spelled = !parts.is_over_columns() || !self.is_stored_whole(table, &index);
+        let is_of_field = matches!(&paths[..], [only] if !only.contains('.')) && !is_spelled;
+        directive.set("fields", (!is_of_field && !paths.is_empty()).then(|| list(&paths)));
+        self.name_new_index(table, &index, &paths, is_spelled, &mut directive);
+        let constraint = match kind {
+            IndexKind::Primary => self.has_twin(table, &index).then_some("PRIMARY"),
+            IndexKind::Plain => None,
+            _ => Some(if new.is_constraint { "UNIQUE" } else { "NONE" }),
+        };
+        let has_options = parts.options.iter().any(|options| !options.is_empty());
+        directive.set("constraint", constraint.map(|name| Input::Enum(name.to_owned())));
+        directive.set("deferrable", deferral_argument(new.deferral));
+        directive.set("using", new.method.map(|method| Input::String(method.to_owned())));
+        directive.set("expressions", is_spelled.then(|| list(&parts.sources())));
+        directive.set("options", has_options.then(|| one_or_list(&parts.options)));
+        directive.set("include", (!index.include.is_empty()).then(|| list(&index.include)));
+        directive.set("predicate", parts.predicate.as_ref().map(|expr| Input::String(expr.to_string())));
         if kind == IndexKind::Primary {
             self.refuse_other_key(table)?;
-            columns.iter().try_for_each(|column| self.require(table, column))?;
+            index.columns.iter().try_for_each(|column| self.require(table, column))?;
             self.item(table).set_argument("table", "key", Some(one_or_list(&paths)));
         }
-        let mut directive = Directive::new(if kind == IndexKind::Plain { "index" } else { "unique" });
-        let is_of_field = matches!(&paths[..], [only] if !only.contains('.'));
-        directive.set("fields", (!is_of_field).then(|| list(&paths)));
-        directive.set("name", given.clone().map(Input::String));
         if is_of_field { self.member(table, &paths[0]) } else { self.item(table) }.directives.push(directive);
-        self.entry(table).indexes.push(IndexEntry { name: given.unwrap_or(derived), columns: columns.to_vec(), kind });
+        self.entry(table).indexes.push(index);
         Ok(())
+    }
+
+    /// `USING INDEX`: a unique index becomes a constraint.
+    pub(super) fn adopt_index(&mut self, table: &str, key: &ast::ConstraintUsingIndex, kind: IndexKind) -> Result<()> {
+        let (owner, old) = self.find_index(&beside(table, &identifier(&key.index_name)))?;
+        let index = self.tables[&owner].index(&old).expect("the index was looked up").clone();
+        if owner != table || index.is_constraint {
+            let message = format!("index \"{old}\" is of another table, or already associated with a constraint");
+            return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
+        let is_sorted =
+            self.index_directive(table, &index).is_some_and(|(all, at)| all[at].argument("options").is_some());
+        if index.kind != IndexKind::Unique || is_sorted {
+            let message = format!("\"{old}\" is not a unique index over whole columns in their default order");
+            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message));
+        }
+        self.remove_index(table, &old);
+        let name = key.name.as_ref().map_or(old, identifier);
+        let quoted = |names: &[String]| Vec::from_iter(names.iter().map(|name| Ident::with_quote('"', name)));
+        let elements = Vec::from_iter(quoted(&index.columns).into_iter().map(IndexColumn::from));
+        let new = NewIndex::key(kind, Some(name), deferral(key.characteristics.as_ref())?);
+        self.add_index(table, NewIndex { elements: &elements, include: &quoted(&index.include), ..new })
     }
 
     pub(super) fn drop_indexes(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
         for name in names {
-            match self.find_index(name) {
-                Ok((table, name)) => self.drop_index(&table, &name, options)?,
+            match self.find_index(&unqualified(name)?) {
+                Ok((table, name)) => {
+                    self.refuse_constraint_index(&table, &name)?;
+                    self.drop_index(&table, &name, options)?;
+                }
                 Err(error) if options.if_exists => self.notices.push(error.message + ", skipping"),
                 Err(error) => return Err(error),
             }
@@ -110,20 +162,21 @@ impl Schema {
     /// Drops an index or a key that is known to exist.
     pub(super) fn drop_index(&mut self, table: &str, name: &str, options: Dropping) -> Result<()> {
         let index = self.records(table)?.index(name).expect("the index was looked up").clone();
-        if index.kind == IndexKind::Relation || self.index_paths(table, &index.columns, index.kind)?.is_empty() {
-            let what = format!("index {name}");
-            return Err(has_dependents(&what, &format!("the relation or the id of table {table}")));
+        if index.kind == IndexKind::Primary && self.column(table, &index.columns[0])?.path.is_empty() {
+            return Err(has_dependents(&format!("index {name}"), &format!("the id of table {table}")));
         }
-        let is_over = |columns: &[String]| {
-            columns.len() == index.columns.len() && columns.iter().all(|it| index.columns.contains(it))
+        // A foreign key depends on the first key over its columns.
+        let is_first = |columns: &[String]| {
+            let mut keys = self.tables[table].indexes.iter().filter(|key| key.is_key_over(columns));
+            keys.next().is_some_and(|key| key.name == name)
         };
-        let dependents = self
-            .references_to(table)
-            .filter(|(_, key)| index.kind <= IndexKind::Unique && is_over(&key.target_columns));
+        let dependents = self.references_to(table).filter(|(_, key)| is_first(&key.target_columns));
         for (from, key) in Vec::from_iter(dependents.map(|(from, key)| (from.clone(), key.name.clone()))) {
+            let dependent = format!("constraint {key} on table {from}");
             if !options.cascade {
-                return Err(has_dependents(&format!("index {name}"), &format!("constraint {key} on table {from}")));
+                return Err(has_dependents(&format!("index {name}"), &dependent));
             }
+            self.notices.push(format!("drop cascades to {dependent}"));
             self.drop_foreign_key(&from, &key)?;
         }
         if self.index_directive(table, &index).is_none() {
@@ -131,28 +184,39 @@ impl Schema {
                 .with_detail("The SDL does not declare it: it belongs to a one-to-one relation, or to @ttl."));
         }
         self.remove_index(table, name);
-        // A foreign key gets its own index back once no key covers it.
-        let (entry, kind) = (self.entry(table), IndexKind::Relation);
-        if entry.foreign_keys.iter().any(|key| key.columns == index.columns) {
-            let name = names::index(table, index.columns.iter().map(String::as_str), kind);
-            entry.indexes.push(IndexEntry { name, columns: index.columns, kind });
-        }
         Ok(())
     }
 
     pub(super) fn rename_index(&mut self, old: &ObjectName, new: &ObjectName) -> Result<()> {
-        let ((table, old), new) = (self.find_index(old)?, index_name(&unqualified(new)?));
-        self.refuse_taken(&new)?;
-        let index = self.records(&table)?.index(&old).expect("the index was looked up").clone();
+        let missing = |error: Error| Error { code: SqlState::UNDEFINED_TABLE, ..error };
+        let (table, old) = self.find_index(&unqualified(old)?).map_err(missing)?;
+        self.rename_own_index(&table, &old, names::split(&unqualified(new)?).1)
+    }
+
+    /// Renames an index that is known to exist, and its constraint.
+    pub(super) fn rename_own_index(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
+        let index = self.records(table)?.index(old).expect("the index was looked up").clone();
+        self.refuse_taken(&beside(table, new))?;
+        if index.is_constraint {
+            self.refuse_constraint(table, new)?;
+        }
         let (directives, at) =
-            self.index_directive(&table, &index).ok_or_else(|| Error::unsupported("renaming this index"))?;
-        directives[at].set("name", Some(Input::String(new.clone())));
-        self.entry(&table)
-            .indexes
-            .iter_mut()
-            .filter(|index| index.name == old)
-            .for_each(|index| index.name.clone_from(&new));
+            self.index_directive(table, &index).ok_or_else(|| Error::unsupported("renaming this index"))?;
+        directives[at].set("name", None);
+        directives[at].set("sql", Some(Input::String(new.to_owned())));
+        let renamed = self.entry(table).indexes.iter_mut().filter(|index| index.name == old);
+        renamed.for_each(|index| new.clone_into(&mut index.name));
         Ok(())
+    }
+
+    /// Spells out the name of an index, if it is derived.
+    pub(super) fn pin_index(&mut self, table: &str, index: &IndexEntry) {
+        let name = Input::String(index.name.clone());
+        if let Some((directives, at)) = self.index_directive(table, index)
+            && directives[at].argument("name") != Some(&name)
+        {
+            directives[at].set("sql", Some(name));
+        }
     }
 
     /// Removes an index that is known to exist, whatever depends on it.
@@ -160,73 +224,151 @@ impl Schema {
         let indexes = &mut self.entry(table).indexes;
         let index =
             indexes.remove(indexes.iter().position(|index| index.name == name).expect("the index was looked up"));
-        if let Some((directives, at)) = self.index_directive(table, &index) {
-            directives.remove(at);
+        let removed = self.index_directive(table, &index).map(|(directives, at)| directives.remove(at));
+        if let Some(removed) = removed.filter(|_| index.kind == IndexKind::UniquePartial) {
+            self.remove_formulas(table, &texts(removed.argument("fields")));
         }
         if index.kind == IndexKind::Primary {
             self.item(table).set_argument("table", "key", Some(list(&[])));
         }
     }
 
-    /// Where an index is declared.
-    fn index_directive(&mut self, table: &str, index: &IndexEntry) -> Option<(&mut Vec<Directive>, usize)> {
-        let mut paths = self.index_paths(table, &index.columns, index.kind).ok()?;
-        let (name, is_key) =
-            (if index.kind <= IndexKind::Unique { "unique" } else { "index" }, index.kind == IndexKind::Primary);
+    /// Where an index is declared: by its name in SQL, or else by its fields.
+    pub(super) fn index_directive(&mut self, table: &str, index: &IndexEntry) -> Option<(&mut Vec<Directive>, usize)> {
         // The SDL may list a primary key's fields in another order than its `@unique`.
         let sorted = |mut paths: Vec<String>| {
-            if is_key {
+            if index.kind == IndexKind::Primary {
                 paths.sort();
             }
             paths
         };
-        paths = sorted(paths);
+        let paths = self.index_paths(table, &index.columns, index.kind).ok().map(sorted);
+        let kind = if index.kind == IndexKind::Plain { "index" } else { "unique" };
         let item = self.item(table);
-        if let Some(at) =
-            item.directives.iter().position(|it| it.name == name && sorted(texts(it.argument("fields"))) == paths)
-        {
-            return Some((&mut item.directives, at));
-        }
-        let member = item.members.iter_mut().find(|member| paths == [member.name.as_str()])?;
-        let at = member.directives.iter().position(|each| each.name == name)?;
-        Some((&mut member.directives, at))
+        let of_type = item.directives.iter().enumerate().map(|(at, it)| (None, at, it, texts(it.argument("fields"))));
+        let of_members = item.members.iter().enumerate().flat_map(|(place, member)| {
+            member.directives.iter().enumerate().map(move |(at, it)| (Some(place), at, it, vec![member.name.clone()]))
+        });
+        let matching =
+            of_type.chain(of_members).filter(|(_, _, it, _)| it.name == kind).filter_map(|(place, at, it, fields)| {
+                let name = texts(it.argument("sql")).pop();
+                let fits = name.as_ref().map_or_else(|| Some(sorted(fields)) == paths, |name| *name == index.name);
+                fits.then_some((name.is_none(), place, at))
+            });
+        let (_, place, at) = matching.min()?;
+        Some((if let Some(place) = place { &mut item.members[place].directives } else { &mut item.directives }, at))
     }
 
-    /// The dotted paths of the columns' fields, up to the id. Empty if the id alone is sufficient.
+    /// The dotted paths of the columns' fields.
     pub(super) fn index_paths(&self, table: &str, columns: &[String], kind: IndexKind) -> Result<Vec<String>> {
         let mut paths: Vec<String> = Vec::new();
         let mut lists = 0;
         for (at, column) in columns.iter().enumerate() {
             let slot = self.column(table, column)?;
             if slot.path.is_empty() {
-                return Ok(if kind == IndexKind::Plain { paths } else { Vec::new() });
+                return Err(Error::unsupported("another key over the id").with_detail("The id is unique by itself."));
             }
             if columns[..at].contains(column) {
-                return Err(Error::new(
-                    SqlState::DUPLICATE_COLUMN,
-                    format!("column \"{column}\" appears twice in the index"),
-                ));
+                let message = format!("column \"{column}\" appears twice in the index");
+                return Err(Error::new(SqlState::DUPLICATE_COLUMN, message));
             }
-            let (ty, is_unique) = (slot.sql.ty, kind <= IndexKind::Unique);
+            let (ty, is_unique) = (slot.sql.ty, kind != IndexKind::Plain);
             lists += usize::from(ty.element().is_some());
-            if matches!(ty.element().unwrap_or(ty), Type::Json | Type::Jsonb)
-                || is_unique && matches!(ty, Type::Float4 | Type::Float8 | Type::Array(_))
-                || lists > 1
-            {
+            if matches!(ty.element().unwrap_or(ty), Type::Json | Type::Jsonb) || lists > usize::from(!is_unique) {
                 let what = if is_unique { "a unique key" } else { "this index" };
                 return Err(Error::unsupported(format_args!("{what} over column \"{column}\" of type {ty}")));
             }
             let key = self.tables[table].foreign_key(column).map(|key| &key.columns[..]);
             if key.is_some_and(|key| !columns.windows(key.len()).any(|window| window == key)) {
-                return Err(Error::unsupported("an index over a part of a foreign key"));
+                return Err(Error::unsupported("a key over a part of a foreign key"));
             }
             paths.push(slot.path.join("."));
         }
         paths.dedup();
         if paths.len() > ELEMENTS_MAX {
-            return Err(Error::new(SqlState::TOO_MANY_COLUMNS, format!("an index has at most {ELEMENTS_MAX} columns")));
+            return Err(Error::new(SqlState::TOO_MANY_COLUMNS, format!("a key has at most {ELEMENTS_MAX} columns")));
         }
         Ok(paths)
+    }
+
+    /// Checks the indexes over a column that has got another type.
+    pub(super) fn refit_indexes(&mut self, table: &str, column: &str) -> Result<()> {
+        let indexes = self.tables[table].indexes.clone();
+        for index in indexes.iter().filter(|index| index.columns.iter().any(|each| each == column)) {
+            let found = self.index_directive(table, index);
+            if found.is_none_or(|(directives, at)| directives[at].argument("expressions").is_none()) {
+                self.index_paths(table, &index.columns, index.kind)?;
+            }
+            if self.is_float_key(table, index) {
+                self.pin_index(table, index);
+            }
+        }
+        Ok(())
+    }
+
+    fn is_stored_whole(&self, table: &str, index: &IndexEntry) -> bool {
+        self.index_paths(table, &index.columns, index.kind).is_ok()
+    }
+
+    /// The SDL takes such a key only with a name in SQL.
+    fn is_float_key(&self, table: &str, index: &IndexEntry) -> bool {
+        let is_float =
+            |it: &String| self.column(table, it).is_ok_and(|it| matches!(it.sql.ty, Type::Float4 | Type::Float8));
+        index.kind != IndexKind::Plain && index.columns.iter().any(is_float)
+    }
+
+    /// Whether another index reads the same columns, in any order.
+    fn has_twin(&self, table: &str, index: &IndexEntry) -> bool {
+        let is_twin = |other: &IndexEntry| index.columns.iter().all(|column| other.columns.contains(column));
+        self.tables[table].indexes.iter().any(|other| other.columns.len() == index.columns.len() && is_twin(other))
+    }
+
+    /// The given name if it is free, or the one that PostgreSQL chooses.
+    fn index_name(&self, table: &str, new: &NewIndex<'_>, labels: &[String]) -> Result<String> {
+        if let Some(name) = &new.name {
+            self.refuse_taken(&beside(table, name))?;
+            if new.is_constraint {
+                self.refuse_constraint(table, name)?;
+            }
+            return Ok(name.clone());
+        }
+        let is_taken = |name: &str| {
+            self.has_relation(&beside(table, name)) || new.is_constraint && self.has_constraint(table, name)
+        };
+        Ok(match new.kind {
+            IndexKind::Primary => names::choose(table, &[], "pkey", is_taken),
+            _ => names::choose(table, labels, if new.is_constraint { "key" } else { "idx" }, is_taken),
+        })
+    }
+
+    /// Writes a name that is not the derived one: as the name of the stored index where it can be that.
+    fn name_new_index(&self, table: &str, index: &IndexEntry, paths: &[String], is_spelled: bool, to: &mut Directive) {
+        let (entry, name) = (&self.tables[table], &index.name);
+        let item = self.definition(&entry.type_name).expect("names are in sync with the SDL");
+        let is_field = |part: &str| item.members.iter().any(|member| member.name == part);
+        let is_of_reference =
+            index.kind == IndexKind::Plain && paths.len() == 1 && entry.foreign_key(&index.columns[0]).is_some();
+        let needs_sql = is_spelled || is_of_reference || self.has_twin(table, index) || self.is_float_key(table, index);
+        if !needs_sql && *name == names::index(table, index.columns.iter().map(String::as_str), index.kind) {
+            return;
+        }
+        // The derived names of stored indexes are made of fields.
+        let is_free =
+            *name == reduced(name) && !name.split('_').all(is_field) && *name != paths.join("_").replace('.', "_");
+        to.set(if is_free && !needs_sql { "name" } else { "sql" }, Some(Input::String(name.clone())));
+    }
+
+    /// A `@unique` that does not say what it is may have been created as an index, by an earlier release.
+    fn refuse_constraint_index(&mut self, table: &str, name: &str) -> Result<()> {
+        let index = self.tables[table].index(name).expect("the index was looked up").clone();
+        let found = self.index_directive(table, &index);
+        let is_stated = found.is_some_and(|(directives, at)| directives[at].argument("constraint").is_some());
+        if index.kind == IndexKind::Primary || index.is_constraint && is_stated {
+            let message = format!("cannot drop index {name} because constraint {name} on table {table} requires it");
+            return Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                .with_hint(format!("You can drop constraint {name} on table {table} instead.")));
+        }
+        Ok(())
     }
 
     /// A reference to a table without a key shows ids. Adding a key would change the values it shows, so it is
@@ -242,25 +384,63 @@ impl Schema {
     }
 
     /// The table of an index, and the index's stored name.
-    fn find_index(&self, name: &ObjectName) -> Result<(String, String)> {
-        let name = unqualified(name)?;
-        let named =
-            |name: String| Some((self.tables.iter().find(|(_, it)| it.index(&name).is_some())?.0.clone(), name));
-        let found = named(name.clone()).or_else(|| named(index_name(&name)));
+    fn find_index(&self, key: &str) -> Result<(String, String)> {
+        let (schema, name) = names::split(key);
+        let named = |name: String, is_reduced: bool| {
+            let mut near = self.tables.iter().filter(|(table, _)| names::split(table).0 == schema);
+            let (table, entry) = near.find(|(_, entry)| entry.index(&name).is_some())?;
+            let item = self.definition(&entry.type_name)?;
+            let mut directives = item.directives.iter().chain(item.members.iter().flat_map(|it| &it.directives));
+            (!is_reduced || directives.any(|it| texts(it.argument("name")) == [name.as_str()]))
+                .then(|| (table.clone(), name))
+        };
+        // Earlier releases reduced every name.
+        let found = named(name.to_owned(), false).or_else(|| named(reduced(name), true));
         found.ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, format!("index \"{name}\" does not exist")))
+    }
+}
+
+impl IndexEntry {
+    /// Whether it is a unique key over these columns, in any order.
+    pub(super) fn is_key_over(&self, columns: &[String]) -> bool {
+        self.kind <= IndexKind::Unique
+            && self.columns.len() == columns.len()
+            && self.columns.iter().all(|column| columns.contains(column))
     }
 }
 
 pub(super) fn column_names(columns: &[IndexColumn]) -> Result<Vec<String>> {
     let name = |column: &IndexColumn| match &column.column.expr {
         Expr::Identifier(name) => Ok(identifier(name)),
-        _ => Err(Error::unsupported("an index over an expression").with_hint("Index a generated column.")),
+        _ => Err(Error::syntax("a constraint is over columns, and not over an expression")),
     };
     columns.iter().map(name).collect()
 }
 
-/// Reduces a name to the characters that the SDL allows in an index name.
-fn index_name(name: &str) -> String {
+/// The access method that the catalogs show. Every stored index is ordered, and serves what these methods do.
+fn method(create: &ast::CreateIndex) -> Result<Option<&'static str>> {
+    let method = match &create.using {
+        None | Some(IndexType::BTree) => return Ok(None),
+        Some(IndexType::Hash) => "hash",
+        Some(IndexType::BRIN) => "brin",
+        Some(other) => {
+            return Err(Error::unsupported(format_args!("an index USING {other}"))
+                .with_hint("Every index is ordered: leave USING out."));
+        }
+    };
+    let is_sorted = |it: &IndexColumn| it.column.options.sort.is_some() || it.column.options.nulls_first.is_some();
+    let lacking = match () {
+        () if create.unique => "unique indexes",
+        () if !create.include.is_empty() => "included columns",
+        () if create.columns.iter().any(is_sorted) => "ASC/DESC options",
+        () if create.columns.len() > 1 && method == "hash" => "multicolumn indexes",
+        () => return Ok(Some(method)),
+    };
+    Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, format!("access method \"{method}\" does not support {lacking}")))
+}
+
+/// A name in the characters that the SDL allows for a stored index.
+fn reduced(name: &str) -> String {
     let spell = |letter: char| match letter {
         _ if letter.is_ascii_alphanumeric() => letter.to_string(),
         _ if letter.is_ascii() => "_".to_owned(),

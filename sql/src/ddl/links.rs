@@ -4,7 +4,7 @@ use super::foreign_key::on_delete;
 use super::index::column_names;
 use super::schema::{Entry, IndexEntry, ReferenceEntry, Schema, Slot, check_name, list};
 use crate::tables::{IndexKind, names};
-use sqlparser::ast::{ColumnOption, CreateTable, ForeignKeyConstraint, TableConstraint};
+use sqlparser::ast::{ColumnOption, CreateTable, ForeignKeyConstraint, ReferentialAction, TableConstraint};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{capitalize, snake_case};
 use vivarium_schema::sdl::outline::Item;
@@ -100,7 +100,10 @@ impl Schema {
         let (target, columns) = self.referenced(constraint).ok()?;
         let is_primary = self.tables[&target].primary_key()?.columns == columns && columns.len() == 1;
         let on_delete = on_delete(constraint).ok().filter(|action| is_primary && *action != Some("SET_NULL"))?;
-        Some(End { column, target, target_column: columns[0].clone(), restricts: on_delete.is_none() })
+        let nulls_keys =
+            matches!(constraint.on_update, Some(ReferentialAction::SetNull | ReferentialAction::SetDefault));
+        let restricts = on_delete != Some("CASCADE");
+        (!nulls_keys).then(|| End { column, target, target_column: columns[0].clone(), restricts })
     }
 }
 
@@ -114,7 +117,8 @@ fn side(name: &str, target_type: &str, inverse: &str, end: &End) -> Item {
 fn entry(table: &str, type_name: String, field: String, ends: [End; 2]) -> Entry {
     let mut entry = Entry { type_name, links: Some(field), ..Entry::default() };
     let (kind, columns) = (IndexKind::Primary, Vec::from_iter(ends.iter().map(|end| end.column.clone())));
-    entry.indexes.push(IndexEntry { name: names::index(table, [], kind), columns, kind });
+    let name = names::index(table, [], kind);
+    entry.indexes.push(IndexEntry { name, columns, kind, is_constraint: true, include: Vec::new() });
     for End { column, target, target_column, .. } in ends {
         entry.columns.push(Slot {
             sql: engine::Column::new(&column, engine::Type::Unknown),

@@ -1,7 +1,7 @@
 //! Prints a catalog as DDL that PostgreSQL accepts, and from which [`super::Draft`] recreates the same tables.
 
 use crate::tables::names::{self, literal};
-use crate::tables::{Column, Filled, IndexKind, Table, Tables, quote};
+use crate::tables::{Column, Filled, Table, Tables, quote};
 use vivarium_schema::Catalog;
 
 /// The types, tables, foreign keys, indexes and comments of a catalog. Rules, history, expiry and the expressions of
@@ -19,7 +19,11 @@ pub fn print(catalog: &Catalog) -> String {
     // Foreign keys can form cycles, so they come after all tables.
     let keys = records.iter().flat_map(|table| {
         let known = table.foreign_keys.iter().filter(|key| has_printed_target(&tables, key));
-        known.map(|key| format!("ALTER TABLE {} ADD {};\n", quote(&table.name), key.definition(table)))
+        known.map(|key| {
+            let columns = key.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
+            let named = constraint(&key.name, &names::constraint(&table.name, columns, "fkey"));
+            format!("ALTER TABLE {} ADD {named}{};\n", quote(&table.name), key.definition(table))
+        })
     });
     blocks.push(keys.collect());
     blocks.extend(links.iter().map(|table| create_table(&tables, table)));
@@ -33,18 +37,17 @@ fn create_table(tables: &Tables, table: &Table) -> String {
     let mut lines = Vec::from_iter(shown().map(|column| column_definition(tables, column)));
     let mut after = String::new();
     for index in &table.indexes {
-        let columns = table.column_list(&index.columns);
         let column_names = index.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
-        let named = constraint(&index.name, &names::index(&table.name, column_names, index.kind));
-        match index.kind {
-            IndexKind::Primary => lines.push(format!("{named}PRIMARY KEY ({columns})")),
-            IndexKind::Unique => lines.push(format!("{named}UNIQUE ({columns})")),
-            _ => after += &format!("CREATE INDEX {} ON {name} ({columns});\n", quote(&index.name)),
+        if index.is_constraint {
+            let named = constraint(&index.name, &names::index(&table.name, column_names, index.kind));
+            lines.push(named + &index.constraint_definition());
+        } else {
+            after += &format!("{};\n", index.definition(&name, true));
         }
     }
     let mut checks = Vec::from_iter(&table.checks);
     checks.sort_by_key(|check| &check.name);
-    lines.extend(checks.iter().map(|check| format!("CONSTRAINT {} CHECK {}", quote(&check.name), check.condition)));
+    lines.extend(checks.iter().map(|check| format!("CONSTRAINT {} CHECK ({})", quote(&check.name), check.pretty)));
     if table.links.is_some() {
         let known = table.foreign_keys.iter().filter(|key| has_printed_target(tables, key));
         lines.extend(known.map(|key| key.definition(table)));

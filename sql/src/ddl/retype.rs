@@ -21,10 +21,10 @@ impl Schema {
         if using.is_some_and(|using| !is_plain_cast(using, column, data_type)) {
             return Err(Error::unsupported("USING with more than a cast to the new type").with_hint(BY_HAND));
         }
-        if let Some(key) = self.tables[table].foreign_key(column) {
-            self.notices.push(format!("column \"{column}\" always has the type of its key in \"{}\"", key.target));
-            return Ok(());
+        if self.tables[table].foreign_key(column).is_some() {
+            return self.retype_reference(table, column, data_type);
         }
+        self.pin_reference_types(table, column);
         self.fill_now(table, field)?;
         let (new, old) = (self.field_type((table, column), data_type)?, self.column(table, column)?.clone());
         if new.is_serial {
@@ -59,9 +59,7 @@ impl Schema {
         new.apply(member);
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);
-        for index in self.tables[table].indexes.iter().filter(|index| index.columns.iter().any(|it| it == column)) {
-            self.index_paths(table, &index.columns, index.kind)?;
-        }
+        self.refit_indexes(table, column)?;
         default.map_or(Ok(()), |default| self.set_default(table, column, &default))
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Schema {
     pub(super) tables: BTreeMap<String, Entry>,
     /// The SDL's name of each enum, by its name in SQL.
     pub(super) enums: BTreeMap<String, String>,
+    /// The text before the first edit.
+    pub(super) first_text: Arc<str>,
     /// Earlier SDL texts that must be applied before the current one.
     pub(super) steps: Vec<Arc<str>>,
     /// The types and fields, as `Type` and `Type.field`, that the last step still has.
@@ -72,6 +74,8 @@ pub(super) struct IndexEntry {
     pub(super) name: String,
     pub(super) columns: Vec<String>,
     pub(super) kind: IndexKind,
+    pub(super) is_constraint: bool,
+    pub(super) include: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -90,6 +94,8 @@ pub(super) struct CheckEntry {
     pub(super) field: Option<String>,
     /// The directive's `expr`.
     pub(super) filter: Input,
+    /// How many directives with the same `expr` come before it there.
+    pub(super) twins: usize,
 }
 
 impl Schema {
@@ -107,6 +113,7 @@ impl Schema {
             Some((names::key(&each.schema, &each.name), catalog.enum_type(each.id)?.name.clone()))
         };
         Ok(Schema {
+            first_text: outline.to_string().into(),
             outline,
             tables: tables.iter().map(|it| (names::key(&it.schema, &it.name), Entry::of(catalog, it))).collect(),
             is_zone_utc: true,
@@ -213,18 +220,6 @@ impl Schema {
         self.require_place(name)
     }
 
-    pub(super) fn refuse_constraint(&self, table: &str, name: &str) -> Result<()> {
-        let entry = &self.tables[table];
-        let names = entry.checks.iter().map(|each| &each.name).chain(entry.foreign_keys.iter().map(|each| &each.name));
-        if names.into_iter().any(|each| each == name) {
-            return Err(Error::new(
-                SqlState::DUPLICATE_OBJECT,
-                format!("constraint \"{name}\" for relation \"{table}\" already exists"),
-            ));
-        }
-        check_name(name)
-    }
-
     /// The references to a table, each with the table that has it.
     pub(super) fn references_to<'s>(
         &'s self,
@@ -271,12 +266,17 @@ impl Entry {
             let declared = &collection.checks[check.declared?];
             let field = declared.field.and_then(|id| collection.field(id)).map(|field| field.name.clone());
             let filter = field.as_ref().map_or(Some(&declared.predicate), |field| declared.predicate.field(field))?;
-            Some(CheckEntry { name: check.name.clone(), columns: names(&check.columns), field, filter: filter.clone() })
+            let earlier = &collection.checks[..check.declared?];
+            let twins = earlier.iter().filter(|it| (it.field, &it.predicate) == (declared.field, &declared.predicate));
+            let (name, columns) = (check.name.clone(), names(&check.columns));
+            Some(CheckEntry { name, columns, field, filter: filter.clone(), twins: twins.count() })
         };
         let index = |each: &tables::Index| IndexEntry {
             name: each.name.clone(),
             columns: names(&each.columns),
             kind: each.kind,
+            is_constraint: each.is_constraint,
+            include: each.include.clone(),
         };
         let reference = |key: &tables::ForeignKey| ReferenceEntry {
             name: key.name.clone(),

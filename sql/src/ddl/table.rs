@@ -1,20 +1,17 @@
 //! `CREATE`, `ALTER` and `DROP TABLE`, and `COMMENT`.
 
 use super::Dropping;
-use super::index::column_names;
+use super::namespace::schema_argument;
 use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
 use super::sequence::Numbering;
-use crate::tables::IndexKind;
+use crate::tables::names;
 use sqlparser::ast::{
-    self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior, Ident,
-    ObjectName, SqlOption, TableConstraint,
+    self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior,
+    ObjectName, SqlOption,
 };
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
 use vivarium_sql_engine::{self as engine, Error, Result, SqlState, Type, hint, identifier, object_name};
-
-use super::namespace::schema_argument;
-use crate::tables::names;
 
 /// The SDL's limit on types.
 const TYPES_MAX: usize = 1_000;
@@ -185,6 +182,9 @@ impl Schema {
             Operation::DropConstraint { if_exists, name, drop_behavior } => {
                 self.drop_constraint(table, &identifier(name), dropping(if_exists, drop_behavior))
             }
+            Operation::RenameConstraint { old_name, new_name } => {
+                self.rename_constraint(table, &identifier(old_name), &identifier(new_name))
+            }
             // Every constraint is validated when it is added.
             Operation::ValidateConstraint { .. } => Ok(()),
             Operation::OwnerTo { .. } => {
@@ -204,89 +204,11 @@ impl Schema {
         }
     }
 
-    /// Keys come before foreign keys, which may refer to them, and those before what needs to know the fields.
-    fn add_constraints(&mut self, table: &str, columns: &[ColumnDef], constraints: &[TableConstraint]) -> Result<()> {
-        let options = || columns.iter().flat_map(|column| column.options.iter().map(move |option| (column, option)));
-        let rank = |constraint: &TableConstraint| match constraint {
-            TableConstraint::PrimaryKey(_) => 0,
-            TableConstraint::Unique(_) => 1,
-            TableConstraint::ForeignKey(_) => 2,
-            _ => 3,
-        };
-        for round in 0..4 {
-            for (column, option) in options() {
-                let (columns, name) = ([identifier(&column.name)], option.name.as_ref().map(identifier));
-                match (round, &option.option) {
-                    (0, ColumnOption::PrimaryKey(_)) => self.add_index(table, &columns, IndexKind::Primary, name)?,
-                    (1, ColumnOption::Unique(_)) => self.add_index(table, &columns, IndexKind::Unique, name)?,
-                    (2, ColumnOption::ForeignKey(key)) => self.add_foreign_key(table, &columns, key, name)?,
-                    (3, ColumnOption::Check(check)) => self.add_check(table, &check.expr, name)?,
-                    (3, ColumnOption::Generated { generation_expr: Some(expr), .. }) => {
-                        self.compute(table, &columns[0], expr)?;
-                    }
-                    _ => {}
-                }
-            }
-            let mut due = constraints.iter().filter(|constraint| rank(constraint) == round);
-            due.try_for_each(|constraint| self.add_constraint(table, constraint))?;
-        }
-        Ok(())
-    }
-
-    fn add_constraint(&mut self, table: &str, constraint: &TableConstraint) -> Result<()> {
-        self.records(table)?;
-        let name = |name: &Option<Ident>| name.as_ref().map(identifier);
-        match constraint {
-            TableConstraint::PrimaryKey(key) => {
-                self.add_index(table, &column_names(&key.columns)?, IndexKind::Primary, name(&key.name))
-            }
-            TableConstraint::Unique(key) if key.nulls_distinct != ast::NullsDistinctOption::NotDistinct => {
-                let name = name(&key.name).or_else(|| name(&key.index_name));
-                self.add_index(table, &column_names(&key.columns)?, IndexKind::Unique, name)
-            }
-            TableConstraint::Unique(_) => Err(Error::unsupported("NULLS NOT DISTINCT")),
-            TableConstraint::Index(index) => {
-                // MySQL's names of indexes are unique only within their table.
-                let name = name(&index.name).filter(|name| !self.has_relation(name));
-                self.add_index(table, &column_names(&index.columns)?, IndexKind::Plain, name)
-            }
-            TableConstraint::ForeignKey(key) => {
-                self.add_foreign_key(table, &Vec::from_iter(key.columns.iter().map(identifier)), key, name(&key.name))
-            }
-            TableConstraint::Check(check) => self.add_check(table, &check.expr, name(&check.name)),
-            TableConstraint::Exclude(_) => Err(Error::unsupported("an exclusion constraint")),
-            _ => Err(Error::unsupported("this kind of constraint")),
-        }
-    }
-
-    fn drop_constraint(&mut self, table: &str, name: &str, options: Dropping) -> Result<()> {
-        let entry = self.records(table)?;
-        if entry.foreign_keys.iter().any(|key| key.name == name) {
-            return self.drop_foreign_key(table, name);
-        }
-        if entry.index(name).is_some_and(|index| index.kind <= IndexKind::Unique) {
-            return self.drop_index(table, name, options);
-        }
-        if entry.checks.iter().any(|check| check.name == name) {
-            self.drop_check(table, name);
-            return Ok(());
-        }
-        let message = format!("constraint \"{name}\" of relation \"{table}\" does not exist");
-        if options.if_exists {
-            self.notices.push(message + ", skipping");
-            return Ok(());
-        }
-        let keys = entry.indexes.iter().filter(|index| index.kind <= IndexKind::Unique).map(|index| &*index.name);
-        let others = entry.foreign_keys.iter().map(|key| &*key.name).chain(entry.checks.iter().map(|each| &*each.name));
-        let names = Vec::from_iter(keys.chain(others)).join(", ");
-        Err(Error::new(SqlState::UNDEFINED_OBJECT, message)
-            .with_hint(format!("It has: {}.", if names.is_empty() { "none" } else { &names })))
-    }
-
     /// The type keeps its name, so GraphQL and REST stay as they are.
     fn rename_table(&mut self, old: &str, new: String) -> Result<String> {
         self.refuse_taken(&new)?;
         self.pin_link_tables(old);
+        self.pin_constraint_names(old, None);
         let entry = self.tables.remove(old).expect("the table was looked up");
         self.tables.insert(new.clone(), entry);
         for key in self.tables.values_mut().flat_map(|entry| &mut entry.foreign_keys).filter(|key| key.target == old) {

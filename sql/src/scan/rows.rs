@@ -5,6 +5,7 @@ use super::pushdown::push_down;
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
 use crate::tables::{Column, Content, Start, Table};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_schema::catalog::{Field, FieldKind};
 use vivarium_schema::database::interactive;
@@ -29,7 +30,7 @@ type Origin<'r> = (&'r Record, Option<DocumentId>);
 
 impl TableScan {
     pub fn new(source: &TableSource, table: &Table, scan: &Scan) -> Result<TableScan> {
-        let pushdown = push_down(&source.schema.catalog, table, scan);
+        let pushdown = push_down(&source.schema.catalog, &*source.searchable(table)?, scan);
         let plan = |query| source.with(|transaction| transaction.scan(query).map_err(of_failure));
         let parts: VecDeque<_> = pushdown.queries.iter().map(plan).collect::<Result<_>>()?;
         Ok(TableScan {
@@ -126,12 +127,19 @@ impl TableSource {
 
     /// Appends a column that is resolved from an id. It is null if the record is hidden from the caller.
     fn append_reference(&self, rows: &mut [Row], column: &Column, mut ids: Vec<Option<DocumentId>>) -> Result<()> {
+        let mut absent = Vec::new();
         for (at, step) in column.steps.iter().enumerate() {
             let records = self.records(step.collection, &ids)?;
+            for (row, id) in ids.iter().enumerate().filter_map(|(row, id)| Some((row, (*id)?))) {
+                if records[row].is_none() {
+                    let placeholder = self.with(|open| Ok(open.references().get(step.collection, id).cloned()))?;
+                    absent.extend(placeholder.map(|it| column.absent_value(&it, at)).transpose()?.map(|it| (row, it)));
+                }
+            }
             let values =
                 records.iter().map(|each| each.as_ref().map_or(ValueRef::Null, |each| value_at(each, &[step.field])));
             if at + 1 == column.steps.len() && matches!(column.content, Content::Value(_)) {
-                return self.append(rows, column, values);
+                return self.append(rows, column, values).map(|()| replace_last(rows, absent));
             }
             ids = values.map(id_of).collect();
         }
@@ -142,7 +150,22 @@ impl TableSource {
         {
             ids = self.records(target, &ids)?.iter().map(|record| Some(record.as_ref()?.id)).collect();
         }
-        self.append(rows, column, ids.into_iter().map(|id| id.map_or(ValueRef::Null, ValueRef::Uuid)))
+        self.append(rows, column, ids.into_iter().map(|id| id.map_or(ValueRef::Null, ValueRef::Uuid)))?;
+        replace_last(rows, absent);
+        Ok(())
+    }
+
+    /// The table for a filter to be pushed down to. One through a relation would miss the references to placeholders.
+    fn searchable<'t>(&self, table: &'t Table) -> Result<Cow<'t, Table>> {
+        self.with(|open| {
+            let mut searchable = Cow::Borrowed(table);
+            for (at, column) in table.columns.iter().enumerate() {
+                if column.steps.iter().any(|step| open.references().has_open(step.collection)) {
+                    searchable.to_mut().columns[at].is_queryable = false;
+                }
+            }
+            Ok(searchable)
+        })
     }
 
     fn records(&self, collection: CollectionId, ids: &[Option<DocumentId>]) -> Result<Vec<Option<Record>>> {
@@ -161,6 +184,14 @@ impl TableSource {
 
 fn value_at<'r>(record: &'r Record, path: &[FieldId]) -> ValueRef<'r> {
     vivarium_schema::value_at(record.document(), path)
+}
+
+/// Replaces the last value of some rows.
+fn replace_last(rows: &mut [Row], values: Vec<(usize, Value)>) {
+    for (row, value) in values {
+        rows[row].pop();
+        rows[row].push(value);
+    }
 }
 
 fn id_of(value: ValueRef<'_>) -> Option<DocumentId> {

@@ -85,7 +85,9 @@ impl TableSource {
     }
 
     fn describe(&self, table: &tables::Table) -> Result<Table> {
-        let firsts = table.indexes.iter().filter_map(|index| index.columns.first().copied()).chain(table.id_column);
+        let keys =
+            table.indexes.iter().map(|index| &index.columns).chain(table.foreign_keys.iter().map(|it| &it.columns));
+        let firsts = keys.filter_map(|columns| columns.first().copied()).chain(table.id_column);
         let mut indexed: Vec<usize> = firsts.filter(|at| table.columns[*at].is_queryable).collect();
         indexed.sort_unstable();
         indexed.dedup();

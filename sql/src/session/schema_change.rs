@@ -9,6 +9,8 @@ use super::transaction::{Block, not_in_block};
 use crate::ddl::{DdlResult, Draft, Emptiness, SchemaChangeStep};
 use crate::port::lock;
 use crate::port::message::Severity;
+use crate::scan::TableSource;
+use crate::write::{of_new_constraint, refuse_pending_references};
 use sqlparser::ast;
 use std::rc::Rc;
 use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
@@ -98,11 +100,12 @@ impl Session<'_> {
         if draft.earlier_steps() == 0 && draft.sdl() == before {
             return Ok(outcome);
         }
+        refuse_pending_references(&source)?;
         let steps = draft.finish()?;
         change.online.take_if(|online| self.edit(Rc::make_mut(online), statement).is_err());
         self.portals.hold_all(self.context.held_bytes_max())?;
         let records_max = if is_alone { ROWS_ALONE_MAX } else { ROWS_MAX };
-        if let Some(reason) = source.with(|open| self.apply_steps(open, &steps, records_max))? {
+        if let Some(reason) = self.apply_steps(&source, &steps, records_max)? {
             if change.online.is_none() {
                 return Err(too_large(&reason));
             }
@@ -120,18 +123,22 @@ impl Session<'_> {
     /// Applies the steps of a statement in the transaction. Returns the reason if they do not fit into one.
     fn apply_steps(
         &self,
-        open: &mut Interactive,
+        source: &TableSource,
         steps: &[SchemaChangeStep],
         records_max: usize,
     ) -> Result<Option<String>> {
-        self.check_empty(open, steps.first().map_or(&[], |step| &step.must_be_empty))?;
+        source.with(|open| self.check_empty(open, steps.first().map_or(&[], |step| &step.must_be_empty)))?;
         for step in steps {
             let edit = SchemaEdit { sdl: &step.sdl, records_max };
-            match self.context.wait(async { Ok(open.change_schema(edit).await) })? {
+            match source.wait(async |open| Ok(open.change_schema(edit).await))? {
                 Ok(()) => {}
                 Err(SchemaRefusal::TooLarge(reason)) => return Ok(Some(reason)),
                 Err(SchemaRefusal::Invalid(error)) => return Err(of_schema_change(error)),
-                Err(SchemaRefusal::Failed(failure)) => return Err(of_invalid_row(*failure)),
+                Err(SchemaRefusal::Failed(failure)) => {
+                    return Err(
+                        of_new_constraint(source, &step.sdl, &failure).unwrap_or_else(|| of_invalid_row(*failure))
+                    );
+                }
             }
         }
         Ok(None)

@@ -170,6 +170,7 @@ impl Session<'_> {
             self.snapshot_to_run(Mode::ReadWrite)?;
             self.portals.hold_holdable(self.context.held_bytes_max())?;
         }
+        self.transaction.snapshot.as_ref().map_or(Ok(()), crate::write::check_references)?;
         let open = self.transaction.release().filter(Interactive::has_writes);
         match self.transaction.schema_change.take() {
             Some(change) => self.commit_schema_change(&change, open)?,

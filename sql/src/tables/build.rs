@@ -2,12 +2,12 @@
 
 use super::names::{self, Scope, WantedName};
 use super::{
-    Column, Content, Enum, Filled, ForeignKey, Index, IndexKind, Links, LookupStep, SCHEMA, Start, Table, Tables,
-    condition, value,
+    Column, Content, Enum, Filled, ForeignKey, Index, Links, LookupStep, ReferentialAction, SCHEMA, Start, Table,
+    Tables, condition, indexes, value,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{self, Collection, Field, FieldKind, OnDelete, Operations, snake_case};
+use vivarium_schema::catalog::{Collection, Field, FieldKind, OnDelete, Operations, snake_case};
 use vivarium_sql_engine as engine;
 use vivarium_storage::{CollectionId, FieldId};
 
@@ -45,8 +45,8 @@ pub(super) fn tables(whole: &Catalog, visible: &Catalog) -> Tables {
         }
         tables.push(table);
     }
-    name_foreign_keys(&mut tables);
-    name_indexes(whole, &mut tables, &mut relations);
+    name_foreign_keys(whole, &mut tables);
+    indexes::add(whole, &mut tables, &mut relations);
     for table in &mut tables {
         table.checks = condition::checks(whole, table);
     }
@@ -95,7 +95,6 @@ fn records(catalog: &Catalog, collection: &Collection) -> Sketch {
     if collection.table_key().is_some() {
         add_id(&mut sketch, HIDDEN_ID);
     }
-    sketch.table.indexes = indexes(collection, &sketch.table);
     sketch
 }
 
@@ -124,7 +123,7 @@ impl Sketch {
                         let suffix = format!("_{}", if is_single { "id" } else { &part.name });
                         self.add_field(catalog, outer, at, part, suffix);
                     }
-                    self.add_foreign_key(first, target, on_delete);
+                    self.add_foreign_key(first, target, on_delete, field);
                 }
                 FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. } | FieldKind::ManyToMany { .. } => {}
             }
@@ -149,10 +148,25 @@ impl Sketch {
         self.add(WantedName { name, is_given: given.is_some() && outer.is_empty() }, column);
     }
 
-    fn add_foreign_key(&mut self, first: usize, target: CollectionId, on_delete: OnDelete) {
-        let (name, target_table, target_columns) = Default::default();
-        let columns = (first..self.columns.len()).collect();
-        self.table.foreign_keys.push(ForeignKey { name, columns, target, target_table, target_columns, on_delete });
+    /// Makes a foreign key of the columns from `first` on.
+    fn add_foreign_key(&mut self, first: usize, target: CollectionId, on_delete: OnDelete, field: &Field) {
+        let declared = field.foreign_key();
+        self.table.foreign_keys.push(ForeignKey {
+            name: declared.and_then(|key| key.name.clone()).unwrap_or_default(),
+            columns: (first..self.columns.len()).collect(),
+            target,
+            target_table: String::new(),
+            target_columns: Vec::new(),
+            on_delete: match on_delete {
+                OnDelete::Restrict if declared.is_some_and(|key| key.restricts_deletes) => ReferentialAction::Restrict,
+                OnDelete::Restrict => ReferentialAction::NoAction,
+                OnDelete::Cascade => ReferentialAction::Cascade,
+                OnDelete::SetNull => ReferentialAction::SetNull,
+            },
+            on_update: field.on_update(),
+            deferral: declared.map(|key| key.deferral).unwrap_or_default(),
+            is_match_full: declared.is_some_and(|key| key.is_match_full),
+        });
     }
 }
 
@@ -244,63 +258,52 @@ fn links(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<Sk
             let name = WantedName::new(field.column_names().get(sketch.columns.len()), derived);
             sketch.add(name, column(start.clone(), part));
         }
-        sketch.add_foreign_key(first, end, if on_delete == OnDelete::Restrict { on_delete } else { OnDelete::Cascade });
+        let on_delete = if on_delete == OnDelete::Restrict { on_delete } else { OnDelete::Cascade };
+        sketch.add_foreign_key(first, end, on_delete, field);
     }
-    let index = |columns, kind| Index { name: String::new(), id: None, columns, kind };
-    let by_far_end = index(sketch.table.foreign_keys[1].columns.clone(), IndexKind::Relation);
-    sketch.table.indexes = vec![index((0..sketch.columns.len()).collect(), IndexKind::Primary), by_far_end];
     Some(sketch)
 }
 
-/// The indexes whose elements are whole columns, without names.
-fn indexes(collection: &Collection, table: &Table) -> Vec<Index> {
-    let columns_of = |path: &[FieldId]| {
-        let start = Start::Field(path.to_vec());
-        let found = table.columns.iter().enumerate().filter(|(_, column)| column.start == start);
-        Some(Vec::from_iter(found.map(|(at, _)| at))).filter(|found| !found.is_empty())
-    };
-    let primary = collection.table_key().and_then(|key| Some((key, collection.unique_index(key)?.id)));
-    let mut indexes = Vec::new();
-    if collection.table_key().is_none() {
-        indexes.push(Index { name: String::new(), id: None, columns: vec![0], kind: IndexKind::Primary });
-    }
-    for index in &collection.indexes {
-        let elements = index.elements.iter().map(|each| columns_of(&each.path).filter(|_| each.json.is_empty()));
-        let (columns, kind): (Option<Vec<_>>, _) = match primary.filter(|(_, id)| *id == index.id) {
-            Some((key, _)) => (key.iter().map(|field| columns_of(&[*field])).collect(), IndexKind::Primary),
-            None if index.unique => (elements.collect(), IndexKind::Unique),
-            None => (elements.collect(), if index.relation { IndexKind::Relation } else { IndexKind::Plain }),
-        };
-        let columns = columns.map(|columns| columns.concat());
-        indexes.extend(columns.map(|columns| Index { name: String::new(), id: Some(index.id), columns, kind }));
-    }
-    indexes.sort_by(|one, other| (one.kind, &one.columns).cmp(&(other.kind, &other.columns)));
-    // A reference that is declared unique has two indexes.
-    let mut seen = BTreeSet::new();
-    indexes.retain(|index| seen.insert(index.columns.clone()));
-    indexes
-}
-
-fn name_foreign_keys(tables: &mut [Table]) {
+fn name_foreign_keys(catalog: &Catalog, tables: &mut [Table]) {
     let of_records = tables.iter().enumerate().filter(|(_, table)| table.links.is_none());
     let positions: BTreeMap<CollectionId, usize> = of_records.map(|(at, table)| (table.collection, at)).collect();
     for at in 0..tables.len() {
-        let (mut keys, mut scope) = (std::mem::take(&mut tables[at].foreign_keys), Scope::default());
-        for key in &mut keys {
+        let mut keys = std::mem::take(&mut tables[at].foreign_keys);
+        let wanted = |key: &ForeignKey| {
+            let columns = key.columns.iter().map(|column| tables[at].columns[*column].sql.name.as_str());
+            let given = Some(&key.name).filter(|name| !name.is_empty());
+            WantedName::new(given, || names::constraint(&tables[at].name, columns, "fkey"))
+        };
+        let assigned = Scope::default().assign(&Vec::from_iter(keys.iter().map(wanted)));
+        for (key, name) in keys.iter_mut().zip(assigned) {
             let (table, target) = (&tables[at], &tables[positions[&key.target]]);
             let shown = key.columns.iter().map(|column| shown_column(&table.columns[*column], target));
             let shown: Vec<engine::Column> = shown.map(|column| column.sql.clone()).collect();
-            let columns = key.columns.iter().map(|column| table.columns[*column].sql.name.as_str());
-            key.name = scope.take(&names::constraint(&table.name, columns, "fkey"));
+            let own = own_types(catalog, table, key);
+            key.name = name;
             key.target_table.clone_from(&target.name);
-            for (column, shown) in key.columns.iter().zip(shown) {
+            for (place, (column, shown)) in key.columns.iter().zip(shown).enumerate() {
                 let sql = &mut tables[at].columns[*column].sql;
-                (sql.ty, sql.modifier) = (shown.ty, shown.modifier);
+                let own = own.get(place).and_then(|name| engine::parse_type(name).ok());
+                let own = own.filter(|(ty, _)| can_refer(*ty, shown.ty));
+                (sql.ty, sql.modifier) = own.unwrap_or((shown.ty, shown.modifier));
                 key.target_columns.push(shown.name);
             }
         }
         tables[at].foreign_keys = keys;
     }
+}
+
+/// Whether a column of one type can hold the values of a key of another.
+pub(crate) fn can_refer(own: engine::Type, key: engine::Type) -> bool {
+    own == key || own.is_integer() && key.is_integer() || own.category() == 'S' && key.category() == 'S'
+}
+
+/// `types` of a key's `@foreignKey`.
+fn own_types<'c>(catalog: &'c Catalog, table: &Table, key: &ForeignKey) -> &'c [String] {
+    let Start::Field(path) = &table.columns[key.columns[0]].start else { return &[] };
+    let field = catalog.collection(table.collection).and_then(|collection| collection.field_at(catalog, path));
+    field.and_then(Field::foreign_key).map_or(&[], |key| &key.types)
 }
 
 /// The column of `target` that a column of a foreign key shows.
@@ -311,26 +314,6 @@ fn shown_column<'t>(column: &Column, target: &'t Table) -> &'t Column {
     };
     let found = target.columns.iter().find(|each| each.start == start && each.steps == steps);
     found.expect("every field of a key has its columns")
-}
-
-fn name_indexes(catalog: &Catalog, tables: &mut [Table], relations: &mut Scope) {
-    let mut wanted = Vec::new();
-    for table in tables.iter() {
-        let collection = catalog.collection(table.collection).expect("a table is made of a collection");
-        for index in &table.indexes {
-            let declared = index.id.and_then(|id| collection.index(id));
-            let given = declared.filter(|each| !has_derived_name(catalog, collection, each)).map(|each| &each.name);
-            let columns = index.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
-            wanted.push(WantedName::new(given, || names::index(&table.name, columns, index.kind)));
-        }
-    }
-    for (index, name) in tables.iter_mut().flat_map(|table| &mut table.indexes).zip(relations.assign(&wanted)) {
-        index.name = name;
-    }
-}
-
-fn has_derived_name(catalog: &Catalog, collection: &Collection, index: &catalog::Index) -> bool {
-    index.name == collection.key_field(catalog, index)
 }
 
 /// The part of a table that the role of `visible` can read.
@@ -366,6 +349,8 @@ fn restricted(visible: &Catalog, mut table: Table) -> Option<Table> {
     };
     let is_ready = |index: &Index| index.id.is_none_or(|id| collection.index(id).is_some_and(|index| index.ready));
     table.id_column = table.id_column.and_then(|at| positions[at]);
+    let readable = BTreeSet::from_iter(table.columns.iter().map(|column| column.sql.name.clone()));
+    table.indexes.retain(|index| index.include.iter().all(|name| readable.contains(name)));
     table.indexes.retain_mut(|index| is_ready(index) && renumber(&mut index.columns));
     table.foreign_keys.retain_mut(|key| renumber(&mut key.columns));
     table.checks.retain_mut(|check| renumber(&mut check.columns));

@@ -1,5 +1,6 @@
 //! `@check` as an SQL condition. Both treat a comparison with null as satisfied.
 
+use super::deparse::{self, SqlText};
 use super::names::{self, Scope, literal, quote};
 use super::{Check, Column, Start, Table, value};
 use vivarium_schema::catalog::{self, Field, FieldKind};
@@ -21,23 +22,30 @@ pub(super) fn checks(catalog: &Catalog, table: &Table) -> Vec<Check> {
     let (mut checks, mut scope) = (Vec::new(), Scope::default());
     for (position, path, check) in declared {
         let mut printer = Printer { catalog, table, columns: Vec::new() };
-        let Some(condition) = printer.predicate(&path, &check.predicate) else { continue };
-        let mut columns = printer.columns;
+        let written = check
+            .condition
+            .as_ref()
+            .filter(|_| position.is_some())
+            .and_then(|it| deparse::of_table(it, catalog, table));
+        let (text, mut columns) = match written {
+            Some(shown) => (shown.text, shown.columns),
+            None => {
+                let Some(source) = printer.predicate(&path, &check.predicate) else { continue };
+                (
+                    deparse::of_table(&source, catalog, table).map_or(SqlText::same(source), |it| it.text),
+                    printer.columns,
+                )
+            }
+        };
         columns.sort_unstable();
         columns.dedup();
-        if matches!(columns[..], [only] if is_implied(&table.columns[only], check)) {
+        if check.name.is_none() && matches!(columns[..], [only] if is_implied(&table.columns[only], check)) {
             continue;
         }
         let column_names = Vec::from_iter(columns.iter().map(|at| table.columns[*at].sql.name.as_str()));
-        let given = check.message.as_deref().and_then(names::check_name);
+        let given = check.name.as_deref().or_else(|| check.message.as_deref().and_then(names::check_name));
         let name = scope.take_check(&given.map_or_else(|| names::check(&table.name, &column_names), str::to_owned));
-        checks.push(Check {
-            name,
-            columns,
-            condition: condition.full(),
-            pretty: condition.pretty(),
-            declared: position,
-        });
+        checks.push(Check { name, columns, condition: text.full, pretty: text.pretty, declared: position });
     }
     checks
 }
@@ -71,20 +79,20 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     /// A `Where` of the record, or of the embedded value at `path`. `None` if SQL cannot express some part.
-    fn predicate(&mut self, path: &[String], input: &Input) -> Option<Condition> {
+    fn predicate(&mut self, path: &[String], input: &Input) -> Option<String> {
         let Input::Object(members) = input else { return None };
         let parts = members.iter().map(|(name, value)| match (name.as_str(), value) {
             ("and" | "or", Input::List(parts)) => {
                 joined(parts.iter().map(|part| self.predicate(path, part)), if name == "and" { "AND" } else { "OR" })
             }
             ("and" | "or", part) => self.predicate(path, part),
-            ("not", part) => Some(Condition::Not(Box::new(self.predicate(path, part)?))),
+            ("not", part) => Some(format!("NOT ({})", self.predicate(path, part)?)),
             _ => self.member(&[path, std::slice::from_ref(name)].concat(), value),
         });
         joined(parts, "AND")
     }
 
-    fn member(&mut self, path: &[String], filter: &Input) -> Option<Condition> {
+    fn member(&mut self, path: &[String], filter: &Input) -> Option<String> {
         let is_at_path = |column: &Column| matches!(column.start, Start::Field(_)) && column.filter_path == path;
         let Some(at) = self.table.columns.iter().position(is_at_path) else { return self.predicate(path, filter) };
         self.columns.push(at);
@@ -94,7 +102,7 @@ impl Printer<'_> {
         joined(operators.map(|(name, operand)| self.test(&self.table.columns[at], name, operand, folds)), "AND")
     }
 
-    fn test(&self, column: &Column, operator: &str, operand: &Input, folds: bool) -> Option<Condition> {
+    fn test(&self, column: &Column, operator: &str, operand: &Input, folds: bool) -> Option<String> {
         let name = quote(&column.sql.name);
         let (like, matches) = if folds { ("ILIKE", "~*") } else { ("LIKE", "~") };
         let pattern = |before: &str, text: &str, after: &str| {
@@ -110,9 +118,9 @@ impl Printer<'_> {
             ("endsWith", Input::String(text)) => pattern("%", text, ""),
             ("contains", Input::String(text)) => pattern("%", text, "%"),
             ("regex", Input::String(text)) => match length_bounds(text) {
-                Some((least, None)) => return Some(Condition::Test(format!("length({name}) >= {least}"))),
+                Some((least, None)) => return Some(format!("length({name}) >= {least}")),
                 Some((least, Some(most))) => {
-                    return Some(Condition::Test(format!("length({name}) BETWEEN {least} AND {most}")));
+                    return Some(format!("length({name}) BETWEEN {least} AND {most}"));
                 }
                 None => format!("{matches} {}", literal(text)),
             },
@@ -120,7 +128,7 @@ impl Printer<'_> {
                 let test = |(operator, operand): &(String, Input)| {
                     let (_, symbol) = COMPARISONS.iter().find(|(each, _)| each == operator)?;
                     let Input::Int(length) = operand else { return None };
-                    Some(Condition::Test(format!("length({name}) {symbol} {length}")))
+                    Some(format!("length({name}) {symbol} {length}"))
                 };
                 return joined(tests.iter().map(test), "AND");
             }
@@ -134,7 +142,7 @@ impl Printer<'_> {
                 format!("{symbol} {}", column.literal(self.catalog, operand)?)
             }
         };
-        Some(Condition::Test(format!("{name} {test}")))
+        Some(format!("{name} {test}"))
     }
 }
 
@@ -149,33 +157,7 @@ fn length_bounds(pattern: &str) -> Option<(u32, Option<u32>)> {
     Some((least.parse().ok()?, if most.is_empty() { None } else { Some(most.parse().ok()?) }))
 }
 
-fn joined(parts: impl Iterator<Item = Option<Condition>>, word: &'static str) -> Option<Condition> {
-    let mut parts: Vec<Condition> = parts.collect::<Option<_>>()?;
-    if parts.len() < 2 { parts.pop() } else { Some(Condition::Joined(word, parts)) }
-}
-
-enum Condition {
-    Test(String),
-    Not(Box<Condition>),
-    Joined(&'static str, Vec<Condition>),
-}
-
-impl Condition {
-    /// With every part in parentheses.
-    fn full(&self) -> String {
-        format!("({})", self.text(Condition::full))
-    }
-
-    /// With only the joined parts in parentheses.
-    fn pretty(&self) -> String {
-        self.text(|part| if let Condition::Joined(..) = part { format!("({})", part.pretty()) } else { part.pretty() })
-    }
-
-    fn text(&self, part: fn(&Condition) -> String) -> String {
-        match self {
-            Condition::Test(text) => text.clone(),
-            Condition::Not(inner) => format!("NOT {}", part(inner)),
-            Condition::Joined(word, parts) => Vec::from_iter(parts.iter().map(part)).join(&format!(" {word} ")),
-        }
-    }
+fn joined(parts: impl Iterator<Item = Option<String>>, word: &str) -> Option<String> {
+    let mut parts: Vec<String> = parts.collect::<Option<_>>()?;
+    if parts.len() < 2 { parts.pop() } else { Some(format!("({})", parts.join(&format!(" {word} ")))) }
 }

@@ -5,18 +5,25 @@
 
 mod build;
 pub(crate) mod condition;
+mod constraint;
 pub(crate) mod declaration;
+pub(crate) mod deparse;
+mod indexes;
 pub(crate) mod names;
 mod search_path;
 pub(crate) mod value;
 
+pub(crate) use build::can_refer;
+pub use constraint::{Check, ForeignKey, Index, IndexElement, IndexKind};
 pub use declaration::{Sequence, SequenceKind};
+pub use deparse::SqlText;
 pub use names::quote;
 pub use search_path::{BUILT_IN_SCHEMAS, INFORMATION_SCHEMA, PG_CATALOG, SearchPath};
 pub use value::input_json;
+pub use vivarium_schema::catalog::{Deferral, ReferentialAction};
 
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Field, OnDelete, Operations, TypeId};
+use vivarium_schema::catalog::{Field, Operations, TypeId};
 use vivarium_sql_engine as engine;
 use vivarium_storage::{CollectionId, FieldId, IndexId};
 
@@ -53,7 +60,7 @@ pub struct Table {
     pub columns: Vec<Column>,
     /// The column with the record's id: `id`, or the hidden `_id` where `@table(key:)` is given. `None` for links.
     pub id_column: Option<usize>,
-    /// The primary key first, if there is one. Only indexes that are ready, and whose columns the role can filter by.
+    /// The primary key first, if there is one. Only declared indexes that are ready, and whose columns the role can filter by.
     pub indexes: Vec<Index>,
     /// One for each reference, and for each end of a link table.
     pub foreign_keys: Vec<ForeignKey>,
@@ -150,64 +157,6 @@ pub enum Filled {
     Otherwise,
 }
 
-/// A key or an index.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Index {
-    /// Its name, and that of its constraint. No table or other index has it.
-    pub name: String,
-    /// `None` for the id, and for links.
-    pub id: Option<IndexId>,
-    /// Positions in [`Table::columns`].
-    pub columns: Vec<usize>,
-    /// What it guarantees.
-    pub kind: IndexKind,
-}
-
-/// What an index guarantees.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum IndexKind {
-    /// The primary key.
-    Primary,
-    /// A unique constraint.
-    Unique,
-    /// Nothing: an explicitly declared index.
-    Plain,
-    /// Nothing: the implicit index of a relation.
-    Relation,
-}
-
-/// The columns of one reference.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForeignKey {
-    /// The name of its constraint.
-    pub name: String,
-    /// Positions in [`Table::columns`], which all have the same [`Column::start`]. They are null together or not at all.
-    pub columns: Vec<usize>,
-    /// The collection referred to.
-    pub target: CollectionId,
-    /// Its table, which [`Tables::table`] finds unless the role cannot list it.
-    pub target_table: String,
-    /// The referenced column for each referencing column. Together they are unique.
-    pub target_columns: Vec<String>,
-    /// What becomes of a row when its target is deleted.
-    pub on_delete: OnDelete,
-}
-
-/// A check constraint.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Check {
-    /// The name of its constraint.
-    pub name: String,
-    /// The positions of the columns that it reads.
-    pub columns: Vec<usize>,
-    /// Its condition in SQL, in parentheses.
-    pub condition: String,
-    /// The same with fewer parentheses, and none around it.
-    pub pretty: String,
-    /// Its position among the collection's checks; `None` if it is one of an embedded type.
-    pub declared: Option<usize>,
-}
-
 /// An enum type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enum {
@@ -282,18 +231,5 @@ impl Table {
     /// The comma-separated names of columns, quoted where necessary.
     pub fn column_list(&self, columns: &[usize]) -> String {
         names::list(columns.iter().map(|at| &self.columns[*at].sql.name))
-    }
-}
-
-impl ForeignKey {
-    /// Its definition, as `pg_get_constraintdef` returns it.
-    pub fn definition(&self, table: &Table) -> String {
-        let on_delete = match self.on_delete {
-            OnDelete::Restrict => "",
-            OnDelete::Cascade => " ON DELETE CASCADE",
-            OnDelete::SetNull => " ON DELETE SET NULL",
-        };
-        let (columns, target) = (table.column_list(&self.columns), quote(&self.target_table));
-        format!("FOREIGN KEY ({columns}) REFERENCES {target}({}){on_delete}", names::list(&self.target_columns))
     }
 }

@@ -47,8 +47,27 @@ pub(crate) fn index<'a>(table: &'a str, columns: impl IntoIterator<Item = &'a st
     match kind {
         IndexKind::Primary => constraint(table, [], "pkey"),
         IndexKind::Unique => constraint(table, columns, "key"),
-        IndexKind::Plain | IndexKind::Relation => constraint(table, columns, "idx"),
+        IndexKind::UniquePartial | IndexKind::Plain => constraint(table, columns, "idx"),
     }
+}
+
+/// The name that PostgreSQL gives a new constraint or index: [`constraint`] in 63 bytes, and numbered until it is free.
+pub(crate) fn choose(table: &str, columns: &[String], label: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    const BYTES_MAX: usize = 63;
+    let (table, columns) = (split(table).1, columns.join("_"));
+    let clipped = |text: &str, length: usize| {
+        let end = (0..=length).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
+        text[..end].to_owned()
+    };
+    let numbered = |number: usize| {
+        let label = if number == 0 { label.to_owned() } else { format!("{label}{number}") };
+        let room = BYTES_MAX - label.len() - 1 - usize::from(!columns.is_empty());
+        // The longer part gives way.
+        let second = columns.len().min((room / 2).max(room.saturating_sub(table.len())));
+        let parts = [clipped(table, table.len().min(room - second)), clipped(&columns, second), label];
+        Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join("_")
+    };
+    (0..).map(numbered).find(|name| !is_taken(name)).expect("the candidates are infinite")
 }
 
 /// The message of a `@check` that keeps the name of its constraint.

@@ -2,6 +2,7 @@
 
 use super::Cells;
 use super::target::Target;
+use super::violation::dangling;
 use crate::scan::{TableScan, document_id};
 use crate::tables::{Column, ForeignKey, Start};
 use std::borrow::Cow;
@@ -9,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::catalog::{Field, FieldKind, Scalar};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
-use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Utc, Value};
+use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, SqlState, Value};
 use vivarium_storage::{CollectionId, DocumentId, FieldId};
 
 /// For each foreign key of a table, the records that the values of its columns lead to.
@@ -76,23 +77,6 @@ impl Target<'_> {
         Ok(Edit { merge, ..Edit::of(Input::Object(data)) })
     }
 
-    /// The error for a row with a dangling reference.
-    pub fn dangling(&self, foreign_key: &ForeignKey, key: &[Value]) -> Error {
-        let text = |(at, value): (&usize, &Value)| match value {
-            Value::Null => "null".to_owned(),
-            value => value.to_text(self.table.columns[*at].sql.ty, &Utc).unwrap_or_default(),
-        };
-        let (table, values) =
-            (&self.table.name, Vec::from_iter(foreign_key.columns.iter().zip(key).map(text)).join(", "));
-        let (columns, target) = (self.table.column_list(&foreign_key.columns), &foreign_key.target_table);
-        let message =
-            format!("insert or update on table \"{table}\" violates foreign key constraint \"{}\"", foreign_key.name);
-        Error::new(SqlState::FOREIGN_KEY_VIOLATION, message)
-            .with_detail(format!("Key ({columns})=({values}) is not present in table \"{target}\"."))
-            .with_name(Object::Table, table)
-            .with_name(Object::Constraint, &foreign_key.name)
-    }
-
     /// The field of the record itself in which a column begins.
     pub fn outer_field(&self, column: &Column) -> Option<&Field> {
         let Start::Field(path) = &column.start else { return None };
@@ -152,7 +136,11 @@ impl Target<'_> {
                 Some((position, foreign_key)) => match key_of(foreign_key, cells) {
                     None => Input::Null,
                     Some(key) => {
-                        let id = referenced.get(position, &key).ok_or_else(|| self.dangling(foreign_key, &key))?;
+                        let id = match referenced.get(position, &key) {
+                            None if !key.iter().any(Value::is_null) => self.defer(foreign_key, &key)?,
+                            found => found,
+                        };
+                        let id = id.ok_or_else(|| dangling(self.table, foreign_key, &key))?;
                         match path.len() {
                             1 => object("connect", key_input(foreign_key.target, id)),
                             _ => id_input(foreign_key.target, id),

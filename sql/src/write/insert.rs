@@ -196,6 +196,7 @@ impl Target<'_> {
             let inputs: Vec<_> =
                 batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect::<Result<_>>()?;
             ids.extend(self.write(async |transaction| transaction.create(self.table.collection, &inputs).await)?);
+            self.settle(&ids[ids.len() - ready..])?;
             size = BATCH.min(2 * ready);
         }
         for (at, cells) in later {
@@ -206,7 +207,11 @@ impl Target<'_> {
 
     fn create_unless(&self, cells: &Cells, key: Option<IndexId>) -> Result<Inserted> {
         let input = self.create_input(cells, &self.referenced(slice::from_ref(cells))?)?;
-        self.write(async |transaction| transaction.create_unless(self.table.collection, &input, key).await)
+        let inserted = self.write(async |open| open.create_unless(self.table.collection, &input, key).await)?;
+        if let Inserted::New(id) = inserted {
+            self.settle(&[id])?;
+        }
+        Ok(inserted)
     }
 
     fn create_if_unique(&self, cells: Cells) -> Result<Option<DocumentId>> {

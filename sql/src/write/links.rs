@@ -4,6 +4,7 @@ use super::Cells;
 use super::input::{key_input, key_of, object};
 use super::insert::OnConflict;
 use super::target::Target;
+use super::violation::{dangling, duplicate_key};
 use crate::tables::{Links, Start};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Input;
@@ -38,11 +39,9 @@ impl Target<'_> {
                 new.push(link);
                 written.push(cells.into_iter().map(Option::unwrap_or_default).collect());
             } else if conflict.is_none() {
-                let name = self.table.primary_key().map_or("", |key| &key.name);
-                return Err(Error::new(
-                    SqlState::UNIQUE_VIOLATION,
-                    format!("duplicate key value violates unique constraint \"{name}\""),
-                ));
+                let key = self.table.primary_key().expect("a link table has a primary key");
+                let row = Row::from_iter(cells.into_iter().map(Option::unwrap_or_default));
+                return Err(duplicate_key(self.table, key, Some(&row)));
             }
         }
         let changed = self.change(links, "connect", &new)?;
@@ -61,7 +60,7 @@ impl Target<'_> {
         let first = usize::from(self.table.columns[keys[0].columns[0]].start != Start::Id);
         let end = |at: usize, cells| {
             let key = key_of(&keys[at], cells).unwrap_or_default();
-            referenced.get(at, &key).ok_or_else(|| self.dangling(&keys[at], &key))
+            referenced.get(at, &key).ok_or_else(|| dangling(self.table, &keys[at], &key))
         };
         rows.iter().map(|cells| Ok((end(first, cells)?, end(1 - first, cells)?))).collect()
     }

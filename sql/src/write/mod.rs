@@ -3,14 +3,19 @@
 //! Invariant: a statement has computed all its rows before it writes the first, so it never reads its own writes.
 
 mod bind;
+mod deferred;
 mod input;
 mod insert;
+mod invalid_row;
 mod links;
 mod target;
 mod truncate;
+mod violation;
 
 pub(crate) use bind::positions;
+pub(crate) use deferred::{check_references, refuse_pending_references, set_constraints};
 pub(crate) use insert::Insert;
+pub(crate) use invalid_row::of_new_constraint;
 pub(crate) use truncate::truncate;
 
 use crate::scan::TableSource;

@@ -1,11 +1,11 @@
-//! The table that a statement writes: its rows as records of the transaction, and its violations in SQL's names.
+//! The table that a statement writes: its rows as records of the transaction.
 
-use super::Cells;
+use super::{Cells, violation};
 use crate::scan::{TableScan, TableSource, document_id};
-use crate::session::sqlstate::{of_abort, of_failure};
-use crate::tables::{Filled, Start, Table};
+use crate::session::sqlstate::of_abort;
+use crate::tables::{Filled, ReferentialAction, Start, Table};
+use vivarium_schema::TransactionError;
 use vivarium_schema::database::interactive::Interactive;
-use vivarium_schema::{ApiError, Code, TransactionError};
 use vivarium_sql_engine::{Comparison, Error, Filter, Object, Result, Row, Scan, SqlState, Type, Utc, Value};
 use vivarium_storage::DocumentId;
 
@@ -59,10 +59,12 @@ impl Target<'_> {
             self.check_nulls(cells, |_| false)?;
             self.check_referrers(row, cells)?;
         }
+        self.detach_rekeyed(rows, &changes)?;
         let referenced = self.referenced(&changes)?;
         let edit = |(row, cells): (&Row, &Cells)| Ok((self.id(row), self.edit(row, cells, &referenced)?));
         let edits: Vec<_> = rows.iter().zip(&changes).map(edit).collect::<Result<_>>()?;
-        self.write(async |transaction| transaction.update(self.table.collection, &edits).await)
+        let ids = self.write(async |transaction| transaction.update(self.table.collection, &edits).await)?;
+        self.settle(&ids).map(|()| ids)
     }
 
     /// Deletes those of the rows that rules let the caller delete, and returns them.
@@ -72,8 +74,9 @@ impl Target<'_> {
         }
         let (collection, ids) = (self.table.collection, rows.iter().map(|row| self.id(row)).collect());
         let ids = self.write(async |transaction| transaction.deletable(collection, ids).await)?;
-        self.write(async |transaction| transaction.delete(collection, &ids).await)?;
         rows.retain(|row| ids.binary_search(&self.id(row)).is_ok());
+        self.detach_deleted(&Vec::from_iter(&rows))?;
+        self.write(async |transaction| transaction.delete(collection, &ids).await)?;
         Ok(rows)
     }
 
@@ -102,7 +105,11 @@ impl Target<'_> {
             return Ok(());
         }
         for from in &self.source.schema.tables.tables {
-            for key in from.foreign_keys.iter().filter(|key| key.target_table == self.table.name) {
+            for key in from
+                .foreign_keys
+                .iter()
+                .filter(|key| key.on_update == ReferentialAction::Cascade && key.target_table == self.table.name)
+            {
                 let shown = Vec::from_iter(key.target_columns.iter().filter_map(|name| self.table.position(name)));
                 let is_nulled = shown.iter().any(|at| cells[*at].as_ref().is_some_and(Value::is_null));
                 if !is_nulled || shown.iter().any(|at| row[*at].is_null()) {
@@ -114,12 +121,8 @@ impl Target<'_> {
                 let scan = Scan { columns: key.columns.clone(), filter, ..Scan::default() };
                 for rows in TableScan::new(self.source, from, &scan)? {
                     if rows?.iter().any(|found| found.iter().eq(shown.iter().map(|at| &row[*at]))) {
-                        let (table, name, from) = (&self.table.name, &key.name, &from.name);
-                        let message = format!(
-                            "update on table \"{table}\" violates foreign key constraint \"{name}\" on table \"{from}\""
-                        );
-                        let error = Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_name(Object::Table, from);
-                        return Err(error.with_name(Object::Constraint, name));
+                        let values = Row::from_iter(shown.iter().map(|at| row[*at].clone()));
+                        return Err(violation::still_referenced(from, key, Some(&values)));
                     }
                 }
             }
@@ -130,40 +133,9 @@ impl Target<'_> {
     /// Makes a call that writes.
     pub fn write<T>(&self, call: impl AsyncFnOnce(&mut Interactive) -> Result<T, TransactionError>) -> Result<T> {
         self.source.wait(async |transaction| Ok(call(transaction).await))?.map_err(|abort| match abort {
-            TransactionError::Failed(failure) => self.violation(*failure),
+            TransactionError::Failed(failure) => violation::of_write(self.source, self.table, *failure),
             abort => of_abort(abort),
         })
-    }
-
-    /// Phrases a violation as PostgreSQL does, because clients parse its messages. The database's message is the
-    /// detail.
-    fn violation(&self, failure: ApiError) -> Error {
-        let constraint =
-            failure.extra.iter().find(|(name, _)| *name == "constraint").and_then(|(_, name)| name.as_str());
-        let table = &self.table.name;
-        let key = constraint.and_then(|name| self.key_name(name)).filter(|_| failure.code == Code::UniqueViolation);
-        let message = match failure.code {
-            Code::UniqueViolation => {
-                let name = key.map(|name| format!(" \"{name}\""));
-                format!("duplicate key value violates unique constraint{}", name.unwrap_or_default())
-            }
-            Code::CheckViolation => format!("new row for relation \"{table}\" violates check constraint"),
-            Code::ReferenceViolation => format!("the change of table \"{table}\" violates a foreign key constraint"),
-            Code::NotFound => format!("insert or update on table \"{table}\" violates a foreign key constraint"),
-            _ => return of_failure(failure),
-        };
-        let error = of_failure(failure);
-        let error = Error::new(error.code, message).with_detail(error.message).with_name(Object::Table, table);
-        key.into_iter().fold(error, |error, key| error.with_name(Object::Constraint, key))
-    }
-
-    /// The name in SQL of the unique index `Type.name`.
-    fn key_name(&self, constraint: &str) -> Option<&str> {
-        let collection = self.source.schema.catalog.collection(self.table.collection)?;
-        let name = constraint.strip_prefix(&collection.name)?.strip_prefix('.')?;
-        let id = collection.indexes.iter().find(|index| index.name == name).map(|index| index.id);
-        let found = self.table.indexes.iter().find(|index| index.id == id && (id.is_some() || name == "id"));
-        found.map(|index| index.name.as_str())
     }
 }
 

@@ -41,6 +41,60 @@ pub enum Conversion {
         /// The source pairs.
         from: Vec<Pairs>,
     },
+    /// `@convert`.
+    Keys(KeyConversion),
+}
+
+/// A reference that replaces the values of its target's key, or the reverse.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KeyConversion {
+    /// The collection that has the fields.
+    pub holder: CollectionId,
+    /// Its `ToOne` field.
+    pub reference: FieldId,
+    /// Its field for each of the key's [`super::key_values`].
+    pub values: Vec<FieldId>,
+    /// The collection referred to.
+    pub target: CollectionId,
+    /// The fields of its key in the previous catalog; empty for the id.
+    pub key: Vec<FieldId>,
+    /// Which side is new.
+    pub direction: KeyDirection,
+}
+
+/// What a [`KeyConversion`] makes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyDirection {
+    /// The reference.
+    ToReference,
+    /// The values.
+    ToValues,
+}
+
+impl Conversion {
+    /// It, if it converts keys.
+    pub fn of_keys(&self) -> Option<&KeyConversion> {
+        if let Conversion::Keys(conversion) = self { Some(conversion) } else { None }
+    }
+}
+
+impl KeyConversion {
+    /// The fields that it fills.
+    pub fn new_fields(&self) -> &[FieldId] {
+        match self.direction {
+            KeyDirection::ToReference => std::slice::from_ref(&self.reference),
+            KeyDirection::ToValues => &self.values,
+        }
+    }
+
+    /// Whether it fills a field of a collection, or the other side of that field's relation.
+    pub fn fills(&self, collection: CollectionId, field: &Field) -> bool {
+        let (holder, id) = match field.kind {
+            FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. } => (target, field),
+            _ => (collection, field.id),
+        };
+        holder == self.holder && self.new_fields().contains(&id)
+    }
 }
 
 /// A type with fields.

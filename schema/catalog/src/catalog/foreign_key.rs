@@ -63,6 +63,25 @@ impl Collection {
     }
 }
 
+impl Field {
+    /// The fields of the target whose values this reference shows in SQL; empty for the id.
+    pub fn referenced_key<'c>(&'c self, catalog: &'c Catalog) -> &'c [FieldId] {
+        let given = self.column.as_ref().map(|column| &column.references[..]).filter(|key| !key.is_empty());
+        given.or_else(|| catalog.collection(self.relation()?.0)?.table_key()).unwrap_or_default()
+    }
+}
+
+/// The fields that hold the values of a key, through the references in it; `None` for an id. The SDL's checks bound
+/// the recursion.
+pub fn key_values<'c>(catalog: &'c Catalog, collection: CollectionId, key: &[FieldId]) -> Vec<Option<&'c Field>> {
+    let fields = key.iter().filter_map(|id| catalog.collection(collection)?.field(*id));
+    let values = |field: &'c Field| match field.relation() {
+        Some((target, _)) => key_values(catalog, target, field.referenced_key(catalog)),
+        None => vec![Some(field)],
+    };
+    if key.is_empty() { vec![None] } else { fields.flat_map(values).collect() }
+}
+
 /// Every reference to a record of any collection, inside embedded values too.
 pub fn foreign_keys(catalog: &Catalog) -> Vec<ForeignKey<'_>> {
     let mut found = Vec::new();

@@ -5,6 +5,7 @@
 mod access;
 mod aggregation;
 mod column_type;
+mod constraint;
 mod conversion;
 mod expression;
 mod foreign_key;
@@ -19,9 +20,10 @@ pub use crate::scalar::{Precision, Scalar};
 pub use access::{AccessOperation, Account, BucketRule, ME, Restrictions, Rule};
 pub use aggregation::{Aggregation, KeyForm};
 pub use column_type::{ColumnType, DECIMAL_DIGITS_MAX};
-pub use conversion::{Conversion, Owner, Pairs, PendingCatalog};
+pub use constraint::{Deferral, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction};
+pub use conversion::{Conversion, KeyConversion, KeyDirection, Owner, Pairs, PendingCatalog};
 pub use expression::{Computed, Expression, Function, ListAggregate};
-pub use foreign_key::{ForeignKey, foreign_keys};
+pub use foreign_key::{ForeignKey, foreign_keys, key_values};
 pub use lifetime::ChangeKind;
 pub use lifetime::{History, Ttl};
 pub use names::is_create_input;
@@ -101,6 +103,9 @@ pub struct Collection {
     pub fields: Vec<Field>,
     /// All indexes, those of relations included, ascending by id.
     pub indexes: Vec<Index>,
+    /// How SQL lists the indexes. A declared index that has none here is listed once, as it is stored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub index_mappings: Vec<IndexMapping>,
     /// `@check` on the type and on its fields, as predicates of the collection's Where language.
     pub checks: Vec<Check>,
     /// `@access`.
@@ -356,6 +361,12 @@ pub struct Check {
     pub message: Option<String>,
     /// The field that it was declared on, for `extensions.fields`.
     pub field: Option<FieldId>,
+    /// `sql`: the name of its constraint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The condition that SQL shows, where that does not follow from the predicate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<String>,
 }
 
 /// An index over the documents of one collection.

@@ -42,6 +42,9 @@ pub struct ColumnMapping {
     pub references: Vec<FieldId>,
     /// The name of the table of links.
     pub link_table: Option<String>,
+    /// `@foreignKey`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub foreign_key: Option<super::ForeignKeyMapping>,
 }
 
 /// `@sequence`: what SQL has declared about the numbers of `@autoIncrement`.

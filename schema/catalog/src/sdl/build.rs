@@ -8,11 +8,11 @@ use super::index::{self, Element};
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, FieldShape, ObjectAt, ObjectShape, Shape, Shapes};
-use super::{access, account, bucket, caller_value, default, lifetime, table};
+use super::{access, account, bucket, caller_value, constraint, default, key_conversion, lifetime, table};
 use crate::Input;
 use crate::catalog::{
     AbstractType, Catalog, Check, Collection, Conversion, Embedded, EnumType, EnumValue, Field, FieldKind, Index,
-    IndexElement, OnDelete, Restrictions, Ttl,
+    IndexElement, IndexMapping, OnDelete, Restrictions, Ttl,
 };
 use crate::filter::CompiledCheck;
 use apollo_compiler::Node;
@@ -36,6 +36,7 @@ struct Builder<'a, 'b> {
     /// The entries of each side of links.
     links: BTreeMap<FieldAt, (IndexId, IndexId)>,
     ttls: BTreeMap<ObjectAt, Ttl>,
+    index_mappings: BTreeMap<ObjectAt, Vec<IndexMapping>>,
 }
 
 /// Builds the catalog that follows `previous`.
@@ -58,6 +59,7 @@ pub(super) fn catalog(
         references: BTreeMap::new(),
         links: BTreeMap::new(),
         ttls: BTreeMap::new(),
+        index_mappings: BTreeMap::new(),
     };
     let mut indexes: BTreeMap<ObjectAt, Vec<Index>> = BTreeMap::new();
     for (at, shape) in shapes.objects.iter().enumerate() {
@@ -94,6 +96,7 @@ pub(super) fn catalog(
                 read_only_id: collection.read_only_id,
                 fields,
                 indexes: indexes.remove(&at).expect("every collection's indexes were made above"),
+                index_mappings: builder.index_mappings.remove(&at).unwrap_or_default(),
                 checks,
                 rules: access::type_rules(&shape.object.uses),
                 history: lifetime::history(shape, report),
@@ -118,6 +121,10 @@ pub(super) fn catalog(
     access::check(&catalog, shapes, numbers, report);
     account::check_escalation(&catalog, shapes, report);
     table::resolve(&mut catalog, shapes, numbers, report);
+    constraint::resolve(&mut catalog, shapes, numbers, report);
+    if let Some(previous) = previous.filter(|_| report.count() == 0) {
+        key_conversion::resolve(&mut catalog, (shapes, numbers), previous, report);
+    }
     caller_value::check(&catalog, shapes, report);
     catalog
 }
@@ -140,7 +147,8 @@ impl Builder<'_, '_> {
             let index = self.index(object, names.join("_"), &[element], false, true);
             indexes.push(index);
         }
-        let mut declared = index::declared(self.shapes, self.relations, object, report);
+        let index::Declarations { stored: mut declared, mappings } =
+            index::declared(self.shapes, self.relations, object, report);
         let ttl = lifetime::ttl(self.shapes, object, &mut declared, report);
         for (position, declared) in declared.into_iter().enumerate() {
             let index = self.index(object, declared.name, &declared.elements, declared.unique, false);
@@ -149,8 +157,32 @@ impl Builder<'_, '_> {
             }
             indexes.push(index);
         }
+        let mappings = self.mappings(&indexes, mappings);
+        self.index_mappings.insert(object, mappings);
         indexes.sort_by_key(|index| index.id);
         indexes
+    }
+
+    /// The mappings of the indexes that SQL does not list as they are stored. `indexes` ends with the declared ones.
+    fn mappings(&self, indexes: &[Index], declared: Vec<(Vec<Element>, IndexMapping)>) -> Vec<IndexMapping> {
+        let with_index = |(elements, mapping): (Vec<Element>, IndexMapping)| {
+            let elements = self.elements(&elements);
+            IndexMapping { index: indexes.iter().rfind(|it| it.elements == elements).map(|it| it.id), ..mapping }
+        };
+        let mut mappings = Vec::from_iter(declared.into_iter().map(with_index));
+        let mapped = Vec::from_iter(mappings.iter().filter(|each| !each.is_plain()).map(|each| each.index));
+        mappings.retain(|each| mapped.contains(&each.index));
+        mappings
+    }
+
+    fn elements(&self, elements: &[Element]) -> Vec<IndexElement> {
+        let numbered = |element: &Element| IndexElement {
+            path: element.path.iter().map(|at| self.numbers.field(*at)).collect(),
+            json: element.json.clone(),
+            direction: Direction::Ascending,
+            each: element.each,
+        };
+        elements.iter().map(numbered).collect()
     }
 
     /// Paths to references inside embedded values.
@@ -180,15 +212,7 @@ impl Builder<'_, '_> {
     }
 
     fn index(&mut self, object: ObjectAt, name: String, elements: &[Element], unique: bool, relation: bool) -> Index {
-        let elements: Vec<IndexElement> = elements
-            .iter()
-            .map(|element| IndexElement {
-                path: element.path.iter().map(|at| self.numbers.field(*at)).collect(),
-                json: element.json.clone(),
-                direction: Direction::Ascending,
-                each: element.each,
-            })
-            .collect();
+        let elements = self.elements(elements);
         let collection = self.previous.and_then(|previous| previous.collection(self.numbers.collection(object)));
         let known = collection.and_then(|known| {
             known
@@ -369,6 +393,8 @@ impl Builder<'_, '_> {
                 Check {
                     predicate,
                     message: message(each),
+                    name: each.text("sql").map(str::to_owned),
+                    condition: each.text("condition").map(str::to_owned),
                     field: field.map(|place| self.numbers.field((object, place))),
                 }
             })

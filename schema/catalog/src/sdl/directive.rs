@@ -66,6 +66,9 @@ const OPERATIONS: &[&str] = &["GET", "LIST", "AGGREGATE", "CREATE", "UPDATE", "U
 const ACCESS_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE", "LINK", "SUBSCRIBE", "HISTORY"];
 const BUCKET_OPERATIONS: &[&str] = &["READ", "CREATE", "UPDATE", "DELETE"];
 const ON_DELETE: &[&str] = &["RESTRICT", "CASCADE", "SET_NULL"];
+const ON_UPDATE: &[&str] = &["NO_ACTION", "RESTRICT", "CASCADE", "SET_NULL"];
+const DEFERRALS: &[&str] = &["IMMEDIATE", "DEFERRED"];
+const KEY_CONSTRAINTS: &[&str] = &["PRIMARY", "UNIQUE", "NONE"];
 const INDEX_KINDS: &[&str] = &["BTREE", "HASH", "GEO"];
 
 const fn now(
@@ -101,7 +104,17 @@ const RULES: &[Rule] = &[
     repeatable(
         "unique",
         &[Location::Object, Location::Field],
-        &[("fields", ArgumentType::Texts, false), ("name", ArgumentType::Text, false)],
+        &[
+            ("fields", ArgumentType::Texts, false),
+            ("name", ArgumentType::Text, false),
+            ("sql", ArgumentType::Text, false),
+            ("constraint", ArgumentType::Name(KEY_CONSTRAINTS), false),
+            ("deferrable", ArgumentType::Name(DEFERRALS), false),
+            ("expressions", ArgumentType::Texts, false),
+            ("options", ArgumentType::Texts, false),
+            ("include", ArgumentType::Texts, false),
+            ("predicate", ArgumentType::Text, false),
+        ],
     ),
     repeatable(
         "index",
@@ -110,6 +123,12 @@ const RULES: &[Rule] = &[
             ("fields", ArgumentType::Texts, false),
             ("kind", ArgumentType::Name(INDEX_KINDS), false),
             ("name", ArgumentType::Text, false),
+            ("sql", ArgumentType::Text, false),
+            ("using", ArgumentType::Text, false),
+            ("expressions", ArgumentType::Texts, false),
+            ("options", ArgumentType::Texts, false),
+            ("include", ArgumentType::Texts, false),
+            ("predicate", ArgumentType::Text, false),
         ],
     ),
     now(
@@ -160,7 +179,12 @@ const RULES: &[Rule] = &[
     repeatable(
         "check",
         &[Location::Object, Location::Field],
-        &[("expr", ArgumentType::Predicate, true), ("message", ArgumentType::Text, false)],
+        &[
+            ("expr", ArgumentType::Predicate, true),
+            ("message", ArgumentType::Text, false),
+            ("sql", ArgumentType::Text, false),
+            ("condition", ArgumentType::Text, false),
+        ],
     ),
     now(
         "precision",
@@ -224,6 +248,18 @@ const RULES: &[Rule] = &[
             ("references", ArgumentType::Texts, false),
         ],
     ),
+    now(
+        "foreignKey",
+        &[Location::Field],
+        &[
+            ("name", ArgumentType::Text, false),
+            ("onUpdate", ArgumentType::Name(ON_UPDATE), false),
+            ("deferrable", ArgumentType::Name(DEFERRALS), false),
+            ("matchFull", ArgumentType::Boolean, false),
+            ("types", ArgumentType::Texts, false),
+        ],
+    ),
+    now("convert", &[Location::Field], &[("from", ArgumentType::Texts, true)]),
     now(
         "sql",
         &[Location::Enum, Location::EnumValue],

@@ -5,7 +5,7 @@ use crate::Input;
 use crate::catalog::{Catalog, Check, ColumnType, Default, Field, FieldKind, Rule};
 
 /// Whether it has `@deprecated`, which those releases drop; a type extension, which their DDL cannot edit; or the
-/// `length` of a text in a check or a rule, which they cannot compile.
+/// `length` of a text in a check or a rule, or what SQL declares about constraints, which they cannot compile.
 pub fn is_extended(catalog: &Catalog) -> bool {
     let uses = |fields: &[Field], checks: &[Check], rules: &[Rule]| {
         let rules = rules.iter().chain(fields.iter().flat_map(|field| &field.rules));
@@ -16,6 +16,7 @@ pub fn is_extended(catalog: &Catalog) -> bool {
     catalog.collections.iter().any(|each| uses(&each.fields, &each.checks, &each.rules))
         || catalog.embedded.iter().any(|each| uses(&each.fields, &each.checks, &[]))
         || catalog.enums.iter().flat_map(|each| &each.values).any(|value| value.deprecated.is_some())
+        || super::constraint::is_used(catalog)
         || catalog.abstract_types.iter().flat_map(|each| &each.fields).any(|field| field.deprecated.is_some())
         || !catalog.sql_schemas.is_empty()
         || document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))

@@ -1,10 +1,11 @@
 //! Declared indexes: `@unique` and `@index`, on a field or on a type, with paths into embedded values.
 
+use super::constraint::index_mapping;
 use super::directive::DirectiveUse;
 use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
-use crate::catalog::Scalar;
+use crate::catalog::{IndexMapping, Scalar};
 use apollo_compiler::parser::SourceSpan;
 use std::collections::BTreeMap;
 
@@ -34,18 +35,31 @@ pub(super) struct Element {
     pub(super) each: bool,
 }
 
-/// The indexes that a collection declares, in source order.
+/// What a collection declares, in source order.
+#[derive(Default)]
+pub(super) struct Declarations {
+    /// The indexes to store.
+    pub(super) stored: Vec<IndexDeclaration>,
+    /// Each directive, with its fields.
+    pub(super) mappings: Vec<(Vec<Element>, IndexMapping)>,
+}
+
+/// Reads the directives of a collection.
 pub(super) fn declared(
     shapes: &Shapes<'_>,
     relations: &BTreeMap<FieldAt, Relation>,
     object: ObjectAt,
     report: &mut Report<'_>,
-) -> Vec<IndexDeclaration> {
+) -> Declarations {
     let shape = &shapes.objects[object];
-    let mut found: Vec<IndexDeclaration> = Vec::new();
+    let mut found = Declarations::default();
     for directive in ["unique", "index"] {
         for each in shape.object.uses.all(directive) {
             let Some(fields) = each.texts("fields").filter(|fields| !fields.is_empty()) else {
+                if directive == "index" && each.value("expressions").is_some() {
+                    found.mappings.push((Vec::new(), index_mapping(directive, each, report)));
+                    continue;
+                }
                 let message =
                     format!("@{directive} on a type needs to know which fields: @{directive}(fields: [\"name\"]).");
                 report.add(each.place("fields"), "index-fields", message);
@@ -71,8 +85,8 @@ pub(super) fn declared(
             }
         }
     }
-    if found.len() > INDEXES_MAX {
-        let message = format!("{} declares {} indexes; the limit is {INDEXES_MAX}.", shape.name, found.len());
+    if found.mappings.len() > INDEXES_MAX {
+        let message = format!("{} declares {} indexes; the limit is {INDEXES_MAX}.", shape.name, found.mappings.len());
         report.add(shape.name.location(), "limit", message);
     }
     found
@@ -104,6 +118,12 @@ fn read(
     let mut elements: Vec<Element> = Vec::new();
     for (text, place) in fields {
         let Some(element) = resolve((shapes, relations), object, text, *place, unique, report) else { continue };
+        if let Some(last) = element.path.last().filter(|_| unique && each.value("sql").is_none())
+            && shapes.field(*last).kind == Shape::Scalar(Scalar::Float)
+        {
+            let refused = "is a Float, and whether two of those are equal is a matter of rounding: use Decimal or Int";
+            report.add(*place, "index-fields", format!("{} {refused}.", shapes.coordinate(*last)));
+        }
         if elements.contains(&element) {
             report.add(*place, "index-fields", format!("This index names \"{text}\" twice: remove one of them."));
         }
@@ -126,24 +146,33 @@ fn read(
     (report.count() == before).then_some(IndexDeclaration { name, elements, unique })
 }
 
+/// Adds a directive. With a name in SQL it may repeat the fields of another, whose stored index it then shares.
 fn add(
     shapes: &Shapes<'_>,
     object: ObjectAt,
     index: IndexDeclaration,
     each: DirectiveUse<'_>,
-    found: &mut Vec<IndexDeclaration>,
+    found: &mut Declarations,
     report: &mut Report<'_>,
 ) {
+    let mapping = index_mapping(if index.unique { "unique" } else { "index" }, each, report);
+    let is_unnamed = |(elements, earlier): &&(Vec<Element>, IndexMapping)| {
+        *elements == index.elements && earlier.name.is_none() && mapping.name.is_none()
+    };
     if let [Element { path, .. }] = index.elements.as_slice()
         && let [only] = path.as_slice()
         && matches!(shapes.field(*only).kind, Shape::Record(_))
         && !index.unique
     {
-        let message = format!("{} is a relation and has an index already: remove @index.", shapes.coordinate(*only));
-        report.add(each.place(""), "index-redundant", message);
+        if mapping.name.is_none() {
+            let message =
+                format!("{} is a relation and has an index already: remove @index.", shapes.coordinate(*only));
+            report.add(each.place(""), "index-redundant", message);
+        }
+        found.mappings.push((index.elements, mapping));
         return;
     }
-    if let Some(earlier) = found.iter().find(|earlier| earlier.elements == index.elements) {
+    if let Some((_, earlier)) = found.mappings.iter().find(is_unnamed) {
         let message = match (earlier.unique, index.unique) {
             (true, false) => "@unique over these fields is an index already: remove @index.".to_owned(),
             _ => format!(
@@ -154,7 +183,7 @@ fn add(
         report.add(each.place(""), "index-redundant", message);
         return;
     }
-    if found.iter().any(|earlier| earlier.name == index.name) {
+    if found.stored.iter().any(|earlier| earlier.name == index.name && earlier.elements != index.elements) {
         let message = format!(
             "{} has two indexes called \"{}\": give one of them another name.",
             shapes.objects[object].name, index.name
@@ -162,7 +191,14 @@ fn add(
         report.add(each.place("name"), "index-name", message);
         return;
     }
-    found.push(index);
+    let elements = index.elements.clone();
+    // Each `@unique` is read before any `@index`, so the first directive decides whether the index is unique.
+    match found.stored.iter_mut().find(|earlier| earlier.elements == elements) {
+        Some(shared) if mapping.name.is_none() => shared.name = index.name,
+        Some(_) => {}
+        None => found.stored.push(index),
+    }
+    found.mappings.push((elements, mapping));
 }
 
 /// Resolves a dotted path to a sortable field.
@@ -220,9 +256,6 @@ fn resolve(
             Shape::Scalar(Scalar::Json) => {
                 let json = names[depth + 1..].iter().map(|step| (*step).to_owned()).collect();
                 return Some(Element { path, json, each });
-            }
-            Shape::Scalar(Scalar::Float) if unique => {
-                Some("is a Float, and whether two of those are equal is a matter of rounding: use Decimal or Int")
             }
             _ => None,
         };

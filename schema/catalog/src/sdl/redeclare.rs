@@ -50,6 +50,7 @@ pub fn declare_again(sdl: &str, previous: &Catalog, dropped: &Catalog) -> Result
     catalog.conversions.retain(|conversion| match conversion {
         Conversion::Values { owner, .. } => exists(*owner),
         Conversion::References { holder, .. } => exists(Owner::Collection(*holder)),
+        Conversion::Keys(keys) => exists(Owner::Collection(keys.holder)),
         Conversion::Links { near, far, .. } => exists(Owner::Collection(*near)) && exists(Owner::Collection(*far)),
     });
     for collection in catalog.collections.iter_mut().filter(|each| !exists(Owner::Collection(each.id))) {

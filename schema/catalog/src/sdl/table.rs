@@ -16,7 +16,7 @@ use vivarium_storage::{CollectionId, FieldId};
 use super::sql_schema;
 
 /// PostgreSQL truncates names to 63 bytes; longer ones are kept whole, up to this.
-const NAME_BYTES_MAX: usize = 255;
+pub(super) const NAME_BYTES_MAX: usize = 255;
 /// Maximum depth of keys that reference other keys: each step is a lookup for every row.
 const KEY_DEPTH_MAX: usize = 4;
 /// PostgreSQL's limit on the columns of an index.
@@ -167,7 +167,12 @@ fn field<'c>(catalog: &'c Catalog, shapes: &Shapes<'_>, ids: &Ids, (object, plac
     &fields.expect("the catalog has what was declared")[place]
 }
 
-fn field_mut<'c>(catalog: &'c mut Catalog, shapes: &Shapes<'_>, ids: &Ids, (object, place): FieldAt) -> &'c mut Field {
+pub(super) fn field_mut<'c>(
+    catalog: &'c mut Catalog,
+    shapes: &Shapes<'_>,
+    ids: &Ids,
+    (object, place): FieldAt,
+) -> &'c mut Field {
     let id = ids.objects[object].id;
     let fields = match shapes.objects[object].collection {
         Some(_) => catalog.collections.iter_mut().find(|each| each.id.0 == id).map(|each| &mut each.fields),

@@ -3,6 +3,7 @@
 //! Invariant: each read goes through the query core and the caller's view, and each write through the writer, as in a
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
+mod deferred;
 mod pause;
 mod scan;
 mod schema;
@@ -10,6 +11,7 @@ mod write;
 
 pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
+pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 
@@ -51,6 +53,7 @@ pub struct Interactive {
     savepoints: Vec<(Savepoint, Option<Arc<BufferedChange>>)>,
     /// The end of the undo log when its size was last checked.
     checked: Savepoint,
+    references: DeferredReferences,
 }
 
 impl Database {
@@ -82,6 +85,7 @@ impl Database {
                 has_used_records: false,
                 savepoints: Vec::new(),
                 checked: Savepoint::default(),
+                references: DeferredReferences::default(),
             })
         })
     }
@@ -147,6 +151,7 @@ impl Interactive {
     /// `TooLarge`.
     pub fn savepoint(&mut self) -> Result<usize, TransactionError> {
         self.checked = self.transaction.savepoint_after(self.checked)?;
+        self.references.set_savepoint(self.savepoints.len());
         self.savepoints.push((self.checked, self.change.clone()));
         Ok(self.savepoints.len() - 1)
     }
@@ -154,6 +159,7 @@ impl Interactive {
     /// Undoes the writes and schema changes since the savepoint of this depth, and releases the later ones.
     pub fn roll_back_to(&mut self, depth: usize) {
         self.savepoints.truncate(depth + 1);
+        self.references.roll_back_to(depth);
         let (checked, change) = self.savepoints[depth].clone();
         self.checked = checked;
         self.set_change(change);
@@ -177,11 +183,12 @@ impl Interactive {
     /// `Conflict` if something that it read has changed; `FORBIDDEN` beyond the database's quota; those of
     /// [`vivarium_consensus::Transaction::commit`].
     pub fn commit(
-        self,
+        mut self,
         attempts: Option<&mut Attempts>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Version, TransactionError>> {
         Box::pin(async move {
+            self.refuse_dangling().await?;
             let Interactive { database, caller, mut transaction, change, .. } = self;
             if transaction.is_read_only() && change.is_none() {
                 return Ok(transaction.version());

@@ -34,7 +34,7 @@ impl Interactive {
     ) -> BoxFuture<'f, Result<Vec<DocumentId>, TransactionError>> {
         Box::pin(async move {
             self.offering(collection, "create", |collection| collection.operations.create)?;
-            let (mut deferred, mut ids) = (Deferred::default(), Vec::with_capacity(data.len()));
+            let (mut deferred, mut ids) = (self.references.for_writer(), Vec::with_capacity(data.len()));
             for data in data.chunks(CREATED_AT_ONCE) {
                 let mut writer = self.writer(&mut deferred)?;
                 ids.extend(writer.create(writer.view.collection(collection), data, &[]).await?);
@@ -64,7 +64,7 @@ impl Interactive {
                 )
                 .into());
             }
-            let (mut deferred, conflict) = (Deferred::default(), Conflict { key, overwrite: None });
+            let (mut deferred, conflict) = (self.references.for_writer(), Conflict { key, overwrite: None });
             let mut writer = self.writer(&mut deferred)?;
             let collection = writer.view.collection(collection);
             let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;
@@ -88,7 +88,7 @@ impl Interactive {
             self.offering(collection, "update", |collection| collection.operations.update)?;
             let ids = edits.iter().map(|(id, _)| *id).collect();
             let permitted = self.view().permitted(collection, AccessOperation::Update, ids).await?;
-            let (mut deferred, mut updated) = (Deferred::default(), Vec::with_capacity(permitted.len()));
+            let (mut deferred, mut updated) = (self.references.for_writer(), Vec::with_capacity(permitted.len()));
             for (id, edit) in edits.iter().filter(|(id, _)| permitted.binary_search(id).is_ok()) {
                 // The writer relies on the record being visible, which an earlier edit may have changed.
                 let Some(record) = self.get(collection, &[*id]).await?.pop().flatten() else { continue };
@@ -132,7 +132,8 @@ impl Interactive {
         Box::pin(async move {
             self.offering(collection, "delete", |collection| collection.operations.delete)?;
             for ids in ids.chunks(CASCADE_MAX) {
-                let (records, mut deferred) = (self.view().visible(collection, ids).await?, Deferred::default());
+                let (records, mut deferred) =
+                    (self.view().visible(collection, ids).await?, self.references.for_writer());
                 let mut writer = self.writer(&mut deferred)?;
                 writer.delete_read(writer.view.collection(collection), records, &[]).await?;
                 writer.check_deferred().await?;
@@ -142,7 +143,7 @@ impl Interactive {
         })
     }
 
-    fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, ApiError> {
+    pub(super) fn writer<'a>(&'a mut self, deferred: &'a mut Deferred) -> Result<Writer<'a>, ApiError> {
         if self.mode == Mode::ReadOnly {
             return Err(ApiError::new(Code::OperationNotAllowed, "This transaction is read-only."));
         }

@@ -136,6 +136,7 @@ fn converts(conversion: &Conversion, collection: &Collection, side: &Field) -> b
             Conversion::References { holder, field: reference, .. },
             FieldKind::OneToOne { target, field, .. } | FieldKind::OneToMany { target, field, .. },
         ) => (*holder, *reference) == (target, field),
+        (Conversion::Keys(keys), _) => keys.fills(collection.id, side),
         (Conversion::Links { links: converted, .. }, FieldKind::ManyToMany { links, inverse_links, .. }) => {
             [links, inverse_links].contains(converted)
         }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a record that the backfill has migrated stays migrated, whatever is written later.
 
+use super::keys;
 use super::pairs::{self, LinkState};
 use super::record_migrator::{InvalidDocument, Record, RecordMigrator};
 use crate::catalog::{Catalog, Conversion, PendingCatalog};
@@ -51,7 +52,7 @@ fn migrate_writes<'f>(
         let entries = transaction.written(Space::Index);
         for conversion in &target.conversions {
             match conversion {
-                Conversion::Values { .. } => {}
+                Conversion::Values { .. } | Conversion::Keys(_) => {}
                 Conversion::References { holder, from, .. } => {
                     let touched = pairs::touched(transaction, from, &entries).await?;
                     related.extend(touched.iter().map(|(near, _)| (*holder, *near)));
@@ -89,7 +90,7 @@ fn migrate_writes<'f>(
             }
             migrator.records(transaction, collection, &others).await?;
         }
-        Ok(())
+        keys::guard(transaction, database, migration).await
     })
 }
 

@@ -12,6 +12,7 @@ mod checks;
 mod compatibility;
 mod diff;
 mod dual_write;
+mod keys;
 mod pairs;
 mod progress;
 mod record_migrator;

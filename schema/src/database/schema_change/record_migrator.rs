@@ -1,7 +1,7 @@
 //! Migrates records and their index entries to the target catalog, for the backfill and for dual writes. Idempotent.
 
 use super::checks::Checks;
-use super::{pairs, transition};
+use super::{keys, pairs, transition};
 use crate::catalog::{Catalog, Collection, Conversion, Index};
 use crate::migrate::{DocumentMigrator, LostValues, Migration, record_name};
 use crate::write::{entries, sequence_key};
@@ -151,6 +151,7 @@ impl<'a> RecordMigrator<'a> {
         let Migration { previous, target, .. } = self.migration;
         let is_related = |conversion: &Conversion| match conversion {
             Conversion::References { holder, .. } => *holder == collection.id,
+            Conversion::Keys(keys) => keys.holder == collection.id,
             Conversion::Values { .. } | Conversion::Links { .. } => false,
         };
         !target.conversions.iter().any(is_related)
@@ -229,7 +230,8 @@ impl<'a> RecordMigrator<'a> {
         let cells: Vec<(DocumentId, Cell)> = records.iter().filter_map(existing).collect();
         let documents: Vec<_> = cells.iter().map(|(id, cell)| (*id, Document::trusted(&cell.value))).collect();
         let target = self.migration.target;
-        let references = pairs::references(transaction, self.database, target, collection, &documents).await?;
+        let mut references = pairs::references(transaction, self.database, target, collection, &documents).await?;
+        keys::convert(transaction, (self.database, self.migration), collection, &documents, &mut references).await?;
         let mut migrated = cells.iter().zip(references);
         let mut all = Vec::with_capacity(records.len());
         for record in records {

@@ -42,6 +42,7 @@ fn converts(target: &Catalog, id: CollectionId) -> bool {
     target.conversions.iter().any(|conversion| match conversion {
         Conversion::Values { owner, .. } => *owner == Owner::Collection(id),
         Conversion::References { holder, .. } => *holder == id,
+        Conversion::Keys(keys) => keys.holder == id,
         Conversion::Links { .. } => false,
     })
 }

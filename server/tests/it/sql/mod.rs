@@ -3,6 +3,7 @@
 mod access;
 mod bounds;
 pub mod client;
+mod constraints;
 mod databases;
 pub mod fixture;
 mod memory_figure;
@@ -31,6 +32,12 @@ fn planted_bugs_are_detected() {
             "sql::schema_transactions::history_is_shown_in_the_schema_that_a_transaction_has_made",
         ),
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
+        ("key-change-ignores-references", "sql::constraints::what_sql_declares_holds_in_graphql"),
+        ("dangling-key-becomes-null", "sql::constraints::a_foreign_key_over_rows_keeps_every_value"),
+        (
+            "rollback-forgets-deferred-references",
+            "sql::constraints::no_commit_leaves_a_deferred_reference_without_its_row",
+        ),
         ("pushed-order-puts-nulls-first", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("partial-pushdown-counts-as-exact", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),

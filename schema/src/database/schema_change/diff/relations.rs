@@ -17,7 +17,7 @@ impl RelationDiff<'_> {
     pub(super) fn is_converted(&self, old: &Field) -> bool {
         let kept = entries(old);
         self.next.conversions.iter().any(|conversion| match conversion {
-            Conversion::Values { .. } => false,
+            Conversion::Values { .. } | Conversion::Keys(_) => false,
             Conversion::References { from, .. } | Conversion::Links { from, .. } => {
                 from.iter().any(|from| kept.contains(&from.index))
             }
@@ -76,7 +76,7 @@ impl RelationDiff<'_> {
             Conversion::Links { links, inverse_links, from, .. } => {
                 (store == Some(RelationStorage::Links(*links.min(inverse_links)))).then_some(from)
             }
-            Conversion::Values { .. } => None,
+            Conversion::Values { .. } | Conversion::Keys(_) => None,
         });
         made.map_or(&[][..], Vec::as_slice)
     }

@@ -96,6 +96,7 @@ fn is_made(catalog: &Catalog, owner: Owner, field: &Field) -> bool {
     catalog.conversions.iter().any(|conversion| match (conversion, field.kind) {
         (Conversion::Values { owner: at, to, .. }, _) => (*at, *to) == (owner, field.id),
         (Conversion::References { holder, field, .. }, _) => (Owner::Collection(*holder), *field) == held,
+        (Conversion::Keys(keys), _) => matches!(owner, Owner::Collection(id) if keys.fills(id, field)),
         (Conversion::Links { links: one, inverse_links: other, .. }, FieldKind::ManyToMany { links, .. }) => {
             links == *one || links == *other
         }

@@ -1,0 +1,142 @@
+//! What SQL declares about keys, indexes and references, as the catalog stores it. Catalogs contain the variant names.
+//!
+//! Invariant: several declarations over the same fields share one stored index, which is unique if any of them is.
+
+use serde::{Deserialize, Serialize};
+use vivarium_storage::IndexId;
+
+/// One `@unique` or `@index`, as SQL lists it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct IndexMapping {
+    /// The stored index that serves it; `None` if it names no fields.
+    pub index: Option<IndexId>,
+    /// It is a `@unique`.
+    pub unique: bool,
+    /// `sql`: overrides the name of the stored index.
+    pub name: Option<String>,
+    /// `None` is the primary key for the fields of `@table(key:)`, and otherwise a unique constraint.
+    pub constraint: Option<KeyConstraint>,
+    /// `deferrable`.
+    pub deferral: Deferral,
+    /// `using`: the access method, if it is not `btree`.
+    pub method: Option<String>,
+    /// The SQL of its elements, where they are not the columns of its fields.
+    pub expressions: Vec<String>,
+    /// What follows each element in SQL: an operator class and an order.
+    pub options: Vec<String>,
+    /// The columns of `INCLUDE`.
+    pub include: Vec<String>,
+    /// The SQL of its `WHERE`.
+    pub predicate: Option<String>,
+}
+
+/// The constraint that a `@unique` is in SQL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyConstraint {
+    /// `PRIMARY KEY`.
+    Primary,
+    /// `UNIQUE`.
+    Unique,
+    /// It is only a unique index.
+    None,
+}
+
+/// When an SQL transaction checks a constraint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Deferral {
+    /// After each statement.
+    #[default]
+    Never,
+    /// After each statement, unless `SET CONSTRAINTS` defers it.
+    Immediate,
+    /// At the commit, unless `SET CONSTRAINTS` says otherwise.
+    Deferred,
+}
+
+/// `@foreignKey` on a reference.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForeignKeyMapping {
+    /// Overrides the derived name of its constraint.
+    pub name: Option<String>,
+    /// What becomes of a record when the key that it refers to changes.
+    pub on_update: ReferentialAction,
+    /// `onDelete: RESTRICT` is spelled out, so it is never deferred.
+    pub restricts_deletes: bool,
+    /// `deferrable`.
+    pub deferral: Deferral,
+    /// `MATCH FULL`.
+    pub is_match_full: bool,
+    /// The SQL types of its columns, where they are not those of the key.
+    pub types: Vec<String>,
+}
+
+/// What becomes of a record when the one that it refers to is deleted, or gets another key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReferentialAction {
+    /// The change is refused when the constraint is checked.
+    NoAction,
+    /// The change is refused at once.
+    Restrict,
+    /// The record follows.
+    Cascade,
+    /// Its reference becomes null.
+    SetNull,
+}
+
+impl IndexMapping {
+    /// Whether its directive has no argument for SQL.
+    pub fn is_plain(&self) -> bool {
+        *self == IndexMapping { index: self.index, unique: self.unique, ..IndexMapping::default() }
+    }
+}
+
+impl Deferral {
+    /// Whether `SET CONSTRAINTS` can defer it.
+    pub fn is_deferrable(self) -> bool {
+        self != Deferral::Never
+    }
+
+    /// What ends the definition of a constraint, with a leading space.
+    pub fn clause(self) -> &'static str {
+        match self {
+            Deferral::Never => "",
+            Deferral::Immediate => " DEFERRABLE",
+            Deferral::Deferred => " DEFERRABLE INITIALLY DEFERRED",
+        }
+    }
+}
+
+impl ReferentialAction {
+    /// As SQL writes it.
+    pub fn words(self) -> &'static str {
+        match self {
+            ReferentialAction::NoAction => "NO ACTION",
+            ReferentialAction::Restrict => "RESTRICT",
+            ReferentialAction::Cascade => "CASCADE",
+            ReferentialAction::SetNull => "SET NULL",
+        }
+    }
+
+    /// Its letter in `pg_constraint`.
+    pub fn code(self) -> &'static str {
+        match self {
+            ReferentialAction::NoAction => "a",
+            ReferentialAction::Restrict => "r",
+            ReferentialAction::Cascade => "c",
+            ReferentialAction::SetNull => "n",
+        }
+    }
+}
+
+impl super::Field {
+    /// `@foreignKey`.
+    pub fn foreign_key(&self) -> Option<&ForeignKeyMapping> {
+        self.column.as_ref()?.foreign_key.as_ref()
+    }
+
+    /// What becomes of this reference when the key of its target changes.
+    pub fn on_update(&self) -> ReferentialAction {
+        self.foreign_key().map_or(ReferentialAction::Cascade, |key| key.on_update)
+    }
+}

@@ -1,0 +1,115 @@
+//! `onUpdate` of `@foreignKey`: what happens to the records that refer to one whose key changes.
+//!
+//! A reference holds an id, so it follows by itself. If it is part of a key, that key changes too.
+
+use super::delete::{CASCADE_MAX, clear_references};
+use super::revision::Revision;
+use super::violation;
+use super::working_set::WorkingSet;
+use crate::TransactionError;
+use crate::catalog::{Catalog, Collection, Field, ForeignKey, ReferentialAction, foreign_keys};
+use crate::input_path::InputPath;
+use crate::view::IndexRef;
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::{BoxFuture, mutant};
+use vivarium_storage::{CollectionId, Document, DocumentId, FieldId, ValueRef};
+
+/// A reference that has to become null.
+pub(super) struct Cleared {
+    holder: (CollectionId, DocumentId),
+    field: FieldId,
+    target: (CollectionId, DocumentId),
+}
+
+/// Whether a change of a field of the collection needs more than that references follow.
+pub(super) fn is_guarded(catalog: &Catalog, collection: CollectionId, changed: &[FieldId]) -> bool {
+    referring(catalog, collection, changed).any(|(key, field)| {
+        field.on_update() != ReferentialAction::Cascade || is_guarded(catalog, key.collection.id, &[field.id])
+    })
+}
+
+/// The references that become null once a revision, which changes the fields `changed`, is written.
+///
+/// # Errors
+/// `REFERENCE_VIOLATION` if one restricts the change; `AFFECTED_LIMIT_EXCEEDED`.
+pub(super) fn plan<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    revision: &'f Revision<'_>,
+    changed: Vec<FieldId>,
+    path: &'f InputPath<'_>,
+) -> BoxFuture<'f, Result<Vec<Cleared>, TransactionError>> {
+    Box::pin(async move {
+        let (catalog, written) = (working_set.catalog, revision.cell());
+        let (mut ahead, mut cleared, mut count) =
+            (vec![(revision.collection.id, vec![revision.id], changed)], Vec::new(), 0);
+        while let Some((target, ids, changed)) = ahead.pop() {
+            for (key, field) in Vec::from_iter(referring(catalog, target, &changed)) {
+                let (holder, action) = (key.collection.id, field.on_update());
+                if action == ReferentialAction::Cascade && !is_guarded(catalog, holder, &[field.id]) {
+                    continue;
+                }
+                let restricts = matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict);
+                // The second may be needed to get past the record itself.
+                let (index, rows) = (IndexRef::new(key.index.id, holder), if restricts { 2 } else { CASCADE_MAX + 1 });
+                let found = working_set.view.without_rules().relatives(index, &ids, rows).await?;
+                for (id, mut holders) in ids.iter().zip(found) {
+                    let stays =
+                        matches!(Document::trusted(&written.value).field(field.id), ValueRef::Uuid(to) if to == *id);
+                    holders.retain(|each| stays || (holder, *each) != (revision.collection.id, revision.id));
+                    count += holders.len();
+                    if restricts && !holders.is_empty() && !mutant("key-change-ignores-references") {
+                        return Err(path.blame(refusal(working_set, (target, *id), key.collection, field)).into());
+                    } else if count > CASCADE_MAX {
+                        return Err(path.blame(violation::too_many_nested(CASCADE_MAX)).into());
+                    } else if action == ReferentialAction::SetNull {
+                        let clear = |each| Cleared { holder: (holder, each), field: field.id, target: (target, *id) };
+                        cleared.extend(holders.into_iter().map(clear));
+                    } else if !holders.is_empty() {
+                        ahead.push((holder, holders, vec![field.id]));
+                    }
+                }
+            }
+        }
+        Ok(cleared)
+    })
+}
+
+/// Sets references to null, regardless of the caller's rights on their records.
+pub(super) fn clear<'f>(
+    working_set: &'f mut WorkingSet<'_>,
+    references: Vec<Cleared>,
+    path: &'f InputPath<'_>,
+) -> BoxFuture<'f, Result<(), TransactionError>> {
+    Box::pin(async move {
+        for Cleared { holder, field, target } in references {
+            let (paths, gone) =
+                (BTreeSet::from([vec![field]]), BTreeMap::from([(target.0, BTreeSet::from([target.1]))]));
+            clear_references(working_set, holder.0, holder.1, &paths, &gone, path).await?;
+        }
+        Ok(())
+    })
+}
+
+/// The references that show one of these fields. They have no cycle.
+fn referring<'c>(
+    catalog: &'c Catalog,
+    target: CollectionId,
+    changed: &[FieldId],
+) -> impl Iterator<Item = (ForeignKey<'c>, &'c Field)> {
+    foreign_keys(catalog).into_iter().filter(move |key| key.target == target).filter_map(move |key| {
+        let field = key.collection.field(key.path[0]).filter(|_| key.path.len() == 1)?;
+        field.referenced_key(catalog).iter().any(|part| changed.contains(part)).then_some((key, field))
+    })
+}
+
+fn refusal(
+    working_set: &WorkingSet<'_>,
+    (target, id): (CollectionId, DocumentId),
+    holder: &Collection,
+    field: &Field,
+) -> crate::ApiError {
+    let is_shown = working_set.view.policy().is_none_or(|policy| !field.hidden && policy.shows(holder, field));
+    let target = working_set.collection(target);
+    let failure = violation::key_in_use(target, is_shown.then_some((holder, field)));
+    working_set.deferred.about(failure, target, id)
+}

@@ -1,0 +1,92 @@
+//! Constraints hold for every API, and their errors keep what rules hide. `sql/tests/clients/constraints.sql` compares
+//! their answers with PostgreSQL's.
+
+use super::fixture::SqlServer;
+use crate::app::{create_key, first_key, query};
+use serde_json::Value;
+
+fn graphql(server: &SqlServer, text: &str) -> Value {
+    serde_json::from_str(server.post("/graphql", None, &query(text)).text()).unwrap()
+}
+
+fn code(server: &SqlServer, mutation: &str) -> String {
+    let answer = graphql(server, &format!("mutation {{ {mutation} {{ __typename }} }}"));
+    answer["errors"][0]["extensions"]["code"].as_str().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn what_sql_declares_holds_in_graphql() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE teams (no int PRIMARY KEY, code text UNIQUE, low int, high int, CHECK (low < high));
+         CREATE UNIQUE INDEX one_code ON teams (lower(code));
+         CREATE TABLE players (team_id int REFERENCES teams, fan text REFERENCES teams (code) ON UPDATE SET NULL);
+         INSERT INTO teams VALUES (1, 'a'), (2, 'b'); INSERT INTO players VALUES (1, 'b')",
+    );
+    assert_eq!(code(&server, "updateTeam(by: { no: 1 }, data: { no: 3 })"), "REFERENCE_VIOLATION");
+    assert_eq!(code(&server, "createTeam(data: { no: 3, code: \"A\" })"), "UNIQUE_VIOLATION");
+    assert_eq!(code(&server, "createTeam(data: { no: 3, low: 2, high: 1 })"), "CHECK_VIOLATION");
+    assert_eq!(code(&server, "updateTeam(by: { no: 2 }, data: { no: 4, code: \"c\" })"), "");
+    assert_eq!(session.rows("SELECT * FROM players"), "1|NULL");
+}
+
+#[test]
+fn a_foreign_key_over_rows_keeps_every_value() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE teams (no int PRIMARY KEY); CREATE TABLE players (no int PRIMARY KEY, team_id int);
+         INSERT INTO teams VALUES (1); INSERT INTO players VALUES (1, 1), (2, NULL), (3, 7)",
+    );
+    let add = "ALTER TABLE players ADD CONSTRAINT in_team FOREIGN KEY (team_id) REFERENCES teams";
+    session.fails(add, "23503");
+    session.run("INSERT INTO teams VALUES (7)");
+    session.run(add);
+    let found = graphql(&server, "{ team(by: { no: 7 }) { players { nodes { no } } } }");
+    assert_eq!(found["data"]["team"]["players"]["nodes"][0]["no"], 3, "{found}");
+    session.run("ALTER TABLE players DROP CONSTRAINT in_team; DELETE FROM teams");
+    assert_eq!(session.rows("SELECT * FROM players ORDER BY no"), "1|1 2|NULL 3|7");
+}
+
+#[test]
+fn no_commit_leaves_a_deferred_reference_without_its_row() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE teams (no int PRIMARY KEY);
+         CREATE TABLE players (team_id int NOT NULL REFERENCES teams DEFERRABLE INITIALLY DEFERRED)",
+    );
+    session.run("BEGIN; INSERT INTO players VALUES (1); SAVEPOINT s; INSERT INTO teams VALUES (1); ROLLBACK TO s");
+    session.fails("COMMIT", "23503");
+    session.fails("INSERT INTO players VALUES (1); ALTER TABLE players ADD name text", "0A000");
+    session.run("BEGIN; INSERT INTO players VALUES (1); INSERT INTO teams VALUES (1); COMMIT");
+    let found = graphql(&server, "{ players { nodes { team { no } } } }");
+    assert_eq!(found["data"]["players"]["nodes"].to_string(), r#"[{"team":{"no":1}}]"#);
+}
+
+#[test]
+fn violations_show_no_hidden_value() {
+    const SCHEMA: &str = r#"
+        type Badge @collection @table(key: "no") @unique(fields: ["door", "pin"])
+          @access(to: [READ, CREATE, UPDATE, DELETE], role: "clerk") {
+          id: ID!
+          no: Int! @unique @check(expr: { gt: 0 })
+          door: Int
+          pin: Int @default(value: 4711) @access(to: [READ], role: "guard")
+        }
+        type Vault @collection { id: ID! badge: Badge @foreignKey }"#;
+    let server = SqlServer::with(SCHEMA, "");
+    server.session("INSERT INTO badges (no, door) VALUES (1, 1), (2, 2); INSERT INTO vaults (badge_id) VALUES (1)");
+    let token = create_key(&server, "", Some(&first_key(&server)), "name: \"clerk\", roles: [\"clerk\"]");
+    let mut clerk = server.sign_in("clerk", "main", &token).unwrap();
+    for (statement, code, detail) in [
+        ("UPDATE badges SET no = 1 WHERE no = 2", "23505", "Key (no)=(1) already exists."),
+        ("UPDATE badges SET door = 1 WHERE no = 2", "23505", ""),
+        ("UPDATE badges SET no = 0 WHERE no = 2", "23514", "Failing row contains (0, 2)."),
+        ("UPDATE badges SET no = 3 WHERE no = 1", "23503", ""),
+        ("DELETE FROM badges", "23503", ""),
+    ] {
+        let answer = clerk.query(statement);
+        assert_eq!((answer.code(), answer.report(b'E', b'D')), (code.to_owned(), detail.to_owned()), "{statement}");
+        let all = answer.texts(b'E').concat();
+        assert!(["pin", "4711", "vault"].iter().all(|hidden| !all.contains(hidden)), "{all}");
+    }
+}

@@ -1,0 +1,182 @@
+//! The elements and the predicate of an index, and the fields that are stored for them.
+//!
+//! A unique index stores each expression in a hidden computed field, and its predicate in one that is null where the
+//! predicate does not hold: nulls never collide. Another index stores its leading columns for all rows.
+
+use super::index::{ELEMENTS_MAX, NewIndex, column_names};
+use super::schema::Schema;
+use crate::tables::deparse::{self, Deparsed, SqlText};
+use crate::tables::{IndexElement, IndexKind};
+use sqlparser::ast::{Expr, IndexColumn, OrderBySort};
+use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier, object_name};
+
+/// An index whose names are resolved.
+pub(super) struct IndexParts {
+    /// Each element, with its type.
+    elements: Vec<(Expr, Type)>,
+    /// What follows each element.
+    pub(super) options: Vec<String>,
+    /// What each element contributes to a chosen name.
+    pub(super) labels: Vec<String>,
+    pub(super) predicate: Option<Expr>,
+    /// The columns that it reads. For an index over columns they are its elements, in their order.
+    pub(super) columns: Vec<String>,
+}
+
+impl IndexParts {
+    pub(super) fn is_over_columns(&self) -> bool {
+        self.predicate.is_none() && self.leading_columns().len() == self.elements.len()
+    }
+
+    /// The SQL of the elements.
+    pub(super) fn sources(&self) -> Vec<String> {
+        self.elements.iter().map(|(expr, _)| expr.to_string()).collect()
+    }
+
+    fn leading_columns(&self) -> Vec<String> {
+        self.elements.iter().map_while(|(expr, _)| column_of(expr)).collect()
+    }
+}
+
+impl Schema {
+    pub(super) fn index_parts(&self, table: &str, new: &NewIndex<'_>) -> Result<IndexParts> {
+        if new.is_constraint {
+            column_names(new.elements)?;
+        }
+        let (elements, labels, columns) = Default::default();
+        let mut parts = IndexParts { elements, options: Vec::new(), labels, predicate: None, columns };
+        let mut read = Vec::new();
+        for element in new.elements {
+            let (expr, shown) = self.index_expression(table, &element.column.expr, "expression")?;
+            if shown.ty() == Type::Json {
+                let message = "data type json has no default operator class for this access method";
+                return Err(Error::new(SqlState::UNDEFINED_OBJECT, message));
+            }
+            let options = options(element, shown.ty())?;
+            if new.is_constraint && !options.is_empty() {
+                return Err(Error::syntax("a constraint has no operator class and no order"));
+            }
+            let (label, mut number) = (shown.label(), 0_usize..);
+            let mut candidates = number.by_ref().map(|at| if at == 0 { label.clone() } else { format!("{label}{at}") });
+            let free = candidates.find(|name| !parts.labels.contains(name));
+            parts.labels.extend(free);
+            parts.options.push(options);
+            parts.elements.push((expr, shown.ty()));
+            read.extend(shown.columns);
+        }
+        if let Some(predicate) = new.predicate {
+            let (expr, shown) = self.index_expression(table, predicate, "predicate")?;
+            if shown.ty() != Type::Bool {
+                return Err(Error::new(SqlState::DATATYPE_MISMATCH, "argument of WHERE must be type boolean"));
+            }
+            parts.predicate = Some(expr);
+            read.extend(shown.columns);
+        }
+        let is_over_columns = parts.is_over_columns();
+        for name in read.into_iter().map(|at| &self.tables[table].columns[at].sql.name) {
+            if is_over_columns || !parts.columns.contains(name) {
+                parts.columns.push(name.clone());
+            }
+        }
+        Ok(parts)
+    }
+
+    /// The fields of the stored index. It adds those that a unique index has to compute.
+    pub(super) fn stored_paths(
+        &mut self,
+        table: &str,
+        name: &str,
+        parts: &IndexParts,
+        kind: IndexKind,
+    ) -> Result<Vec<String>> {
+        let leading = parts.leading_columns();
+        if kind == IndexKind::Plain {
+            let mut prefixes =
+                (1..=leading.len()).rev().map(|length| self.index_paths(table, &leading[..length], kind));
+            return Ok(prefixes.find_map(Result::ok).unwrap_or_default());
+        }
+        let columns = Vec::from_iter(parts.elements.iter().filter_map(|(expr, _)| column_of(expr)));
+        let mut paths = self.index_paths(table, &columns, kind)?;
+        let refusal = |error: Error| match error.code {
+            SqlState::FEATURE_NOT_SUPPORTED => Error { message: "this unique index is not supported".into(), ..error },
+            _ => error,
+        };
+        for (expr, ty) in parts.elements.iter().filter(|(expr, _)| column_of(expr).is_none()) {
+            let formula = self.formula(table, expr).map_err(refusal)?;
+            paths.push(self.add_formula(table, name, *ty, formula).map_err(refusal)?);
+        }
+        if let Some(predicate) = &parts.predicate {
+            let mut formula = self.formula(table, predicate).map_err(refusal)?;
+            formula.text = format!("if({}, true, null)", formula.text);
+            paths.push(self.add_formula(table, name, Type::Bool, formula).map_err(refusal)?);
+        }
+        if paths.len() > ELEMENTS_MAX {
+            return Err(Error::new(SqlState::TOO_MANY_COLUMNS, format!("a key has at most {ELEMENTS_MAX} columns")));
+        }
+        Ok(paths)
+    }
+
+    fn index_expression(&self, table: &str, expr: &Expr, role: &str) -> Result<(Expr, Deparsed)> {
+        let expr = self.own_expression(table, expr)?;
+        let shown = self.deparse(table, &expr).ok_or_else(|| Error::unsupported(format_args!("this index {role}")))?;
+        if shown.is_mutable {
+            let message = format!("functions in index {role} must be marked IMMUTABLE");
+            return Err(Error::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+        }
+        Ok((expr, shown))
+    }
+
+    /// An expression over a table's columns, without the table's name and the outermost parentheses.
+    pub(super) fn own_expression(&self, table: &str, expr: &Expr) -> Result<Expr> {
+        let mut own = super::check::unnested(expr).clone();
+        for column in deparse::columns_mut(&mut own) {
+            if let Expr::CompoundIdentifier(path) = column
+                && let [.., owner, name] = &path[..]
+            {
+                let (owner, name) = (identifier(owner), name.clone());
+                if owner != crate::tables::names::split(table).1 {
+                    let message = format!("missing FROM-clause entry for table \"{owner}\"");
+                    return Err(Error::new(SqlState::UNDEFINED_TABLE, message));
+                }
+                *column = Expr::Identifier(name);
+            }
+            column_of(column).map(|name| self.column(table, &name)).transpose()?;
+        }
+        Ok(own)
+    }
+
+    pub(super) fn deparse(&self, table: &str, expr: &Expr) -> Option<Deparsed> {
+        let columns = Vec::from_iter(self.tables[table].columns.iter().map(|slot| slot.sql.clone()));
+        deparse::deparse(expr, deparse::Names { columns: &columns, type_name: &Type::with_modifier })
+    }
+}
+
+fn column_of(expr: &Expr) -> Option<String> {
+    if let Expr::Identifier(name) = expr { Some(identifier(name)) } else { None }
+}
+
+/// The operator class and the order of an element, without the defaults. Texts sort by their bytes in every class.
+fn options(element: &IndexColumn, ty: Type) -> Result<String> {
+    let class = element.operator_class.as_ref().map(object_name).transpose()?.and_then(|mut path| path.pop());
+    let is_text = matches!(ty, Type::Text | Type::Varchar);
+    let operator_class = match class.as_deref().map(|class| class.strip_suffix("_ops").unwrap_or_default()) {
+        None => None,
+        Some("text" | "enum") if is_text => None,
+        Some("array") if ty.element().is_some() => None,
+        Some("text_pattern" | "varchar_pattern" | "varchar" | "bpchar_pattern") if is_text => class.clone(),
+        Some("bpchar_pattern") if ty == Type::Bpchar => class.clone(),
+        Some(stem) if stem == ty.name() => None,
+        Some(_) => {
+            let class = class.as_deref().unwrap_or_default();
+            return Err(Error::unsupported(format_args!("operator class \"{class}\" for type {ty}")));
+        }
+    };
+    let descending = match element.column.options.sort {
+        Some(OrderBySort::Using(_)) => return Err(Error::syntax("an index has no USING for an element")),
+        Some(OrderBySort::Desc) => true,
+        Some(OrderBySort::Asc) | None => false,
+    };
+    let nulls_first = element.column.options.nulls_first.unwrap_or(descending);
+    let shown = IndexElement { column: None, text: SqlText::default(), operator_class, descending, nulls_first };
+    Ok(shown.options().trim_start().to_owned())
+}

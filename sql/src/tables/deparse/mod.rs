@@ -1,0 +1,169 @@
+//! Prints the expressions of checks, indexes and defaults as PostgreSQL does, with its parentheses and implicit casts.
+//!
+//! Tools compare these texts with their own. What cannot be printed exactly is `None`.
+
+mod node;
+mod resolve;
+
+use super::declaration::enum_oid;
+use super::names::qualified;
+use super::{SCHEMA, Table};
+use node::{Form, Node};
+use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, SelectItem, SetExpr};
+use vivarium_schema::Catalog;
+use vivarium_schema::catalog::snake_case;
+use vivarium_sql_engine::{Column, Type, identifier, parse};
+
+/// The two forms in which the catalogs print an expression.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SqlText {
+    /// With every operation in parentheses.
+    pub full: String,
+    /// With only the necessary parentheses.
+    pub pretty: String,
+}
+
+/// An expression whose types are resolved.
+pub(crate) struct Deparsed {
+    pub(crate) text: SqlText,
+    /// The positions of the columns that it reads, each once.
+    pub(crate) columns: Vec<usize>,
+    /// Its value depends on more than the row.
+    pub(crate) is_mutable: bool,
+    root: Node,
+}
+
+/// What the names of an expression refer to.
+#[derive(Clone, Copy)]
+pub(crate) struct Names<'a> {
+    pub(crate) columns: &'a [Column],
+    /// The name of a type with a modifier.
+    pub(crate) type_name: &'a dyn Fn(Type, i32) -> String,
+}
+
+impl SqlText {
+    pub(crate) fn same(text: String) -> SqlText {
+        SqlText { full: text.clone(), pretty: text }
+    }
+
+    /// One of the forms.
+    pub fn get(&self, is_pretty: bool) -> &str {
+        if is_pretty { &self.pretty } else { &self.full }
+    }
+}
+
+impl Deparsed {
+    pub(crate) fn ty(&self) -> Type {
+        self.root.ty
+    }
+
+    pub(crate) fn is_column(&self) -> bool {
+        matches!(self.root.form, Form::Column(_))
+    }
+
+    /// The name that it contributes to that of an index.
+    pub(crate) fn label(&self) -> String {
+        self.root.label()
+    }
+
+    /// As an element of an index, where all but columns and calls are in parentheses.
+    pub(crate) fn as_element(&self) -> SqlText {
+        match self.root.form {
+            Form::Column(_) | Form::Call(_) => self.text.clone(),
+            _ => SqlText { full: format!("({})", self.text.full), pretty: format!("({})", self.text.pretty) },
+        }
+    }
+}
+
+/// Resolves and prints an expression.
+pub(crate) fn deparse(expr: &Expr, names: Names<'_>) -> Option<Deparsed> {
+    let mut resolver = resolve::Resolver::new(names.columns);
+    let root = resolver.node(expr)?;
+    let print = |is_pretty| node::Printer { type_name: names.type_name, is_pretty }.text(&root);
+    let text = SqlText { full: print(false), pretty: print(true) };
+    Some(Deparsed { text, columns: resolver.read, is_mutable: resolver.is_mutable, root })
+}
+
+/// As [`deparse`], for a text of the schema.
+pub(super) fn of_table(source: &str, catalog: &Catalog, table: &Table) -> Option<Deparsed> {
+    let shown = |column: &super::Column| match column.sql.ty {
+        Type::Enum(id) if id.is_text => Column { ty: Type::Text, ..column.sql.clone() },
+        _ => column.sql.clone(),
+    };
+    let type_name = |ty: Type, modifier: i32| {
+        let declared = ty.enum_id().and_then(|id| catalog.enums.iter().find(|each| enum_oid(each.id) == id.oid));
+        let Some(each) = declared else { return ty.with_modifier(modifier) };
+        let name = each.sql_name.clone().unwrap_or_else(|| snake_case(&each.name));
+        qualified(each.sql_schema.as_deref().unwrap_or(SCHEMA), &name) + if ty.element().is_some() { "[]" } else { "" }
+    };
+    let columns = Vec::from_iter(table.columns.iter().map(shown));
+    deparse(&parse_expression(source)?, Names { columns: &columns, type_name: &type_name })
+}
+
+/// The text of an expression, with a column renamed; `None` if it does not read that column.
+pub(crate) fn with_column_renamed(source: &str, old: &str, new: &str) -> Option<String> {
+    let mut expr = parse_expression(source)?;
+    let mut is_changed = false;
+    for column in columns_mut(&mut expr) {
+        if matches!(column, Expr::Identifier(name) if identifier(name) == old) {
+            (*column, is_changed) = (Expr::Identifier(Ident::with_quote('"', new)), true);
+        }
+    }
+    is_changed.then(|| expr.to_string())
+}
+
+/// The references to columns in an expression that [`deparse`] knows.
+pub(crate) fn columns_mut(expr: &mut Expr) -> Vec<&mut Expr> {
+    let (mut pending, mut columns) = (vec![expr], Vec::new());
+    while let Some(next) = pending.pop() {
+        if matches!(next, Expr::Identifier(_) | Expr::CompoundIdentifier(_)) {
+            columns.push(next);
+        } else {
+            pending.extend(operands_mut(next));
+        }
+    }
+    columns
+}
+
+fn parse_expression(source: &str) -> Option<Expr> {
+    let ast::Statement::Query(query) = parse(&format!("SELECT ({source})")).ok()?.pop()? else { return None };
+    let SetExpr::Select(mut select) = *query.body else { return None };
+    match select.projection.pop()? {
+        SelectItem::UnnamedExpr(Expr::Nested(expr)) => Some(*expr),
+        _ => None,
+    }
+}
+
+/// The operands of each kind of expression that [`deparse`] knows.
+fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
+    match expr {
+        Expr::Nested(expr)
+        | Expr::Cast { expr, .. }
+        | Expr::UnaryOp { expr, .. }
+        | Expr::Trim { expr, .. }
+        | Expr::IsNull(expr)
+        | Expr::IsNotNull(expr)
+        | Expr::IsTrue(expr)
+        | Expr::IsNotTrue(expr)
+        | Expr::IsFalse(expr)
+        | Expr::IsNotFalse(expr) => vec![&mut **expr],
+        Expr::BinaryOp { left, right, .. }
+        | Expr::AnyOp { left, right, .. }
+        | Expr::AllOp { left, right, .. }
+        | Expr::IsDistinctFrom(left, right)
+        | Expr::IsNotDistinctFrom(left, right)
+        | Expr::Like { expr: left, pattern: right, .. }
+        | Expr::ILike { expr: left, pattern: right, .. } => vec![&mut **left, &mut **right],
+        Expr::Between { expr, low, high, .. } => vec![&mut **expr, &mut **low, &mut **high],
+        Expr::InList { expr, list, .. } => list.iter_mut().chain([&mut **expr]).collect(),
+        Expr::Array(array) => array.elem.iter_mut().collect(),
+        Expr::Function(ast::Function { args: FunctionArguments::List(list), .. }) => {
+            let arguments = list.args.iter_mut().filter_map(|argument| match argument {
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+                _ => None,
+            });
+            arguments.collect()
+        }
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,256 @@
+//! `DEFERRABLE` foreign keys and `SET CONSTRAINTS`.
+//!
+//! Invariant: a deferred reference leads to the row that has its key, and to a placeholder only while no row has it.
+
+use super::Cells;
+use super::target::Target;
+use super::violation::{dangling, still_referenced};
+use crate::scan::TableSource;
+use crate::session::sqlstate::of_failure;
+use crate::tables::{Column, Deferral, ForeignKey, ReferentialAction, Start, Table};
+use std::collections::BTreeSet;
+use vivarium_schema::database::interactive::{AbsentKey, Dangling, Placeholder};
+use vivarium_sql_engine::{Error, Result, Row, SqlState, Utc, Value};
+use vivarium_storage::{CollectionId, DocumentId, FieldId};
+
+/// A foreign key to the table that a statement writes.
+struct Referrer<'a> {
+    table: &'a Table,
+    key: &'a ForeignKey,
+    /// The collection and the field of its reference.
+    field: (CollectionId, FieldId),
+    /// The positions of the columns that it refers to.
+    shown: Vec<usize>,
+}
+
+/// `SET CONSTRAINTS`, for those of these names or for all.
+pub(crate) fn set_constraints(source: &TableSource, names: Option<&[String]>, mode: Deferral) -> Result<()> {
+    let mut named = Vec::new();
+    for name in names.unwrap_or_default() {
+        let found = source.schema.tables.tables.iter().flat_map(|table| {
+            let keys = table.indexes.iter().filter(|it| it.is_constraint).map(|it| (&it.name, it.deferral));
+            let references = table.foreign_keys.iter().map(|it| (&it.name, it.deferral));
+            let all = keys.chain(references).chain(table.checks.iter().map(|it| (&it.name, Deferral::Never)));
+            all.filter(|(each, _)| *each == name).map(move |(_, deferral)| (table.collection, deferral))
+        });
+        let found = Vec::from_iter(found);
+        if found.is_empty() {
+            return Err(Error::new(SqlState::UNDEFINED_OBJECT, format!("constraint \"{name}\" does not exist")));
+        }
+        if mode == Deferral::Deferred && found.iter().any(|(_, deferral)| !deferral.is_deferrable()) {
+            return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, format!("constraint \"{name}\" is not deferrable")));
+        }
+        named.extend(found.into_iter().map(|(collection, _)| ((collection, name.clone()), mode)));
+    }
+    source.with(|open| {
+        let modes = &mut open.references().modes;
+        if names.is_none() {
+            modes.all = Some(mode);
+            modes.named.clear();
+        }
+        modes.named.extend(named);
+        Ok(())
+    })?;
+    for each in source.wait(async |open| open.dangling().await)? {
+        let (table, key) = foreign_key_of(source, each)?;
+        if !is_deferred(source, table, &key.name, key.deferral)? {
+            return Err(violation(source, each)?);
+        }
+    }
+    Ok(())
+}
+
+/// Checks every deferred foreign key, as a commit does.
+pub(crate) fn check_references(source: &TableSource) -> Result<()> {
+    if source.with(|open| Ok(open.references().is_settled()))? {
+        return Ok(());
+    }
+    match source.wait(async |open| open.dangling().await)?.first() {
+        Some(first) => Err(violation(source, *first)?),
+        None => Ok(()),
+    }
+}
+
+/// Refuses DDL while a deferred foreign key is violated: a schema change needs every reference to lead to a row.
+pub(crate) fn refuse_pending_references(source: &TableSource) -> Result<()> {
+    check_references(source).map_err(|error| match error.code {
+        SqlState::FOREIGN_KEY_VIOLATION => Error::unsupported("DDL while a deferred foreign key is violated")
+            .with_detail(error.detail.unwrap_or(error.message))
+            .with_hint("Write the missing rows first."),
+        _ => error,
+    })
+}
+
+/// Whether a constraint is checked at the commit.
+pub(super) fn is_deferred(source: &TableSource, table: &Table, name: &str, declared: Deferral) -> Result<bool> {
+    if !declared.is_deferrable() {
+        return Ok(false);
+    }
+    source.with(|open| {
+        let modes = &open.references().modes;
+        let said = modes.named.get(&(table.collection, name.to_owned())).copied().or(modes.all);
+        Ok(said.unwrap_or(declared) == Deferral::Deferred)
+    })
+}
+
+impl<'a> Target<'a> {
+    /// The placeholder for a key that no row has, if the foreign key is deferred.
+    pub fn defer(&self, key: &ForeignKey, values: &[Value]) -> Result<Option<DocumentId>> {
+        let is_open =
+            can_dangle(self.source, self.table, key)? && is_deferred(self.source, self.table, &key.name, key.deferral)?;
+        is_open.then(|| self.placeholder(key.target, absent_key(self.table, key, values)?, false)).transpose()
+    }
+
+    /// Before rows are deleted, points their deferred references to placeholders.
+    pub fn detach_deleted(&self, rows: &[&Row]) -> Result<()> {
+        for referrer in self.referrers() {
+            if referrer.key.on_delete == ReferentialAction::NoAction && self.defers(&referrer)? {
+                let going = rows.iter().filter(|_| referrer.field.0 == self.table.collection).map(|row| self.id(row));
+                self.detach(&referrer, rows, &going.collect())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The same before keys change. `NO ACTION` is also satisfied if the statement gives the key to another row.
+    pub fn detach_rekeyed(&self, rows: &[Row], changes: &[Cells]) -> Result<()> {
+        for referrer in self.referrers().filter(|it| it.key.on_update == ReferentialAction::NoAction) {
+            let is_rekeyed = |(_, cells): &(&Row, &Cells)| referrer.shown.iter().any(|at| cells[*at].is_some());
+            let rekeyed = Vec::from_iter(rows.iter().zip(changes).filter(is_rekeyed));
+            if rekeyed.is_empty() || !can_dangle(self.source, referrer.table, referrer.key)? {
+                continue;
+            }
+            let new_key = |(row, cells): &(&Row, &Cells)| {
+                Row::from_iter(referrer.shown.iter().map(|at| cells[*at].as_ref().unwrap_or(&row[*at]).clone()))
+            };
+            let (taken, defers) = (BTreeSet::from_iter(rekeyed.iter().map(new_key)), self.defers(&referrer)?);
+            let detached =
+                rekeyed.iter().map(|(row, _)| *row).filter(|row| defers || taken.contains(&referrer.key_of(row)));
+            self.detach(&referrer, &Vec::from_iter(detached), &BTreeSet::new())?;
+        }
+        Ok(())
+    }
+
+    /// Points the references that waited for the keys of these written records to them.
+    pub fn settle(&self, ids: &[DocumentId]) -> Result<()> {
+        let collection = self.table.collection;
+        if !self.source.with(|open| Ok(open.references().has_open(collection)))? {
+            return Ok(());
+        }
+        let (rows, mut settled) = (self.read(ids)?, Vec::new());
+        for referrer in self.referrers() {
+            let (mut placeholders, mut records) = (Vec::new(), Vec::new());
+            for (row, id) in rows.iter().zip(ids).filter(|(row, _)| !referrer.key_of(row).iter().any(Value::is_null)) {
+                let key = absent_key(referrer.table, referrer.key, &referrer.key_of(row))?;
+                if let Some(placeholder) = self.source.with(|open| Ok(open.references().find(collection, key)))? {
+                    placeholders.push(placeholder);
+                    records.push(*id);
+                }
+            }
+            let found = self.source.wait(async |open| open.referrers(referrer.field, &placeholders).await)?;
+            let moves =
+                found.into_iter().zip(records).flat_map(|(holders, to)| holders.into_iter().map(move |it| (it, to)));
+            self.repoint(&referrer, &Vec::from_iter(moves))?;
+            settled.extend(placeholders);
+        }
+        self.source.with(|open| {
+            settled.into_iter().for_each(|placeholder| open.references().close(collection, placeholder));
+            Ok(())
+        })
+    }
+
+    fn detach(&self, referrer: &Referrer<'_>, rows: &[&Row], except: &BTreeSet<DocumentId>) -> Result<()> {
+        let ids = Vec::from_iter(rows.iter().map(|row| self.id(row)));
+        let (found, mut moves) =
+            (self.source.wait(async |open| open.referrers(referrer.field, &ids).await)?, Vec::new());
+        for (row, mut holders) in rows.iter().zip(found) {
+            holders.retain(|holder| !except.contains(holder));
+            let values = referrer.key_of(row);
+            if !holders.is_empty() && !values.iter().any(Value::is_null) {
+                let key = absent_key(referrer.table, referrer.key, &values)?;
+                let placeholder = self.placeholder(self.table.collection, key, true)?;
+                moves.extend(holders.into_iter().map(|holder| (holder, placeholder)));
+            }
+        }
+        self.repoint(referrer, &moves)
+    }
+
+    fn repoint(&self, referrer: &Referrer<'_>, moves: &[(DocumentId, DocumentId)]) -> Result<()> {
+        if moves.is_empty() {
+            return Ok(());
+        }
+        Target { source: self.source, table: referrer.table }
+            .write(async |open| open.repoint(referrer.field, moves).await)
+    }
+
+    fn placeholder(&self, collection: CollectionId, key: AbsentKey, was_removed: bool) -> Result<DocumentId> {
+        self.source.with(|open| open.placeholder(collection, Placeholder { key, was_removed }).map_err(of_failure))
+    }
+
+    fn defers(&self, Referrer { table, key, .. }: &Referrer<'_>) -> Result<bool> {
+        Ok(is_deferred(self.source, table, &key.name, key.deferral)? && can_dangle(self.source, table, key)?)
+    }
+
+    fn referrers(&self) -> impl Iterator<Item = Referrer<'a>> {
+        let (target, tables) = (self.table, &self.source.schema.tables.tables);
+        let keys = tables.iter().flat_map(|table| table.foreign_keys.iter().map(move |key| (table, key)));
+        keys.filter(move |(_, key)| key.target == target.collection).filter_map(move |(table, key)| {
+            let shown = key.target_columns.iter().map(|name| target.position(name)).collect::<Option<_>>()?;
+            Some(Referrer { table, key, field: (table.collection, field_of(table, key)?), shown })
+        })
+    }
+}
+
+impl Referrer<'_> {
+    fn key_of(&self, row: &[Value]) -> Row {
+        self.shown.iter().map(|at| row[*at].clone()).collect()
+    }
+}
+
+/// A reference that shows ids could not show the id of a row that it does not lead to.
+fn can_dangle(source: &TableSource, table: &Table, key: &ForeignKey) -> Result<bool> {
+    let shows_key = field_of(table, key).is_some() && !table.columns[key.columns[0]].steps.is_empty();
+    source.with(|open| Ok(shows_key && open.can_defer()))
+}
+
+/// The reference, if it is a field of the record itself.
+fn field_of(table: &Table, key: &ForeignKey) -> Option<FieldId> {
+    match &table.columns[key.columns[0]].start {
+        Start::Field(path) if path.len() == 1 => Some(path[0]),
+        _ => None,
+    }
+}
+
+fn absent_key(table: &Table, key: &ForeignKey, values: &[Value]) -> Result<AbsentKey> {
+    let part = |(at, value): (&usize, &Value)| {
+        let column: &Column = &table.columns[*at];
+        let text = value.to_text(column.sql.ty, &Utc)?;
+        // 1.50 and 1.5 are one key.
+        let is_fraction = matches!(value, Value::Numeric(_)) && text.contains('.');
+        let text = if is_fraction { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text };
+        Ok((Vec::from_iter(column.steps.iter().map(|step| step.field)), text))
+    };
+    let mut parts = key.columns.iter().zip(values).map(part).collect::<Result<AbsentKey>>()?;
+    parts.sort();
+    Ok(parts)
+}
+
+fn foreign_key_of(source: &TableSource, dangling: Dangling) -> Result<(&Table, &ForeignKey)> {
+    let found = source.schema.tables.of_collection(dangling.holder).and_then(|table| {
+        Some((table, table.foreign_keys.iter().find(|key| field_of(table, key) == Some(dangling.field))?))
+    });
+    found.ok_or_else(|| Error::new(SqlState::FOREIGN_KEY_VIOLATION, "a deferred foreign key is violated"))
+}
+
+fn violation(source: &TableSource, found: Dangling) -> Result<Error> {
+    let (table, key) = foreign_key_of(source, found)?;
+    let placeholder = source.with(|open| Ok(open.references().get(key.target, found.placeholder).cloned()))?;
+    let placeholder = placeholder.expect("a dangling reference has its placeholder");
+    let values = key.columns.iter().map(|at| table.columns[*at].absent_value(&placeholder, 0));
+    let values = values.collect::<Result<Row>>()?;
+    Ok(if placeholder.was_removed {
+        still_referenced(table, key, Some(&values))
+    } else {
+        dangling(table, key, &values)
+    })
+}
