@@ -101,13 +101,13 @@ build-sim:
 test-simulated: ## The tests of the transport, under madsim
 	$(SIM_ENV) cargo test --quiet --locked -p vivarium-consensus --lib --test nodes -- transport:: simulated::
 
-sim: ## The simulation's quick set: determinism, crash points, planted bugs
+sim: ## The simulation's quick set: determinism, crash points, a quarter of the planted bugs
 	simtests/quick.sh
 
 # Long runs
 
 SEEDS ?= 500
-sim-long: ## SEEDS=500: the swarm at full length, and shards, from a seed that the commit determines
+sim-long: ## SEEDS=500: all planted bugs, the swarm at full length, and shards, from a seed that the commit determines
 	simtests/quick.sh 4
 	from=$$((0x$$(git rev-parse --short=7 HEAD))) && simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 20 && \
 		simtests/sim run --reports --seeds $(SEEDS) --from $$from --images 5 --profile shards

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # quick.sh [SCALE]: the simulation's quick set, which CI runs. Short runs of each profile and workload, the swarm at full
-# length from a seed that the commit decides, and all planted bugs. SCALE multiplies the seeds, default 1. A run that
-# fails leaves its plan and a page in sim-failures/.
+# length from a seed that the commit decides, and a quarter of the planted bugs, which the commit decides too. SCALE
+# multiplies the seeds and the quarters, default 1. A run that fails leaves its plan and a page in sim-failures/.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 simtests/sim --help > /dev/null
@@ -34,4 +34,6 @@ done
 for workload in live stream past expiry kv interactive; do
   "$sim" marks --reports --workload "$workload" --seeds 6 --time 10s --images 10
 done
-"$sim" mutants --max-seeds 100
+mapfile -t planted < <(sed -n 's/^id = "\(.*\)"$/--only=\1/p' simtests/mutants.toml | sort -u |
+  awk -v first=$((16#$commit % 4)) -v quarters="$scale" '(NR + first) % 4 < quarters')
+"$sim" mutants --max-seeds 100 "${planted[@]}"
