@@ -19,7 +19,7 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 check: ## Everything that CI runs
 	@./.ci/check
 
-long: test-long test-simulated sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
+long: test-long test-tools test-simulated sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
 
 # Lints
 
@@ -50,6 +50,7 @@ NEXTEST = cargo nextest run --locked
 SLOW = binary(/^(it|reality|nodes|worlds)$$/) | package(=vivarium-simtests) | test(/planted_bug/) | \
 	binary(=database) & test(/^(laws|schema_change|live::cluster|api::sdl_properties)::|rolled_back|concurrent_transactions/) | \
 	package(=vivarium-consensus) & test(/state_transfer::/)
+LONG = test(/(^|::)long_[^:]*$$/)
 # Cargo resolves features over the selected packages. The server depends on all others and has no library, so selecting
 # it keeps the features of --workspace and builds nothing more.
 SELECTION = $(if $(CRATE),-p vivarium-server -p vivarium-$(CRATE) --lib,--workspace $(if $(EXE),--test $(EXE)))
@@ -71,7 +72,7 @@ test-slow: nextest
 	$(NEXTEST) --workspace --filterset '$(SLOW)'
 
 test-long: nextest ## The Rust tests named long_..., and all browser tests
-	$(NEXTEST) --workspace --run-ignored only --filterset 'test(/(^|::)long_[^:]*$$/)'
+	$(NEXTEST) --workspace --run-ignored only --filterset '$(LONG)'
 	LONG_TESTS=1 playground/check.sh
 
 test-privileged: nextest ## As root: the tests that fill real disks and cut real networks
@@ -81,8 +82,11 @@ test-postgres: test-postgres-server binary ## With PostgreSQL 15: imports from i
 	sql/tests/clients/run.sh $(VIVARIUM_BINARY)
 
 test-postgres-server: nextest
-	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/)'
+	$(NEXTEST) --workspace --run-ignored only --filterset 'binary(=it) & test(/^postgres::/) & not $(LONG)'
 	sql/engine/tests/postgres.sh compare
+
+test-tools: binary ## ORMs, migration tools and pg_dump on the SQL port. TOOLS='django prisma' selects some
+	sql/tests/tools/run.sh $(VIVARIUM_BINARY) $(TOOLS)
 
 test-manual: binary ## Run the examples of the README, the tutorial and the guide, and check all links
 	python3 -B docs/check.py $(VIVARIUM_BINARY)
