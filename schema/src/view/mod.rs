@@ -15,6 +15,7 @@ mod past;
 mod policy;
 mod record;
 mod scan;
+mod sequence;
 mod statistics;
 mod visibility;
 mod write;

@@ -233,6 +233,10 @@ impl<'a> Coercer<'a> {
             draft.connects.push((field.id, Target { is_default: true, ..target }));
             return Ok(());
         }
+        if let (FieldKind::ToOne { target, .. }, Some(Default::Key(key))) = (field.kind, &field.default) {
+            draft.connects.push((field.id, Target { is_default: true, ..self.target(target, key, path)? }));
+            return Ok(());
+        }
         match self.default_value(owner, field, path, &mut draft.references)? {
             Value::Null => {}
             value => draft.values.push((field.id, value)),
@@ -273,7 +277,7 @@ impl<'a> Coercer<'a> {
             None if field.required && field.is_stored() => {
                 Err(path.fail(Code::BadUserInput, format!("{owner}.{} is required: give it a value.", field.name)))
             }
-            None => Ok(Value::Null),
+            None | Some(Default::Key(_)) => Ok(Value::Null),
         }
     }
 

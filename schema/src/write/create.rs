@@ -311,7 +311,7 @@ pub(super) fn put_own_links(
 
 /// Assigns all `@autoIncrement` numbers, and advances sequences past the numbers that clients chose.
 async fn number_all(
-    working_set: &WorkingSet<'_>,
+    working_set: &mut WorkingSet<'_>,
     pending: &mut [PendingRecord<'_, '_>],
 ) -> Result<(), TransactionError> {
     let mut collections: BTreeMap<CollectionId, &Collection> = BTreeMap::new();
@@ -335,7 +335,7 @@ fn drafts<'l>(collection: &Collection, pending: &'l [PendingRecord<'_, '_>]) -> 
 
 /// Gives `@autoIncrement` fields their numbers, one block for all records.
 async fn number(
-    working_set: &WorkingSet<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     pending: &mut [PendingRecord<'_, '_>],
 ) -> Result<(), TransactionError> {
@@ -345,8 +345,7 @@ async fn number(
     }
     for (id, count) in wanted {
         let field = collection.field(id).expect("a numbered field is one of the collection's");
-        let start = field.auto_increment.unwrap_or(1);
-        let numbers = working_set.sequences.take(working_set.catalog.version, collection.id, id, start, count).await?;
+        let numbers = working_set.view.draw_numbers(working_set.sequences, (collection.id, field), count).await?;
         let last = if field.kind == FieldKind::Scalar(Scalar::Int) { i64::from(i32::MAX) } else { i64::MAX };
         let last = field.sequence().and_then(|sequence| sequence.max).map_or(last, |max| max.min(last));
         if numbers.len() < count || numbers.iter().any(|number| *number > last) {
@@ -356,6 +355,7 @@ async fn number(
                 .with("fields", vec![field.name.clone()])
                 .into());
         }
+        working_set.deferred.drawn.extend(numbers.last().map(|number| ((collection.id, id), *number)));
         let of = pending.iter_mut().filter(|each| each.collection.id == collection.id).map(|each| &mut each.draft);
         for (draft, number) in of.filter(|draft| draft.numbered.contains(&id)).zip(numbers) {
             draft.values.push((id, Value::Int(number)));
@@ -366,7 +366,7 @@ async fn number(
 
 /// Moves the sequences of `@autoIncrement` fields past the numbers that clients chose.
 async fn advance_past_given(
-    working_set: &WorkingSet<'_>,
+    working_set: &mut WorkingSet<'_>,
     collection: &Collection,
     pending: &[PendingRecord<'_, '_>],
 ) -> Result<(), TransactionError> {
@@ -376,7 +376,7 @@ async fn advance_past_given(
         let greatest =
             numbers.filter_map(|(_, value)| if let Value::Int(number) = value { Some(*number) } else { None });
         if let Some(number) = greatest.max() {
-            working_set.sequences.pass(working_set.catalog.version, collection.id, field.id, number).await?;
+            working_set.view.skip_number(working_set.sequences, (collection.id, field), number).await?;
         }
     }
     Ok(())

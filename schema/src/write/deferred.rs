@@ -11,7 +11,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_storage::runtime::{mutant, sometimes};
-use vivarium_storage::{CollectionId, DocumentId, Key, key};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Key, key};
 
 /// The pending violations of one mutation.
 #[derive(Debug, Default)]
@@ -26,6 +26,8 @@ pub struct Deferred {
     pub(super) overdue: Vec<(CollectionId, DocumentId, usize)>,
     /// Set for SQL: the absent records that references may lead to until the commit.
     placeholders: Option<Arc<BTreeSet<(CollectionId, DocumentId)>>>,
+    /// The last number that each `@autoIncrement` field was given.
+    pub(crate) drawn: BTreeMap<(CollectionId, FieldId), i64>,
 }
 
 /// A record that shares a key.

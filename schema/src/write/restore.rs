@@ -277,7 +277,7 @@ impl<'a> Restorer<'_, 'a> {
 
     /// The fields to write, with `@updatedAt` set. Moves sequences past the restored numbers.
     async fn fields(&mut self, mut values: Values) -> Result<DocumentBuilder, TransactionError> {
-        let (working_set, mut fields) = (&self.working_set, DocumentBuilder::new());
+        let (working_set, mut fields) = (&mut self.working_set, DocumentBuilder::new());
         for field in &self.collection.fields {
             let value = if field.updated_at {
                 Some(coerce::now(field, working_set.now_micros))
@@ -285,7 +285,7 @@ impl<'a> Restorer<'_, 'a> {
                 values.remove(&field.id)
             };
             if let (Some(Value::Int(number)), Some(_)) = (&value, field.auto_increment) {
-                working_set.sequences.pass(working_set.catalog.version, self.collection.id, field.id, *number).await?;
+                working_set.view.skip_number(working_set.sequences, (self.collection.id, field), *number).await?;
             }
             fields.set(field.id, value.unwrap_or(Value::Null));
         }

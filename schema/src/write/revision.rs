@@ -337,7 +337,7 @@ impl<'a> WorkingSet<'a> {
 
     /// Moves the sequences of `@autoIncrement` fields past numbers that a client gives.
     async fn advance_sequences(
-        &self,
+        &mut self,
         collection: &Collection,
         old: &Cell,
         revision: &Revision<'_>,
@@ -347,7 +347,7 @@ impl<'a> WorkingSet<'a> {
             if let Value::Int(number) = held(&revision.document)
                 && held(&old.value) != Value::Int(number)
             {
-                self.sequences.pass(self.catalog.version, collection.id, field.id, number).await?;
+                self.view.skip_number(self.sequences, (collection.id, field), number).await?;
             }
         }
         Ok(())

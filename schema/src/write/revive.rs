@@ -112,9 +112,10 @@ impl Reviver<'_> {
     /// Deletes the expired records whose keys were taken, and moves sequences past the numbers that were written.
     pub(crate) async fn finish(mut self) -> Result<(), TransactionError> {
         self.working_set.evict_superseded().await?;
-        let (sequences, version) = (self.working_set.sequences, self.working_set.catalog.version);
+        let WorkingSet { sequences, mut view, .. } = self.working_set;
         for ((collection, field), number) in self.numbers {
-            sequences.pass(version, collection, field, number).await?;
+            let field = view.collection(collection).field(field).expect("the number was in this field");
+            view.skip_number(sequences, (collection, field), number).await?;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 //! Invariant: a name is written with its schema unless the session's search path finds the object without it.
 
 use super::SystemCatalog;
-use super::objects::{DATABASE_OWNER, HostType, Relation, Shape, USER_OID};
+use super::objects::{DATABASE_OWNER, HostType, Kind, Relation, Shape, USER_OID};
 use super::pg_type::procedures;
 use crate::tables::names::literal;
 use crate::tables::{PG_CATALOG, SearchPath, quote};
@@ -22,6 +22,14 @@ impl SystemCatalog {
     /// 42P01, 3F000 or 42704 if no object has that name, and 42602 if the name is invalid.
     pub fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
         self.resolve(&self.search_path, ty, name)
+    }
+
+    /// The table and the position of the column that owns the sequence with this OID.
+    pub(crate) fn numbered_column(&self, oid: u32) -> Option<(&crate::tables::Table, usize)> {
+        let relations = &self.objects().relations;
+        let Kind::Sequence { table, column, .. } = &relations.get(&oid)?.kind else { return None };
+        let Kind::Table { at, .. } = relations[table].kind else { return None };
+        Some((&self.tables.tables[at], usize::from(column.unsigned_abs()) - 1))
     }
 
     /// The text form of an OID of a `reg*` type.

@@ -2,8 +2,9 @@
 
 use super::Dropping;
 use super::naming::camel_case;
+use super::numbering::Numbering;
 use super::schema::{Schema, Slot, check_name, has_dependents, is_required, one_or_list};
-use super::sequence::Numbering;
+use super::sequence::stop_counting;
 use sqlparser::ast::{AlterColumnOperation, ColumnDef, ColumnOption};
 use vivarium_schema::Input;
 use vivarium_schema::catalog::{capitalize, snake_case};
@@ -59,11 +60,13 @@ impl Schema {
                 Ok(())
             }
             AlterColumnOperation::SetDefault { value } => {
+                self.refuse_identity(table, column)?;
                 self.set_default(table, column, value)?;
                 self.refuse_numbered_nulls(table, &field);
                 Ok(())
             }
             AlterColumnOperation::DropDefault => {
+                self.refuse_identity(table, column)?;
                 drop_default(self.member(table, &field));
                 Ok(())
             }
@@ -245,7 +248,6 @@ fn set_optional(member: &mut Item) {
 /// Removes the directives that fill in a field's value.
 pub(super) fn drop_default(member: &mut Item) {
     member.remove_directive("default");
-    member.remove_directive("autoIncrement");
-    member.remove_directive("sequence");
+    stop_counting(member);
     member.set_argument("column", "default", None);
 }

@@ -5,7 +5,6 @@ use super::default_text::shown;
 use super::enum_type::label;
 use super::naming::is_name;
 use super::schema::{Schema, named_type, texts};
-use super::sequence::Numbering;
 use crate::tables::declaration::{no_label, usual_text};
 use crate::tables::names::literal;
 use crate::tables::{input_json, value};
@@ -55,7 +54,7 @@ impl Schema {
             return Ok(());
         }
         drop_default(member);
-        let (text, name) = (shown(expr, ty), call(expr).map(|(name, _)| name).unwrap_or_default());
+        let (text, (name, arguments)) = (shown(expr, ty), call(expr).unwrap_or_default());
         let (argument, usual) = match (name.as_str(), ty) {
             (_, Type::Timestamp | Type::TimestampTz | Type::Date) if is_now(expr) => {
                 ("now", Some("now()").filter(|_| ty == Type::TimestampTz))
@@ -64,7 +63,7 @@ impl Schema {
                 "gen_random_uuid" | "uuid_generate_v4" | "uuid",
                 Type::Uuid | Type::Text | Type::Varchar | Type::Bpchar,
             ) => ("uuid", Some("gen_random_uuid()")),
-            ("nextval", _) => return self.number(table, column, Numbering::default().serial()),
+            ("nextval", _) => return self.use_sequence(table, column, &arguments),
             _ => match constant(expr) {
                 Some(constant) => return self.declare_constant((table, column), &constant, Some(text)),
                 None if is_evaluable(expr, DEPTH_MAX) => {
@@ -115,7 +114,13 @@ impl Schema {
         }
         if self.tables[table].foreign_key(column).is_some() || input == Input::Null {
             let text = declared.unwrap_or(literal(&value.to_text(sql.ty, &Utc)?));
-            self.member(table, &field).set_argument("column", "default", Some(Input::String(text)));
+            match self.default_key(table, column, &value)? {
+                Some(key) => {
+                    let default = Directive::new("default").with("key", key).with("sql", Input::String(text));
+                    self.member(table, &field).directives.push(default);
+                }
+                None => self.member(table, &field).set_argument("column", "default", Some(Input::String(text))),
+            }
             return Ok(());
         }
         let mut default = match is_literal(&input, DEPTH_MAX) {
@@ -138,6 +143,19 @@ impl Schema {
         );
         self.member(table, &field).directives.push(default);
         Ok(())
+    }
+
+    /// A value of a foreign key as `@default(key:)`, unless the referenced column is an id or a foreign key itself.
+    fn default_key(&self, table: &str, column: &str, value: &Value) -> Result<Option<Input>> {
+        let Some(key) = self.tables[table].foreign_key(column) else { return Ok(None) };
+        let (target, shown) = (&key.target, &key.target_columns[0]);
+        let Some(field) =
+            self.own_field(target, shown).ok().filter(|_| self.tables[target].foreign_key(shown).is_none())
+        else {
+            return Ok(None);
+        };
+        let input = self.input(target, &field, self.column(target, shown)?.sql.ty, value)?;
+        Ok(Some(Input::Object(vec![(field, input)])))
     }
 
     /// The constant of a column's `@default(value:)`.

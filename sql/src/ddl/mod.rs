@@ -18,6 +18,7 @@ mod index_parts;
 mod links;
 mod namespace;
 mod naming;
+mod numbering;
 mod print;
 mod reference_fields;
 mod retype;
@@ -27,13 +28,14 @@ mod steps;
 mod table;
 
 pub use print::print;
+pub use sequence::Restart;
 
 use crate::tables::names;
 use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
 use vivarium_schema::sdl::{self, SchemaError};
-use vivarium_sql_engine::{Error, Result, SqlState, TimeZone, hint};
+use vivarium_sql_engine::{Command, Error, Result, SqlState, TimeZone, hint};
 use vivarium_storage::CollectionId;
 
 /// A schema that DDL statements are editing.
@@ -49,6 +51,8 @@ pub struct DdlResult {
     pub tag: &'static str,
     /// Notices about parts that were skipped or applied differently.
     pub notices: Vec<String>,
+    /// A sequence that the caller has yet to restart.
+    pub restart: Option<Restart>,
 }
 
 /// One schema change.
@@ -104,8 +108,9 @@ impl Draft {
         let mut schema = self.schema.clone();
         let tag = apply(&mut schema, statement).map_err(namespace::readable)?;
         let notices = schema.notices.drain(..).map(|notice| names::readable(&notice)).collect();
+        let restart = schema.restart.take();
         self.schema = schema;
-        Ok(DdlResult { tag, notices })
+        Ok(DdlResult { tag, notices, restart })
     }
 
     /// The SDL so far, which [`Draft::finish`] has yet to check.
@@ -140,12 +145,17 @@ pub fn is_ddl(statement: &Statement) -> bool {
     use Statement as S;
     advice(statement).is_some()
         || matches!(
+            Command::of(statement),
+            Some(Command::AlterSequence { .. } | Command::AlterIdentity { .. } | Command::AlterTypeOwner { .. })
+        )
+        || matches!(
             statement,
             S::CreateTable(_)
                 | S::AlterTable(_)
                 | S::CreateIndex(_)
                 | S::AlterIndex { .. }
                 | S::CreateType { .. }
+                | S::CreateSequence { .. }
                 | S::AlterType(_)
                 | S::Comment { .. }
                 | S::Drop { .. }
@@ -155,7 +165,15 @@ pub fn is_ddl(statement: &Statement) -> bool {
 }
 
 fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
+    if let Some(command) = Command::of(statement) {
+        return apply_command(schema, &command);
+    }
     match statement {
+        Statement::CreateSequence { temporary: false, if_not_exists, name, data_type, sequence_options, owned_by } => {
+            schema
+                .create_sequence((name, *if_not_exists), data_type.as_ref(), sequence_options, owned_by.as_ref())
+                .map(|()| "CREATE SEQUENCE")
+        }
         Statement::CreateTable(create) => schema.create_table(create).map(|()| "CREATE TABLE"),
         Statement::AlterTable(alter) => schema.alter_table(alter).map(|()| "ALTER TABLE"),
         Statement::CreateIndex(create) => schema.create_index(create).map(|()| "CREATE INDEX"),
@@ -177,7 +195,7 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
                 ObjectType::Type => schema.drop_types(names, options).map(|()| "DROP TYPE"),
                 ObjectType::Schema => schema.drop_namespaces(names, options).map(|()| "DROP SCHEMA"),
                 ObjectType::View if *if_exists => Ok(schema.skip_drop("view", "DROP VIEW")),
-                ObjectType::Sequence if *if_exists => Ok(schema.skip_drop("sequence", "DROP SEQUENCE")),
+                ObjectType::Sequence => schema.drop_sequences(names, options).map(|()| "DROP SEQUENCE"),
                 other => Err(Error::unsupported(format_args!("DROP {other}"))),
             }
         }
@@ -192,12 +210,24 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
     }
 }
 
+fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str> {
+    match command {
+        Command::AlterSequence { name, if_exists, changes } => {
+            schema.alter_sequence(&schema::unqualified(name)?, *if_exists, changes).map(|()| "ALTER SEQUENCE")
+        }
+        Command::AlterIdentity { table, if_exists, column, changes } => {
+            schema.alter_identity((table, *if_exists), column, changes).map(|()| "ALTER TABLE")
+        }
+        Command::AlterTypeOwner { name, .. } => schema.enum_type(&schema::unqualified(name)?).map(|_| "ALTER TYPE"),
+        _ => Err(Error::unsupported("this statement")),
+    }
+}
+
 /// The name of an unsupported statement, and a hint at an alternative.
 fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     use Statement as S;
     Some(match statement {
         S::CreateView(_) | S::AlterView { .. } => ("a view", "Put its query into a WITH clause."),
-        S::CreateSequence { .. } => ("CREATE SEQUENCE", "Give the column the type serial, or make it an identity."),
         S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
         S::CreateExtension(_) => ("CREATE EXTENSION", "There are no extensions. gen_random_uuid() is built in."),
         S::CreateFunction(_) | S::CreateProcedure { .. } | S::CreateTrigger(_) => {

@@ -39,6 +39,8 @@ pub(super) struct Schema {
     pub(super) must_be_empty: Vec<Emptiness>,
     /// The notices of the current statement.
     pub(super) notices: Vec<String>,
+    /// What the current statement restarts.
+    pub(super) restart: Option<super::Restart>,
     pub(super) makes_links: bool,
     /// Its steps are applied in one transaction, so any of them may fail.
     pub(super) is_atomic: bool,
@@ -206,11 +208,11 @@ impl Schema {
         self.must_be_empty.extend(self.tables[table].stored.map(|collection| Emptiness { collection, error }));
     }
 
-    /// Tables and indexes share one namespace.
+    /// Tables, indexes and sequences share one namespace.
     pub(super) fn has_relation(&self, name: &str) -> bool {
         let (schema, own) = names::split(name);
         let mut beside = self.tables.iter().filter(|(table, _)| names::split(table).0 == schema);
-        self.tables.contains_key(name) || beside.any(|(_, entry)| entry.index(own).is_some())
+        self.tables.contains_key(name) || self.has_sequence(name) || beside.any(|(_, entry)| entry.index(own).is_some())
     }
 
     pub(super) fn refuse_taken(&self, name: &str) -> Result<()> {

@@ -1,104 +1,324 @@
-//! Serial and identity columns, as `@autoIncrement` and `@sequence`.
+//! Sequences: serial and identity columns, and `CREATE`, `ALTER` and `DROP SEQUENCE`.
+//!
+//! Invariant: a sequence has one `@sequence`: on the field that owns it, or on `extend schema` until a column does. The
+//! field has `@autoIncrement` while the sequence fills it.
 
+use super::Dropping;
 use super::column::drop_default;
 use super::default::{Constant, constant};
-use super::schema::{Schema, texts};
-use crate::tables::SequenceKind;
-use crate::tables::declaration::integer_max;
-use crate::tables::names;
-use sqlparser::ast::{Expr, GeneratedAs, SequenceOptions};
-use vivarium_schema::Input;
-use vivarium_schema::sdl::outline::Directive;
-use vivarium_sql_engine::{Error, Result, SqlState};
+use super::namespace::schema_argument;
+use super::numbering::{Numbering, identity_kind, integer, invalid};
+use super::schema::{Schema, has_dependents, texts, unqualified, unqualified_path};
+use crate::tables::{SCHEMA, SequenceKind, names};
+use sqlparser::ast::{DataType, Expr, Ident, ObjectName, SequenceOptions};
+use sqlparser::dialect::PostgreSqlDialect;
+use sqlparser::parser::Parser;
+use vivarium_schema::sdl::outline::{Directive, Item};
+use vivarium_sql_engine::{Error, Result, SequenceChange, SqlState, Type, identifier, object_name};
 
-/// The options of a sequence. `None` is the default of each.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Numbering {
-    name: Option<String>,
-    kind: SequenceKind,
-    start: Option<i64>,
-    min: Option<i64>,
-    max: Option<i64>,
-    cache: Option<i64>,
+/// A sequence that a statement restarts. Its position is data, which a draft does not hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Restart {
+    /// The schema and the name of the table.
+    pub table: [String; 2],
+    /// The column that owns it.
+    pub column: String,
+    /// `None` for its start.
+    pub next: Option<i64>,
 }
 
-impl Numbering {
-    pub(super) fn starting(start: &Expr) -> Result<Numbering> {
-        Ok(Numbering { start: Some(integer(start)?), ..Numbering::default() })
-    }
-
-    /// The same for a column of a serial type.
-    pub(super) fn serial(self) -> Numbering {
-        Numbering { kind: SequenceKind::Serial, ..self }
-    }
-
-    /// Reads the options of an identity.
-    pub(super) fn identity(generated: Option<&GeneratedAs>, options: Option<&[SequenceOptions]>) -> Result<Numbering> {
-        let kind = if generated == Some(&GeneratedAs::Always) { SequenceKind::Always } else { SequenceKind::ByDefault };
-        let mut numbering = Numbering { kind, ..Numbering::default() };
-        for option in options.unwrap_or_default() {
-            match option {
-                SequenceOptions::StartWith(start, _) => numbering.start = Some(integer(start)?),
-                SequenceOptions::MinValue(min) => numbering.min = min.as_ref().map(integer).transpose()?,
-                SequenceOptions::MaxValue(max) => numbering.max = max.as_ref().map(integer).transpose()?,
-                SequenceOptions::Cache(cache) => numbering.cache = Some(integer(cache)?),
-                SequenceOptions::IncrementBy(step, _) if integer(step)? != 1 => {
-                    return Err(Error::unsupported("an INCREMENT other than 1"));
-                }
-                // The parser's flag is set for `NO CYCLE`.
-                SequenceOptions::Cycle(false) => return Err(Error::unsupported("a sequence with CYCLE")),
-                SequenceOptions::IncrementBy(..) | SequenceOptions::Cycle(true) => {}
-            }
-        }
-        Ok(numbering)
-    }
+/// Where a sequence is declared.
+enum Holder {
+    /// A table and its column.
+    Column(String, String),
+    /// The position of an `extend schema` among the definitions.
+    Nobody(usize),
 }
 
 impl Schema {
-    /// Makes a column `@autoIncrement`.
-    pub(super) fn number(&mut self, table: &str, column: &str, numbering: Numbering) -> Result<()> {
+    /// Makes a column a serial or an identity, with a new sequence.
+    pub(super) fn number(&mut self, table: &str, column: &str, mut numbering: Numbering) -> Result<()> {
+        let (field, schema) = (self.own_field(table, column)?, names::split(table).0);
+        let is_free = |name: &String| !self.has_relation(&names::key(schema, name));
+        let suffixes = ["seq".to_owned()].into_iter().chain((1..).map(|number| format!("seq{number}")));
+        let mut derived = suffixes.map(|suffix| names::constraint(table, [column], &suffix));
+        let name = numbering.name.take().or_else(|| derived.find(is_free)).expect("there is no last name");
+        self.refuse_taken(&names::key(schema, &name))?;
+        if self.member(table, &field).directive("sequence").is_some() {
+            let message = format!("column \"{column}\" of relation \"{table}\" already has a sequence");
+            return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
+        drop_default(self.member(table, &field));
+        self.require(table, column)?;
+        numbering.name = Some(name);
+        self.own_sequence(table, column, &numbering)?;
+        count(self.member(table, &field));
+        Ok(())
+    }
+
+    /// `DEFAULT nextval(name)`.
+    pub(super) fn use_sequence(&mut self, table: &str, column: &str, arguments: &[&Expr]) -> Result<()> {
+        let written = if let [name] = arguments { constant(name) } else { None };
+        let Some(Constant::Text(written)) = written else { return Err(Error::unsupported("this call of nextval")) };
+        let name =
+            Parser::new(&PostgreSqlDialect {}).try_with_sql(&written).and_then(|mut it| it.parse_object_name(false));
+        let key = unqualified(&name.map_err(|_| Error::new(SqlState::INVALID_NAME, "invalid name syntax"))?)?;
+        self.change_owner(&key, Some((table, column)))?;
+        let field = self.own_field(table, column)?;
+        count(self.member(table, &field));
+        Ok(())
+    }
+
+    /// Refuses to set or drop the default of an identity. An earlier release's may have been declared as a serial.
+    pub(super) fn refuse_identity(&mut self, table: &str, column: &str) -> Result<()> {
+        let field = self.own_field(table, column)?;
+        if Numbering::of(self.member(table, &field))
+            .is_some_and(|it| it.name.is_some() && it.kind != SequenceKind::Serial)
+        {
+            return Err(Error::syntax(format!("column \"{column}\" of relation \"{table}\" is an identity column")));
+        }
+        Ok(())
+    }
+
+    pub(super) fn create_sequence(
+        &mut self,
+        (name, if_not_exists): (&ObjectName, bool),
+        data_type: Option<&DataType>,
+        options: &[SequenceOptions],
+        owner: Option<&ObjectName>,
+    ) -> Result<()> {
+        let key = unqualified(name)?;
+        if if_not_exists && self.has_relation(&key) {
+            self.notices.push(format!("relation \"{key}\" already exists, skipping"));
+            return Ok(());
+        }
+        self.refuse_taken(&key)?;
+        self.refuse_more_types()?;
+        let mut numbering = Numbering::identity(None, Some(options))?.serial();
+        numbering.name = Some(names::split(&key).1.to_owned());
+        data_type.map_or(Ok(()), |data_type| numbering.set_type(data_type))?;
+        self.disown_sequence(names::split(&key).0, &numbering)?;
+        owner.map_or(Ok(()), |owner| self.owned_by(&key, Some(owner)))
+    }
+
+    pub(super) fn alter_sequence(&mut self, key: &str, if_exists: bool, changes: &[SequenceChange]) -> Result<()> {
+        if if_exists && !self.has_sequence(key) {
+            self.notices.push(format!("relation \"{key}\" does not exist, skipping"));
+            return Ok(());
+        }
+        let ((holder, mut numbering), schema) = (self.sequence(key)?, names::split(key).0);
+        let mut is_changed = false;
+        for change in changes {
+            match change {
+                SequenceChange::Option(option) => numbering.set(option)?,
+                SequenceChange::As(data_type) => numbering.set_type(data_type)?,
+                SequenceChange::Generated(generated) => numbering.kind = identity_kind(Some(generated)),
+                SequenceChange::RenameTo(name) => {
+                    self.refuse_taken(&names::key(schema, &identifier(name)))?;
+                    numbering.name = Some(identifier(name));
+                }
+                _ => continue,
+            }
+            is_changed = true;
+        }
+        match holder {
+            _ if !is_changed => {}
+            Holder::Column(table, column) => self.own_sequence(&table, &column, &numbering)?,
+            Holder::Nobody(_) => {
+                self.remove_sequence(&holder)?;
+                self.disown_sequence(schema, &numbering)?;
+            }
+        }
+        changes.iter().try_for_each(|change| match change {
+            SequenceChange::OwnedBy(owner) => self.owned_by(key, owner.as_ref()),
+            SequenceChange::Restart(next) => self.restart_sequence(key, next.as_ref()),
+            _ => Ok(()),
+        })
+    }
+
+    /// `ALTER COLUMN` with `DROP IDENTITY`, `SET GENERATED`, `RESTART` or an option.
+    pub(super) fn alter_identity(
+        &mut self,
+        (table, if_exists): (&ObjectName, bool),
+        column: &Ident,
+        changes: &[SequenceChange],
+    ) -> Result<()> {
+        let (table, column) = (unqualified(table)?, identifier(column));
+        if if_exists && !self.tables.contains_key(&table) {
+            self.notices.push(format!("relation \"{table}\" does not exist, skipping"));
+            return Ok(());
+        }
+        let field = self.own_field(&table, &column)?;
+        let identity = Numbering::of(self.member(&table, &field)).filter(|it| it.kind != SequenceKind::Serial);
+        let missing = format!("column \"{column}\" of relation \"{table}\" is not an identity column");
+        match (identity, changes) {
+            (None, [SequenceChange::DropIdentity { if_exists: true }]) => self.notices.push(missing + ", skipping"),
+            (None, _) => return Err(Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, missing)),
+            (Some(_), [SequenceChange::DropIdentity { .. }]) => drop_default(self.member(&table, &field)),
+            (Some(identity), _) => {
+                let name = identity.name.unwrap_or_else(|| names::constraint(&table, [column.as_str()], "seq"));
+                self.alter_sequence(&names::key(names::split(&table).0, &name), false, changes)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_sequences(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
+        for name in names {
+            let key = unqualified(name)?;
+            if options.if_exists && !self.has_sequence(&key) {
+                self.notices.push(format!("sequence \"{key}\" does not exist, skipping"));
+                continue;
+            }
+            let (holder, numbering) = self.sequence(&key)?;
+            if let Holder::Column(table, column) = &holder {
+                let field = self.own_field(table, column)?;
+                let is_used = self.member(table, &field).directive("autoIncrement").is_some();
+                let is_identity = numbering.kind != SequenceKind::Serial
+                    && self.member(table, &field).directive("sequence").is_some();
+                if is_identity || is_used && !options.cascade {
+                    return Err(has_dependents(
+                        &format!("sequence {key}"),
+                        &format!("column {column} of table {table}"),
+                    ));
+                }
+            }
+            self.remove_sequence(&holder)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_sequence(&self, key: &str) -> bool {
+        self.sequence(key).is_ok()
+    }
+
+    /// A sequence that a statement names. Its name is set.
+    fn sequence(&self, key: &str) -> Result<(Holder, Numbering)> {
+        let (schema, name) = names::split(key);
+        let is_named = |item: &Item| texts(item.argument("sequence", "name")) == [name];
+        let may_be_derived = |item: &Item| name.ends_with("_seq") && item.argument("sequence", "name").is_none();
+        for (at, item) in self.outline.definitions.iter().enumerate() {
+            let own_schema = texts(item.argument("sequence", "schema")).pop();
+            if let Some(numbering) =
+                Numbering::of(item).filter(|_| is_named(item) && own_schema.as_deref().unwrap_or(SCHEMA) == schema)
+            {
+                return Ok((Holder::Nobody(at), numbering));
+            }
+            for member in item.members.iter().filter(|member| is_named(member) || may_be_derived(member)) {
+                let Some(mut numbering) = Numbering::of(member) else { continue };
+                let mut tables = self
+                    .tables
+                    .iter()
+                    .filter(|(table, entry)| entry.type_name == item.name && names::split(table).0 == schema);
+                let found = tables.find_map(|(table, entry)| {
+                    let column = &entry.columns.iter().find(|slot| slot.path == [member.name.as_str()])?.sql.name;
+                    let is_it = is_named(member) || names::constraint(table, [column.as_str()], "seq") == name;
+                    is_it.then(|| Holder::Column(table.clone(), column.clone()))
+                });
+                if let Some(holder) = found {
+                    numbering.name = Some(name.to_owned());
+                    return Ok((holder, numbering));
+                }
+            }
+        }
+        Err(Error::new(SqlState::UNDEFINED_TABLE, format!("relation \"{key}\" does not exist")))
+    }
+
+    fn owned_by(&mut self, key: &str, owner: Option<&ObjectName>) -> Result<()> {
+        let path = owner.map(object_name).transpose()?.unwrap_or_default();
+        match path.split_last() {
+            Some((column, table)) => self.change_owner(key, Some((&unqualified_path(table)?, column))),
+            None => self.change_owner(key, None),
+        }
+    }
+
+    /// Gives a sequence to a column of a table. Its position is kept with its column, so it cannot go on to another.
+    fn change_owner(&mut self, key: &str, owner: Option<(&str, &str)>) -> Result<()> {
+        let (holder, mut numbering) = self.sequence(key)?;
+        match (&holder, owner) {
+            (Holder::Nobody(_), None) => Ok(()),
+            (Holder::Column(table, column), Some(owner)) if owner == (table.as_str(), column.as_str()) => Ok(()),
+            (Holder::Column(..), _) => Err(Error::unsupported("using a sequence apart from its column")
+                .with_hint("Create a sequence for each column.")),
+            (Holder::Nobody(_), Some((table, column))) => {
+                let field = self.own_field(table, column)?;
+                if names::split(table).0 != names::split(key).0 || Numbering::of(self.member(table, &field)).is_some() {
+                    return Err(Error::unsupported("a second sequence of a column, or one in another schema,"));
+                }
+                self.remove_sequence(&holder)?;
+                numbering.ty = numbering.ty.or(Some(Type::Int8));
+                self.own_sequence(table, column, &numbering)
+            }
+        }
+    }
+
+    fn restart_sequence(&mut self, key: &str, next: Option<&Expr>) -> Result<()> {
+        let (Holder::Column(table, column), _) = self.sequence(key)? else {
+            return Err(Error::unsupported("restarting a sequence that no column owns").with_hint("Set its START."));
+        };
+        let (schema, name) = names::split(&table);
+        let (table, next) = ([schema.to_owned(), name.to_owned()], next.map(integer).transpose()?);
+        self.restart = Some(Restart { table, column, next });
+        Ok(())
+    }
+
+    /// Declares a sequence on the field of a column, in place of the one that it has.
+    fn own_sequence(&mut self, table: &str, column: &str, numbering: &Numbering) -> Result<()> {
         let (field, ty) = (self.own_field(table, column)?, self.column(table, column)?.sql.ty);
-        let invalid = |message: &str| Err(Error::new(SqlState::INVALID_PARAMETER_VALUE, message));
         if !ty.is_integer() {
-            return invalid("identity column type must be smallint, integer, or bigint");
+            return Err(invalid("identity column type must be smallint, integer, or bigint"));
         }
         if self.tables[table].foreign_key(column).is_some() {
             return Err(Error::unsupported("numbering a foreign key"));
         }
-        let (min, max) = (numbering.min.unwrap_or(1), numbering.max.unwrap_or(integer_max(ty)));
-        let start = numbering.start.unwrap_or(min);
-        if min >= max || max > integer_max(ty) || min < -integer_max(ty) - 1 || !(min..=max).contains(&start) {
-            return invalid("START must be from MINVALUE to MAXVALUE, and those within the type of the sequence");
+        let (directive, member) = (numbering.directive(ty)?, self.member(table, &field));
+        member.remove_directive("sequence");
+        member.directives.insert(0, directive);
+        if member.directive("autoIncrement").is_some() {
+            count(member);
         }
-        drop_default(self.member(table, &field));
-        let name = numbering.name.unwrap_or_else(|| self.sequence_name(table, column));
-        self.require(table, column)?;
-        let mut counted = Directive::new("autoIncrement");
-        counted.set("start", (start != 1).then_some(Input::Int(start)));
-        let mut sequence = Directive::new("sequence").with("name", Input::String(name));
-        let kind =
-            SequenceKind::ALL.into_iter().find(|(kind, _)| *kind == numbering.kind && *kind != SequenceKind::ByDefault);
-        sequence.set("kind", kind.map(|(_, word)| Input::Enum(word.to_owned())));
-        sequence.set("min", (min != start.min(1)).then_some(Input::Int(min)));
-        sequence.set("max", (max != integer_max(ty)).then_some(Input::Int(max)));
-        sequence.set("cache", numbering.cache.filter(|cache| *cache != 1).map(Input::Int));
-        self.member(table, &field).directives.splice(..0, [counted, sequence]);
         Ok(())
     }
 
-    /// The name that PostgreSQL gives the sequence of a column.
-    fn sequence_name(&self, table: &str, column: &str) -> String {
-        let members = || self.outline.definitions.iter().flat_map(|item| &item.members);
-        let is_free = |name: &String| {
-            !self.has_relation(name)
-                && !members().any(|member| texts(member.argument("sequence", "name")) == [name.as_str()])
-        };
-        let suffixes = ["seq".to_owned()].into_iter().chain((1..).map(|number| format!("seq{number}")));
-        suffixes.map(|suffix| names::constraint(table, [column], &suffix)).find(is_free).expect("there is no last name")
+    fn disown_sequence(&mut self, schema: &str, numbering: &Numbering) -> Result<()> {
+        let (mut item, mut directive) = (Item::schema_extension(), numbering.directive(Type::Int8)?);
+        directive.set("kind", None);
+        directive.set("schema", schema_argument(&names::key(schema, "")));
+        item.directives.push(directive);
+        self.outline.push(item);
+        Ok(())
+    }
+
+    fn remove_sequence(&mut self, holder: &Holder) -> Result<()> {
+        match holder {
+            Holder::Column(table, column) => {
+                let field = self.own_field(table, column)?;
+                ["autoIncrement", "sequence"].iter().for_each(|name| self.member(table, &field).remove_directive(name));
+            }
+            Holder::Nobody(at) if self.outline.definitions[*at].directives.len() == 1 => self.outline.remove(*at),
+            Holder::Nobody(at) => self.outline.definitions[*at].remove_directive("sequence"),
+        }
+        Ok(())
     }
 }
 
-fn integer(expr: &Expr) -> Result<i64> {
-    let number = if let Some(Constant::Text(digits)) = constant(expr) { digits.parse().ok() } else { None };
-    number.ok_or_else(|| Error::new(SqlState::INVALID_PARAMETER_VALUE, "the options of a sequence are of type bigint"))
+/// Lets the sequence of a field fill it.
+fn count(member: &mut Item) {
+    let mut counted = Directive::new("autoIncrement");
+    counted.set("start", member.argument("sequence", "start").cloned());
+    member.set_argument("sequence", "start", None);
+    member.remove_directive("autoIncrement");
+    member.directives.insert(0, counted);
+}
+
+/// The inverse of [`count`]. The sequence of an identity does not outlive that.
+pub(super) fn stop_counting(member: &mut Item) {
+    let Some(counted) = member.directive("autoIncrement").cloned() else { return };
+    match Numbering::of(member) {
+        Some(numbering) if numbering.kind == SequenceKind::Serial => {
+            member.set_argument("sequence", "start", counted.argument("start").cloned());
+        }
+        _ => member.remove_directive("sequence"),
+    }
+    member.remove_directive("autoIncrement");
 }

@@ -3,7 +3,7 @@
 use super::Dropping;
 use super::namespace::schema_argument;
 use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
-use super::sequence::Numbering;
+use super::numbering::Numbering;
 use crate::tables::names;
 use sqlparser::ast::{
     self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior,
@@ -47,6 +47,10 @@ impl Schema {
 
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
         let mut table = unqualified(&alter.name)?;
+        // `pg_dump` names the owner of a sequence so.
+        if matches!(alter.operations[..], [Operation::OwnerTo { .. }]) && self.has_sequence(&table) {
+            return Ok(());
+        }
         if alter.if_exists && !self.tables.contains_key(&table) {
             self.notices.push(format!("relation \"{table}\" does not exist, skipping"));
             return Ok(());

@@ -4,10 +4,12 @@
 
 mod pushdown;
 mod rows;
+mod sequence;
 mod source;
 
 pub(crate) use pushdown::document_id;
 pub(crate) use rows::TableScan;
+pub(crate) use sequence::SessionNumbers;
 pub(crate) use source::TableSource;
 
 use crate::port::lock;

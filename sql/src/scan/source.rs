@@ -1,6 +1,6 @@
 //! One transaction as the engine sees it: tables, catalogs, and the functions of the session.
 
-use super::{Schema, TableScan};
+use super::{Schema, TableScan, sequence};
 use crate::catalog::SystemCatalog;
 use crate::port::lock;
 use crate::session::memory::Held;
@@ -70,7 +70,7 @@ impl TableSource {
         lock(&self.transaction).take()
     }
 
-    fn system(&self) -> Arc<SystemCatalog> {
+    pub(super) fn system(&self) -> Arc<SystemCatalog> {
         self.context.system_catalog(&self.schema)
     }
 
@@ -120,7 +120,7 @@ impl Session for TableSource {
     }
 
     fn object_id(&self, ty: Type, name: &str) -> Result<u32> {
-        self.system().object_id(ty, name)
+        self.system().object_id(ty, name).map_err(|error| self.explain_missing(ty, name, error))
     }
 
     fn object_name(&self, ty: Type, oid: u32) -> Option<String> {
@@ -132,6 +132,7 @@ impl DataSource for TableSource {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
         let look = |schema: &str| match self.schema.tables.table_in(schema, name) {
             Some(table) => Some(self.describe(table)),
+            None if self.sequence_in(schema, name).is_some() => Some(Ok(sequence::table(schema, name))),
             None => self.system().table(schema, name).map(Ok),
         };
         self.schema.search_path.find(schema, look).transpose()
@@ -146,7 +147,10 @@ impl DataSource for TableSource {
             let scanned = self.system().scan(table, scan, || self.context.settings().all());
             return Ok(scanned.expect("a table of a system schema is one of the catalogs"));
         }
-        let table = self.schema.table(&[&table.schema, &table.name])?;
+        let table = match self.schema.table(&[&table.schema, &table.name]) {
+            Ok(table) => table,
+            Err(error) => return self.scan_sequence(self.sequence_in(&table.schema, &table.name).ok_or(error)?, scan),
+        };
         self.check_row_security(table)?;
         let scan = TableScan::new(self, table, scan)?;
         // A cursor keeps the rest of its last batch while it waits.
@@ -159,19 +163,22 @@ impl DataSource for TableSource {
     }
 
     fn explain(&self, table: &Table, scan: &Scan) -> Result<Explained> {
-        if is_system(table) {
+        if is_system(table) || self.sequence_in(&table.schema, &table.name).is_some() {
             return Ok(Explained { ordered: scan.order.is_empty(), description: "system catalog".to_owned() });
         }
         TableScan::new(self, self.schema.table(&[&table.schema, &table.name])?, scan)?.explain()
     }
 
     fn functions(&self, name: &str) -> Vec<Signature> {
-        Some(functions::signatures(name))
+        Some([functions::signatures(name), sequence::signatures(name)].concat())
             .filter(|own| !own.is_empty())
             .unwrap_or_else(|| SystemCatalog::functions(name))
     }
 
     fn call(&self, name: &str, arguments: &[Value]) -> Result<Value> {
+        if !sequence::signatures(name).is_empty() {
+            return self.call_sequence(name, arguments);
+        }
         self.context.call(name, arguments)?.map_or_else(|| self.system().call(name, arguments), Ok)
     }
 

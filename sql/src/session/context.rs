@@ -4,7 +4,7 @@ use super::settings::Settings;
 use super::sqlstate::{cancelled_by_admin, of_abort, of_failure, timed_out};
 use crate::catalog::{SessionUser, SystemCatalog};
 use crate::port::{Backend, Departure, Guard, Permit, Port, RunningStatement, StatementText, lock};
-use crate::scan::Schema;
+use crate::scan::{Schema, SessionNumbers};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
@@ -29,6 +29,7 @@ pub(crate) struct Context {
     pub database: Database,
     pub database_name: String,
     pub user: String,
+    pub numbers: Mutex<SessionNumbers>,
     pub(super) backend: Arc<Backend>,
     pub(super) guard: Arc<dyn Guard>,
     /// The session's share of the node's memory budget.

@@ -94,6 +94,7 @@ impl<'w> Session<'w> {
             settings: Mutex::new(Settings::new(&startup.user, is_admin, &startup.settings)?),
             turn: Mutex::new(Turn::new(port, runtime::now())),
             system: Mutex::default(),
+            numbers: Mutex::default(),
             port: port.clone(),
             database,
             database_name: startup.database,

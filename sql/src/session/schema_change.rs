@@ -6,7 +6,7 @@
 use super::Session;
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
-use crate::ddl::{DdlResult, Draft, Emptiness, SchemaChangeStep};
+use crate::ddl::{DdlResult, Draft, Emptiness, Restart, SchemaChangeStep};
 use crate::port::lock;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
@@ -61,6 +61,11 @@ impl Session<'_> {
             }
             earlier => self.define_in_transaction(statement, earlier)?,
         };
+        if let Some(Restart { table, column, next }) = outcome.restart {
+            let source = self.snapshot_to_write()?;
+            let table = source.schema.table(&table)?;
+            source.restart_sequence(table, table.position(&column).expect("the draft has found the column"), next)?;
+        }
         for notice in outcome.notices {
             self.notify(Severity::Notice, &Error::new(SqlState::SUCCESSFUL_COMPLETION, notice));
         }

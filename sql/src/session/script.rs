@@ -45,6 +45,7 @@ impl Session<'_> {
             return Err(Error::unsupported("COPY over HTTP").with_hint("Use the SQL port, or import a file.").into());
         }
         self.script = Some(limits);
+        crate::port::lock(&self.context.numbers).is_read_only = limits.refuses_writes();
         self.steps.push_front(SessionStep::End);
         self.queue(statements, text, &trees);
         while let Some(step) = self.steps.pop_front() {

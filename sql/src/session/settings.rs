@@ -199,7 +199,7 @@ impl Settings {
     }
 
     /// Whether the transaction may not write.
-    pub(super) fn is_read_only(&self) -> bool {
+    pub fn is_read_only(&self) -> bool {
         self.given("transaction_read_only") == Some("on")
     }
 

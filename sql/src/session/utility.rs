@@ -58,6 +58,10 @@ impl Session<'_> {
                 "DEALLOCATE"
             }
             Syntax::Discard { object_type: ast::DiscardObject::ALL } => self.discard_all().map(|()| "DISCARD ALL")?,
+            Syntax::Discard { object_type: ast::DiscardObject::SEQUENCES } => {
+                crate::port::lock(&self.context.numbers).discard();
+                "DISCARD SEQUENCES"
+            }
             // These are no-ops: there is nothing to discard or unlisten, and the store does its own maintenance.
             Syntax::Discard { .. } => "DISCARD",
             Syntax::UNLISTEN { .. } => "UNLISTEN",
@@ -256,6 +260,7 @@ impl Session<'_> {
             ));
         }
         self.replay = None;
+        crate::port::lock(&self.context.numbers).discard();
         self.portals.close_all();
         self.statements.close_named();
         self.context.settings().reset_all();

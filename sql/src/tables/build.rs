@@ -396,7 +396,7 @@ fn enums(whole: &Catalog, visible: &Catalog, tables: &[Table]) -> Vec<Enum> {
         schema: names::split(&name).0.to_owned(),
         name: names::split(&name).1.to_owned(),
         id: each.id,
-        labels: each.values.iter().map(|value| value::label(value).to_owned()).collect(),
+        labels: each.values.iter().map(|value| value.label().to_owned()).collect(),
         description: each.description.clone(),
     }));
     enums.sort_by(|one, other| one.name.cmp(&other.name));

@@ -4,7 +4,7 @@ use super::names::{self, Scope, literal, quote};
 use super::{Column, Content, Enum, Filled, Start, Tables, value};
 use vivarium_schema::Catalog;
 pub use vivarium_schema::catalog::SequenceKind;
-use vivarium_schema::catalog::{Default, Field, TypeId};
+use vivarium_schema::catalog::{Default, Field, SequenceMapping, TypeId};
 use vivarium_sql_engine::{self as engine, EnumId, Error, Result, SqlState, Type, Utc, Value};
 
 /// The numbers of a serial or an identity column. It is in the schema of its table.
@@ -86,6 +86,11 @@ pub(crate) fn integer_max(ty: Type) -> i64 {
     i64::MAX >> (64 - 8 * ty.length().clamp(2, 8))
 }
 
+/// The integer type of this many bytes.
+pub(crate) fn integer_type(bytes: i64) -> Type {
+    [Type::Int2, Type::Int4].into_iter().find(|ty| i64::from(ty.length()) == bytes).unwrap_or(Type::Int8)
+}
+
 /// Sets the default, the expression and the sequence of every column.
 pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
     let mut relations = Scope::default();
@@ -143,7 +148,8 @@ pub(crate) fn usual_text(value: &Value, ty: Type) -> Option<String> {
 }
 
 fn sequence(field: &Field, ty: Type, derived: impl FnOnce() -> String) -> Option<Sequence> {
-    let (start, declared) = (field.auto_increment?, field.sequence().cloned().unwrap_or_default());
+    let declared = field.sequence().cloned().or(field.auto_increment.map(|_| SequenceMapping::default()))?;
+    let (start, ty) = (field.first_number(), declared.bytes.map_or(ty, |bytes| integer_type(bytes.into())));
     Some(Sequence {
         name: declared.name.unwrap_or_else(derived),
         kind: declared.kind,
@@ -156,7 +162,9 @@ fn sequence(field: &Field, ty: Type, derived: impl FnOnce() -> String) -> Option
 }
 
 fn default(catalog: &Catalog, all: &Tables, column: &Column, field: &Field) -> Option<String> {
-    if let Some(sequence) = column.sequence.as_ref().filter(|sequence| sequence.kind == SequenceKind::Serial) {
+    if let Some(sequence) =
+        column.sequence.as_ref().filter(|it| it.kind == SequenceKind::Serial && field.auto_increment.is_some())
+    {
         return Some(format!("nextval({}::regclass)", literal(&quote(&sequence.name))));
     }
     let declared = field.column.as_ref().and_then(|mapping| mapping.declared.as_ref().or(mapping.default.as_ref()));

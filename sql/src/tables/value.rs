@@ -7,7 +7,7 @@ use super::names::literal;
 use super::{Column, Content, Filled};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::{
-    Check, ColumnType, DECIMAL_DIGITS_MAX, Default, EnumValue, Field, FieldKind, Precision, Scalar, TypeId,
+    Check, ColumnType, DECIMAL_DIGITS_MAX, Default, Field, FieldKind, Precision, Scalar, TypeId,
 };
 use vivarium_schema::scalar::{self, Representation};
 use vivarium_schema::{Catalog, GlobalId, Input};
@@ -67,8 +67,8 @@ impl Column {
             };
         };
         let values = catalog.enum_type(id).map_or(&[][..], |each| &each.values);
-        let found = values.iter().find(|each| label(each) == &**text).ok_or_else(|| {
-            let labels = Vec::from_iter(values.iter().take(20).map(|each| literal(label(each)))).join(", ");
+        let found = values.iter().find(|each| each.label() == &**text).ok_or_else(|| {
+            let labels = Vec::from_iter(values.iter().take(20).map(|each| literal(each.label()))).join(", ");
             let shown: String = text.chars().take(100).collect();
             Error::new(
                 SqlState::INVALID_TEXT_REPRESENTATION,
@@ -129,7 +129,7 @@ impl Column {
             }
             (FieldKind::Scalar(Scalar::Json) | FieldKind::Embedded(_), _) => json_value(ty, input_json(input)).ok(),
             (FieldKind::Enum(id), Input::Enum(name) | Input::String(name)) => {
-                Some(label(catalog.enum_type(id)?.value_named(name)?).into())
+                Some(catalog.enum_type(id)?.value_named(name)?.label().into())
             }
             (FieldKind::Scalar(scalar), _) => {
                 let stored = scalar::coerce(scalar.filtered_as(), None, input).ok()?;
@@ -147,7 +147,7 @@ impl Column {
                 let values = self.enum_type().and_then(|id| catalog.enum_type(id)).map_or(&[][..], |each| &each.values);
                 let (position, value) =
                     (0..).zip(values).find(|(_, value)| value.number == number).ok_or_else(|| self.mistyped())?;
-                Value::Enum(position, label(value).into())
+                Value::Enum(position, value.label().into())
             }
             (ValueRef::Bool(value), _) => Value::Bool(value),
             (ValueRef::Int(value), Type::Int2) => Value::Int(value).cast(Type::Int8, ty, &Utc)?,
@@ -337,6 +337,7 @@ pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Fille
     match (&field.default, field.auto_increment) {
         (_, Some(start)) => Filled::Numbered(start),
         (Some(Default::Now | Default::Uuid), _) => insert_default(field).map_or_else(now, Filled::Default),
+        (Some(Default::Key(_)), _) => insert_default(field).map_or(Filled::Otherwise, Filled::Default),
         (Some(Default::Value(input)), _) => {
             let text = default_value(catalog, column, field, input).and_then(|it| it.to_text(column.sql.ty, &Utc).ok());
             text.map_or(Filled::Otherwise, |text| Filled::Default(literal(&text)))
@@ -352,7 +353,7 @@ pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Fille
 pub(super) fn insert_default(field: &Field) -> Option<String> {
     match field.default {
         Some(Default::Uuid) => Some("gen_random_uuid()".to_owned()),
-        Some(Default::Now) => field.column.as_ref()?.declared.clone(),
+        Some(Default::Now | Default::Key(_)) => field.column.as_ref()?.declared.clone(),
         _ => field.column.as_ref()?.default.clone(),
     }
 }
@@ -362,11 +363,6 @@ pub(super) fn default_value(catalog: &Catalog, column: &Column, field: &Field, i
     let is_one_of_list = field.list.is_some() && !matches!(input, Input::List(_));
     let input = if is_one_of_list { &Input::List(vec![input.clone()]) } else { input };
     column.input_to_sql(catalog, field, input)
-}
-
-/// The text of an enum's value in SQL.
-pub(super) fn label(value: &EnumValue) -> &str {
-    value.sql_name.as_ref().unwrap_or(&value.name)
 }
 
 fn json_value(ty: Type, json: Json) -> Result<Value> {

@@ -197,6 +197,7 @@ impl Target<'_> {
                 batch[..ready].iter().map(|cells| self.create_input(cells, &referenced)).collect::<Result<_>>()?;
             ids.extend(self.write(async |transaction| transaction.create(self.table.collection, &inputs).await)?);
             self.settle(&ids[ids.len() - ready..])?;
+            self.source.note_drawn()?;
             size = BATCH.min(2 * ready);
         }
         for (at, cells) in later {
@@ -208,6 +209,7 @@ impl Target<'_> {
     fn create_unless(&self, cells: &Cells, key: Option<IndexId>) -> Result<Inserted> {
         let input = self.create_input(cells, &self.referenced(slice::from_ref(cells))?)?;
         let inserted = self.write(async |open| open.create_unless(self.table.collection, &input, key).await)?;
+        self.source.note_drawn()?;
         if let Inserted::New(id) = inserted {
             self.settle(&[id])?;
         }

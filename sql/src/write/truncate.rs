@@ -8,10 +8,8 @@ use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use vivarium_sql_engine::{Error, Result, Scan, SqlState, object_name};
 
 pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()> {
-    if statement.identity == Some(TruncateIdentityOption::Restart) || statement.partitions.is_some() {
-        return Err(
-            Error::unsupported("TRUNCATE with this clause").with_hint("To restart numbers, drop and create the table.")
-        );
+    if statement.partitions.is_some() {
+        return Err(Error::unsupported("TRUNCATE with this clause"));
     }
     let named = statement.table_names.iter().map(|each| source.schema.table(&object_name(&each.name)?));
     let mut tables: Vec<&Table> = named.collect::<Result<_>>()?;
@@ -30,6 +28,9 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
             )));
         }
         tables.push(other);
+    }
+    if statement.identity == Some(TruncateIdentityOption::Restart) {
+        tables.iter().try_for_each(|table| source.restart_sequences(table))?;
     }
     while !tables.is_empty() {
         let unreferenced = tables.iter().position(|table| !tables.iter().any(|other| refers(other, table)));

@@ -148,8 +148,7 @@ fn create(catalog: &Catalog, collection: &Collection, without: Option<&Field>) -
     for field in collection.fields.iter().filter(|field| field.is_created() && !known(field)) {
         members.push(match relation(field) {
             Some(_) => {
-                let required =
-                    if field.required && !field.is_to_many() && !field.defaults_to_caller() { "!" } else { "" };
+                let required = if field.required && !field.is_to_many() && field.default.is_none() { "!" } else { "" };
                 let of = format!("{}{required}", collection.relation_create_type(field));
                 Member { description: field.description.clone(), ..Member::of_field(field, of) }
             }

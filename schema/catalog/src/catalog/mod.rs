@@ -64,6 +64,9 @@ pub struct Catalog {
     /// `@sqlSchema`: the SQL schemas other than `public`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sql_schemas: Vec<String>,
+    /// `extend schema @sequence`: the names of the SQL sequences that wait for a column.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unowned_sequences: Vec<String>,
     /// The next number for a collection.
     pub next_collection: u32,
     /// The next number for an enum or embedded type.
@@ -348,6 +351,8 @@ pub enum Default {
     Now,
     /// `uuid: true`: a random UUID.
     Uuid,
+    /// `key:`: an input of the Key type, for the record that a reference leads to.
+    Key(Input),
     /// A parameter such as `$user.id`. A caller that lacks it has no default.
     Caller(String),
 }

@@ -3,7 +3,7 @@
 //! Names change no stored record, so they need no feature level. An older member that rewrites the catalog drops them,
 //! and [`crate::sdl::with_sql_names`] reads them from the SDL again.
 
-use super::{Collection, ColumnType, Field, Index};
+use super::{Collection, ColumnType, EnumValue, Field, Index};
 use serde::{Deserialize, Serialize};
 use vivarium_storage::FieldId;
 
@@ -47,13 +47,17 @@ pub struct ColumnMapping {
     pub foreign_key: Option<super::ForeignKeyMapping>,
 }
 
-/// `@sequence`: what SQL has declared about the numbers of `@autoIncrement`.
+/// `@sequence`: what SQL has declared about the numbers of `@autoIncrement`, or about a sequence that a field only owns.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SequenceMapping {
     /// Overrides the name that follows from the table and the column.
     pub name: Option<String>,
     /// How the column uses it.
     pub kind: SequenceKind,
+    /// The bytes of its integers, if they are not the column's.
+    pub bytes: Option<u8>,
+    /// Its first number, while the field has no `@autoIncrement`.
+    pub start: Option<i64>,
     /// The least number that it can be set to.
     pub min: Option<i64>,
     /// The last number that it gives.
@@ -101,10 +105,22 @@ impl Collection {
     }
 }
 
+impl EnumValue {
+    /// Its text in SQL.
+    pub fn label(&self) -> &str {
+        self.sql_name.as_ref().unwrap_or(&self.name)
+    }
+}
+
 impl Field {
     /// Its `@sequence`.
     pub fn sequence(&self) -> Option<&SequenceMapping> {
         self.column.as_ref()?.sequence.as_ref()
+    }
+
+    /// The first number of its sequence.
+    pub fn first_number(&self) -> i64 {
+        self.auto_increment.or_else(|| self.sequence()?.start).unwrap_or(1)
     }
 
     /// The names of `@column(name:)`.

@@ -2,7 +2,7 @@
 //!
 //! Nothing is rounded, truncated or guessed: a value without an exact equivalent is an error.
 
-use crate::catalog::{Catalog, Field, FieldKind, Precision, Scalar};
+use crate::catalog::{Catalog, ColumnType, Field, FieldKind, Precision, Scalar};
 use crate::scalar::Representation;
 use crate::{GlobalId, Input, scalar};
 use vivarium_storage::runtime::mutant;
@@ -72,6 +72,21 @@ fn element(
             let is_whole = micros % MICROS_A_DAY == 0 || mutant("time-to-date-truncates");
             let days = i32::try_from(micros.div_euclid(MICROS_A_DAY)).ok().filter(|_| is_whole);
             days.map(Value::Date).ok_or_else(|| "A Date has no time of day.".to_owned())
+        }
+        (value, kind) if [old, new].iter().any(|field| matches!(field.column_type(), Some((ColumnType::Enum, _)))) => {
+            // An enum that SQL has declared converts by its labels.
+            let labelled = match (old.kind, value) {
+                (FieldKind::Enum(id), ValueRef::Int(number)) => previous.enum_type(id).and_then(|it| it.value(number)),
+                _ => None,
+            };
+            let input =
+                labelled.map_or_else(|| to_input(previous, old.kind, value), |it| Input::String(it.label().to_owned()));
+            let FieldKind::Enum(id) = kind else { return from_input(next, new, &input) };
+            let (each, label) = (next.enum_type(id).ok_or("The type does not exist.")?, text(&input));
+            let found = each.values.iter().find(|value| Some(value.label()) == label.as_deref());
+            found
+                .map(|value| Value::Int(value.number))
+                .ok_or_else(|| format!("{} has no label {}.", each.name, scalar::found(&input)))
         }
         (value, _) => from_input(next, new, &to_input(previous, old.kind, value)),
     }

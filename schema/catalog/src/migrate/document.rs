@@ -360,10 +360,10 @@ impl<'a> DocumentMigrator<'a> {
                  each record a number, then apply this schema again.",
                 field.name
             )),
-            None if field.relation().is_some() => {
+            _ if field.relation().is_some() => {
                 Err(format!("has no {}, which is required now: connect it to one first.", field.name))
             }
-            None => {
+            _ => {
                 Err(format!("has no {}, which is required now: give it one first, or declare a @default.", field.name))
             }
         }

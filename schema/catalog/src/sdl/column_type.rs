@@ -1,9 +1,11 @@
-//! `@column(type:)` and `@sequence`: reads them, and checks that they suit their field.
+//! `@column(type:)`, `@sequence` and `@default(key:)`: reads them, and checks that they suit their field.
 
 use super::directive::DirectiveUse;
 use super::report::Report;
 use crate::Input;
-use crate::catalog::{ColumnMapping, ColumnType, Default, Field, FieldKind, SequenceKind, SequenceMapping};
+use crate::catalog::{
+    Catalog, Collection, ColumnMapping, ColumnType, Default, Field, FieldKind, Scalar, SequenceKind, SequenceMapping,
+};
 
 /// The characters of a UUID as text.
 const UUID_LENGTH: u32 = 36;
@@ -47,18 +49,63 @@ pub(super) fn sequence(
     report: &mut Report<'_>,
 ) -> SequenceMapping {
     let kind = SequenceKind::ALL.into_iter().find(|(_, word)| each.name("kind") == Some(*word));
-    let [min, max, cache] = ["min", "max", "cache"].map(|argument| each.number(argument));
-    let refusal = match field.auto_increment {
-        None => Some(format!("@sequence describes the numbers of @autoIncrement, which {coordinate} lacks.")),
-        Some(start) if min.is_some_and(|min| start < min) || max.is_some_and(|max| start > max) => {
-            Some(format!("The numbers of {coordinate} start at {start}, which is not from \"min\" to \"max\"."))
+    let [bytes, start, min, max, cache] =
+        ["bytes", "start", "min", "max", "cache"].map(|argument| each.number(argument));
+    let first = field.auto_increment.or(start).unwrap_or(1);
+    let kind = kind.map_or(
+        if field.auto_increment.is_some() { SequenceKind::ByDefault } else { SequenceKind::Serial },
+        |(kind, _)| kind,
+    );
+    let refusal = match field.kind {
+        _ if each.value("schema").is_some() => Some("It is in the schema of its table: remove \"schema\"."),
+        _ if bytes.is_some_and(|bytes| ![2, 4, 8].contains(&bytes)) => Some("\"bytes\" is 2, 4 or 8."),
+        _ if field.auto_increment.is_some() && start.is_some() => Some("Move \"start\" to @autoIncrement."),
+        _ if field.auto_increment.is_none() && kind != SequenceKind::Serial => {
+            Some("An identity needs @autoIncrement.")
         }
-        Some(_) => None,
+        _ if min.is_some_and(|min| first < min) || max.is_some_and(|max| first > max) => {
+            Some("Its first number is not from \"min\" to \"max\".")
+        }
+        FieldKind::Scalar(Scalar::Int | Scalar::BigInt) if field.list.is_none() => None,
+        _ => Some("The field must be an Int or a BigInt."),
     };
-    if let Some(message) = refusal {
-        report.add(each.place(""), "column", message);
+    if let Some(reason) = refusal {
+        report.add(each.place(""), "column", format!("The @sequence of {coordinate} cannot be used. {reason}"));
     }
-    SequenceMapping { name, kind: kind.map(|(kind, _)| kind).unwrap_or_default(), min, max, cache }
+    SequenceMapping { name, kind, bytes: bytes.and_then(|bytes| bytes.try_into().ok()), start, min, max, cache }
+}
+
+/// Checks that a `@default(key:)` can name a record of the reference's target.
+pub(super) fn check_key(
+    catalog: &Catalog,
+    field: &Field,
+    coordinate: &str,
+    each: Option<DirectiveUse<'_>>,
+    report: &mut Report<'_>,
+) {
+    let (Some(each), Some(Default::Key(key))) = (each, &field.default) else { return };
+    let is_key = |target: &Collection, (name, value): &(String, Input)| {
+        let unique = target.field_named(name).filter(|unique| target.unique_index(&[unique.id]).is_some());
+        unique.is_some_and(|unique| match (unique.kind, value) {
+            (FieldKind::Scalar(scalar), _) => unique.coerce(scalar, value).is_ok(),
+            (FieldKind::Enum(id), Input::Enum(name)) => {
+                catalog.enum_type(id).is_some_and(|it| it.value_named(name).is_some())
+            }
+            _ => false,
+        })
+    };
+    let fits = match (field.kind, key) {
+        (FieldKind::ToOne { target, index: Some(_), .. }, Input::Object(members)) if members.len() == 1 => {
+            catalog.collection(target).is_some_and(|target| is_key(target, &members[0]))
+        }
+        _ => false,
+    };
+    if !fits {
+        let message = format!(
+            "@default(key:) takes one unique field of the target with its value, and {coordinate} must be a reference."
+        );
+        report.add(each.place("key"), "default", message);
+    }
 }
 
 fn check_default(field: &Field) -> Result<(), String> {

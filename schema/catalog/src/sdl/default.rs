@@ -22,8 +22,9 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
     let single = field.list.is_none();
     if matches!(field.kind, Shape::Record(_)) {
         let fillers = ["default", "updatedAt", "autoIncrement", "computed", "precision", "check"];
-        let defaults_to_caller = caller_default(shapes, at).is_some();
-        let fillers = fillers.iter().filter(|filler| !(defaults_to_caller && **filler == "default"));
+        let has_key = uses.one("default").is_some_and(|each| each.value("key").is_some());
+        let has_default = has_key || caller_default(shapes, at).is_some();
+        let fillers = fillers.iter().filter(|filler| !(has_default && **filler == "default"));
         for (filler, each) in fillers.flat_map(|filler| uses.all(filler).map(move |each| (filler, each))) {
             let message = match each.text("value") {
                 Some(text) if text.starts_with("$user") || text.starts_with("$jwt") => format!(
@@ -37,7 +38,7 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
         if let Some(each) = uses.one("readOnly")
             && field.required
             && single
-            && !defaults_to_caller
+            && !has_default
         {
             report.add(
                 each.place(""),
@@ -133,7 +134,7 @@ fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUs
         report.add(each.place("expr"), "not-supported-yet", message);
         return;
     }
-    let values = ["value", "json"].into_iter().filter(|argument| each.value(argument).is_some());
+    let values = ["value", "json", "key"].into_iter().filter(|argument| each.value(argument).is_some());
     let mut given = values.chain(["now", "uuid"].into_iter().filter(|argument| each.is_true(argument)));
     let is_one_of =
         |scalars: &[Scalar]| field.list.is_none() && scalars.iter().any(|it| field.kind == Shape::Scalar(*it));
@@ -181,6 +182,9 @@ pub(super) fn precision(field: &FieldShape<'_>) -> Option<Precision> {
 pub(super) fn default(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) -> Option<Default> {
     let field = shapes.field(at);
     let each = field.uses.one("default")?;
+    if let Some(key) = each.value("key") {
+        return Some(Default::Key(input(key)));
+    }
     if each.is_true("now") {
         return Some(Default::Now);
     }

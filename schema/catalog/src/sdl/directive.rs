@@ -148,6 +148,7 @@ const RULES: &[Rule] = &[
             ("now", ArgumentType::Boolean, false),
             ("uuid", ArgumentType::Boolean, false),
             ("json", ArgumentType::Text, false),
+            ("key", ArgumentType::Anything, false),
             ("sql", ArgumentType::Text, false),
             ("expr", ArgumentType::Text, false),
         ],
@@ -156,10 +157,13 @@ const RULES: &[Rule] = &[
     now("autoIncrement", &[Location::Field], &[("start", ArgumentType::Number, false)]),
     now(
         "sequence",
-        &[Location::Field],
+        &[Location::Field, Location::Schema],
         &[
             ("name", ArgumentType::Text, false),
             ("kind", ArgumentType::Name(&["SERIAL", "BY_DEFAULT", "ALWAYS"]), false),
+            ("schema", ArgumentType::Text, false),
+            ("bytes", ArgumentType::Number, false),
+            ("start", ArgumentType::Number, false),
             ("min", ArgumentType::Number, false),
             ("max", ArgumentType::Number, false),
             ("cache", ArgumentType::Number, false),

@@ -34,6 +34,7 @@ pub(super) struct Document<'a> {
     pub(super) unions: Vec<Union<'a>>,
     pub(super) buckets: Vec<DirectiveUse<'a>>,
     pub(super) sql_schemas: Vec<DirectiveUse<'a>>,
+    pub(super) sequences: Vec<DirectiveUse<'a>>,
 }
 
 /// An interface.
@@ -169,6 +170,7 @@ pub(super) fn sort<'a>(document: &'a ast::Document, report: &mut Report<'_>) -> 
                 let uses = directive::read(&schema.directives, Location::Schema, report);
                 sorted.buckets.extend(uses.all("bucket"));
                 sorted.sql_schemas.extend(uses.all("sqlSchema"));
+                sorted.sequences.extend(uses.all("sequence"));
             }
             other => refuse(other, report),
         }

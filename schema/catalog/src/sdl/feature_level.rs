@@ -19,6 +19,7 @@ pub fn is_extended(catalog: &Catalog) -> bool {
         || super::constraint::is_used(catalog)
         || catalog.abstract_types.iter().flat_map(|each| &each.fields).any(|field| field.deprecated.is_some())
         || !catalog.sql_schemas.is_empty()
+        || !catalog.unowned_sequences.is_empty()
         || document::parse(&catalog.sdl).is_ok_and(|parsed| parsed.definitions.iter().any(extension::is_extension))
 }
 
@@ -26,7 +27,7 @@ pub fn is_extended(catalog: &Catalog) -> bool {
 fn has_declaration(field: &Field) -> bool {
     use ColumnType::{Json, Real, SmallInt, Time, Timestamp};
     !matches!(field.column_type(), None | Some((SmallInt | Real | Timestamp | Time | Json, [])))
-        || field.default == Some(Default::Uuid)
+        || matches!(field.default, Some(Default::Uuid | Default::Key(_)))
         || field.column.as_ref().is_some_and(|column| column.declared.is_some() || column.sequence.is_some())
 }
 

@@ -25,6 +25,7 @@ pub(super) struct Shapes<'a> {
     pub(super) abstract_types: Vec<AbstractTypeShape<'a>>,
     pub(super) buckets: &'a [DirectiveUse<'a>],
     pub(super) sql_schemas: &'a [DirectiveUse<'a>],
+    pub(super) sequences: &'a [DirectiveUse<'a>],
 }
 
 /// An object type.
@@ -103,6 +104,7 @@ pub(super) fn resolve<'a>(document: &'a Document<'a>, report: &mut Report<'_>) -
         abstract_types: Vec::new(),
         buckets: &document.buckets,
         sql_schemas: &document.sql_schemas,
+        sequences: &document.sequences,
     };
     for object in &document.objects {
         let name = &object.definition.name;

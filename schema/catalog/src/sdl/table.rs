@@ -42,6 +42,11 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
         collection.table =
             Some(TableMapping { name, schema: schemas[at].clone(), key: key(collection, each, "key", report) });
     }
+    for each in shapes.sequences {
+        let schema = sql_schema::named(&catalog.sql_schemas, *each, report);
+        let scope = tables.entry(schema).or_insert_with(|| Names::new("table"));
+        catalog.unowned_sequences.push(scope.take(each.text("name").unwrap_or_default(), each.place("name"), report));
+    }
     let mut columns: Vec<Names> = shapes.objects.iter().map(|_| Names::new("column")).collect();
     for at in shapes.places() {
         let scope = tables.entry(schemas[at.0].clone()).or_insert_with(|| Names::new("table"));
@@ -203,6 +208,7 @@ fn column(
         let name = each.text("name").map(|name| tables.take(name, each.place("name"), report));
         mapping.sequence = Some(column_type::sequence(field, &coordinate, name, each, report));
     }
+    column_type::check_key(catalog, field, &coordinate, uses.one("default"), report);
     let is_used = uses.one("table").is_some() || mapping != ColumnMapping::default();
     let Some(each) = uses.one("column") else { return is_used.then_some(mapping) };
     if matches!(field.kind, FieldKind::OneToOne { .. } | FieldKind::OneToMany { .. }) {

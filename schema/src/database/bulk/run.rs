@@ -10,6 +10,7 @@ use super::write::BatchImport;
 use crate::catalog::{Catalog, Collection, FieldKind, Scalar};
 use crate::database::transact::{Attempt, TransactOptions};
 use crate::database::{Database, response};
+use crate::sequence::SequenceAt;
 use crate::{ApiError, Code, Input, TransactionError};
 use serde::{Deserialize, Serialize};
 use vivarium_consensus::Transaction;
@@ -172,10 +173,11 @@ impl Database {
             return Err(ApiError::new(Code::BadUserInput, message).into());
         }
         let mut first_numbers = Vec::new();
-        for field in collection.fields.iter().filter(|field| numbered.contains(&field.name)) {
-            let Some(start) = field.auto_increment else { continue };
-            let sequences = &self.inner.sequences;
-            let first = sequences.take_consecutive(catalog.version, collection.id, field.id, start, file.rows).await?;
+        for field in
+            collection.fields.iter().filter(|field| field.auto_increment.is_some() && numbered.contains(&field.name))
+        {
+            let (at, read) = (SequenceAt::of(catalog, collection.id, field), self.begin_read().await?);
+            let first = self.inner.sequences.draw_consecutive(&read.transaction, at, file.rows).await?;
             first_numbers.push((field.name.clone(), first));
         }
         let runtime = self.node().runtime();

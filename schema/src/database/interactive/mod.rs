@@ -7,11 +7,13 @@ mod deferred;
 mod pause;
 mod scan;
 mod schema;
+mod sequence;
 mod write;
 
 pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
+pub use crate::sequence::SequenceState;
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 
@@ -27,7 +29,7 @@ use crate::{ApiError, Catalog, Code, Session, TransactionError};
 use std::sync::Arc;
 use vivarium_consensus::{Consistency, Error, ReadLimit, Savepoint};
 use vivarium_storage::runtime::{BoxFuture, Instant, mutant};
-use vivarium_storage::{CollectionId, Version};
+use vivarium_storage::{CollectionId, FieldId, Version};
 
 /// What a transaction may do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +49,8 @@ pub struct Interactive {
     mode: Mode,
     now_micros: i64,
     deadline: Instant,
+    /// The numbers that [`Interactive::take_drawn`] has yet to return.
+    drawn: Vec<((CollectionId, FieldId), i64)>,
     /// Its change of the schema, which `caller` has adopted.
     change: Option<Arc<BufferedChange>>,
     has_used_records: bool,
@@ -81,6 +85,7 @@ impl Database {
                 mode,
                 now_micros: i64::try_from(self.node().runtime().now_micros()).unwrap_or(i64::MAX),
                 deadline,
+                drawn: Vec::new(),
                 change: None,
                 has_used_records: false,
                 savepoints: Vec::new(),

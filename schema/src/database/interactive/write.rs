@@ -41,6 +41,7 @@ impl Interactive {
                 writer.check_deferred().await?;
                 self.check_bounds()?;
             }
+            self.drawn = Vec::from_iter(deferred.drawn);
             Ok(ids)
         })
     }
@@ -70,6 +71,7 @@ impl Interactive {
             let created = writer.create_unless(collection, std::slice::from_ref(data), Some(&conflict), &[]).await?;
             writer.check_deferred().await?;
             self.check_bounds()?;
+            self.drawn = Vec::from_iter(deferred.drawn);
             Ok(if created.affected == 0 { Inserted::Existing(created.ids[0]) } else { Inserted::New(created.ids[0]) })
         })
     }

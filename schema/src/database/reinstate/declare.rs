@@ -11,6 +11,7 @@ use crate::database::schema_change::schema_version;
 use crate::database::{ApplyOptions, Database, Error};
 use crate::reinstate::{FieldKey, absence_tests, counterpart_of, field_of};
 use crate::sdl::{self, redeclare::Form};
+use crate::sequence::SequenceAt;
 use crate::write::sequence_key;
 use crate::{ApiError, Code, Session, TransactionError};
 use std::sync::Arc;
@@ -167,9 +168,11 @@ impl Database {
             else {
                 continue;
             };
-            let cell = self.begin_read().await?.transaction.peek(&sequence_key(self.id(), collection, key.1))?;
+            let mut read = self.begin_read().await?;
+            let cell = read.transaction.peek(&sequence_key(self.id(), collection, key.1))?;
             if let Some(next) = cell.and_then(|cell| cell.value.as_ref().try_into().ok()).map(i64::from_be_bytes) {
-                self.inner.sequences.pass(today.version, collection, field.id, next.saturating_sub(1)).await?;
+                let at = SequenceAt::of(today, collection, field);
+                self.inner.sequences.skip(&mut read.transaction, at, next.saturating_sub(1)).await?;
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_consensus::{Error as NodeError, FeatureLevel, Transaction};
 use vivarium_storage::engine::{Bytes, Scan};
-use vivarium_storage::runtime::{mutant, sometimes};
+use vivarium_storage::runtime::{Runtime, mutant, sometimes};
 use vivarium_storage::{Cell, CollectionId, DatabaseId, FieldId, IndexId, KeyRange, Space, key};
 
 /// Rows that are migrated between two checks of the transaction's size.
@@ -132,7 +132,12 @@ impl BufferedChange {
         let to_migrate = transition::tightened(&previous, &target);
         self.record_migration(database, transaction, migration, &to_migrate).await?;
         self.sequences.store_uncommitted(transaction).await;
-        let migrator = Migrator { database: id, migration, to_migrate: &to_migrate, now_micros };
+        let migrator = Migrator {
+            database: id,
+            migration,
+            to_migrate: &to_migrate,
+            clock: (database.node().runtime(), now_micros),
+        };
         migrator.check_sizes(transaction, edit.records_max).await?;
         migrator.migrate_records(transaction).await?;
         migrator.convert_links(transaction).await?;
@@ -222,7 +227,8 @@ struct Migrator<'a> {
     database: DatabaseId,
     migration: Migration<'a>,
     to_migrate: &'a [CollectionId],
-    now_micros: i64,
+    /// What defaults are made of: random numbers, and the transaction's time.
+    clock: (&'a Runtime, i64),
 }
 
 impl Migrator<'_> {
@@ -250,8 +256,7 @@ impl Migrator<'_> {
 
     async fn migrate_records(&self, transaction: &mut Transaction) -> Result<(), SchemaRefusal> {
         for collection in self.collections() {
-            let migrator =
-                RecordMigrator::new(self.database, self.migration, self.now_micros, |id| id == collection.id);
+            let migrator = RecordMigrator::new(self.database, self.migration, self.clock, |id| id == collection.id);
             let mut rest = Some(key::documents(self.database, collection.id));
             while let Some(rows) = next_rows(transaction, Space::Document, &mut rest).await? {
                 sometimes("a transaction migrates records");

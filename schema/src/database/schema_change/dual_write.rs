@@ -11,7 +11,7 @@ use crate::migrate::Migration;
 use crate::{ApiError, TransactionError};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::Transaction;
-use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
+use vivarium_storage::runtime::{BoxFuture, Runtime, mutant, sometimes};
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, Key, Space, key};
 
 /// Migrates a transaction's writes to the pending catalog, if there is one. Must be the last step before commit.
@@ -30,7 +30,8 @@ pub(in crate::database) async fn dual_write(
     }
     sometimes("a write is followed while the schema changes");
     let now_micros = i64::try_from(database.node().runtime().now_micros()).unwrap_or(i64::MAX);
-    migrate_writes(transaction, database.id(), (catalog, pending), now_micros).await.map_err(|invalid| match invalid {
+    let clock = (database.node().runtime(), now_micros);
+    migrate_writes(transaction, database.id(), (catalog, pending), clock).await.map_err(|invalid| match invalid {
         InvalidDocument::Consensus(error) => error.into(),
         InvalidDocument::Data(code, sentence) => {
             let message = format!("The schema is being changed, and this write does not fit the next one: {sentence}");
@@ -43,7 +44,7 @@ fn migrate_writes<'f>(
     transaction: &'f mut Transaction,
     database: DatabaseId,
     (previous, pending): (&'f Catalog, &'f PendingCatalog),
-    now_micros: i64,
+    clock: (&'f Runtime, i64),
 ) -> BoxFuture<'f, Result<(), InvalidDocument>> {
     Box::pin(async move {
         let target = &pending.target;
@@ -68,7 +69,7 @@ fn migrate_writes<'f>(
             }
         }
         let migration = Migration { previous, target, lossy: pending.lossy };
-        let migrator = RecordMigrator::new(database, migration, now_micros, |id| records.contains_key(&id));
+        let migrator = RecordMigrator::new(database, migration, clock, |id| records.contains_key(&id));
         for (id, ids) in &records {
             let Some(collection) = target.collection(*id) else { continue };
             let keys: Vec<Key> = ids.iter().map(|record| key::document(database, *id, *record)).collect();

@@ -8,7 +8,7 @@ use crate::write::{entries, sequence_key};
 use crate::{ApiError, Code, compute};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_consensus::{Error, Transaction};
-use vivarium_storage::runtime::mutant;
+use vivarium_storage::runtime::{Runtime, mutant};
 use vivarium_storage::{
     Cell, CollectionId, DatabaseId, Document, DocumentBuilder, DocumentId, Key, Space, ValueRef, key,
 };
@@ -93,13 +93,13 @@ impl<'a> RecordMigrator<'a> {
     pub(super) fn new(
         database: DatabaseId,
         migration: Migration<'a>,
-        now_micros: i64,
+        (runtime, now_micros): (&Runtime, i64),
         wanted: impl Fn(CollectionId) -> bool,
     ) -> RecordMigrator<'a> {
         RecordMigrator {
             database,
             migration,
-            documents: DocumentMigrator::new(migration, now_micros),
+            documents: DocumentMigrator::new(migration, now_micros).drawing(runtime),
             checks: Checks::new(migration.target, wanted),
         }
     }

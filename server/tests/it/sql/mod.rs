@@ -5,6 +5,7 @@ mod bounds;
 pub mod client;
 mod constraints;
 mod databases;
+mod declarations;
 pub mod fixture;
 mod memory_figure;
 mod migrations;
@@ -31,6 +32,8 @@ fn planted_bugs_are_detected() {
             "transaction-forgets-its-migrations",
             "sql::schema_transactions::history_is_shown_in_the_schema_that_a_transaction_has_made",
         ),
+        ("column-type-not-enforced", "sql::declarations::graphql_obeys_the_types_and_gets_the_defaults"),
+        ("block-outlives-a-restart", "sql::declarations::statements_have_the_answers_of_postgresql"),
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
         ("key-change-ignores-references", "sql::constraints::what_sql_declares_holds_in_graphql"),
         ("dangling-key-becomes-null", "sql::constraints::a_foreign_key_over_rows_keeps_every_value"),

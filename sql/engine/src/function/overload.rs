@@ -71,7 +71,7 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Re
                 .with_hint("Cast one of the operands."))
         }
         Some((_, callee)) => Ok(Arc::new(callee)),
-        None if ["lastval", "last_insert_id", "currval", "nextval"].contains(&name) => {
+        None if name == "last_insert_id" => {
             Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
                 .with_hint("Use INSERT ... RETURNING."))
         }

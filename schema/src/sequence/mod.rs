@@ -1,7 +1,12 @@
 //! Numbers for `@autoIncrement`: unique and increasing, with gaps, taken from a reserved block so that creates do not
 //! conflict.
 //!
-//! A number is never issued twice: the block is durable before its first number is used.
+//! A number is never issued twice, unless the sequence is set back: the block is durable before its first number is used.
+
+mod reset;
+
+pub(crate) use reset::SequenceAt;
+pub use reset::SequenceState;
 
 use crate::TransactionError;
 use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -12,7 +17,7 @@ use std::time::Duration;
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 use vivarium_consensus::{Node, Result, Transaction};
 use vivarium_storage::runtime::{self, BoxFuture};
-use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space};
+use vivarium_storage::{CollectionId, DatabaseId, FieldId, Key, Space, Version};
 
 /// Numbers per reservation: one small commit covers this many creates, and a restart loses at most this many per
 /// sequence.
@@ -32,6 +37,8 @@ struct Block {
     unused: Range<i64>,
     /// The newest schema version that the block was used under.
     schema_version: u32,
+    /// The newest reset of the sequence that this node has noticed.
+    reset: Version,
 }
 
 impl Block {
@@ -85,7 +92,7 @@ impl Sequences {
         let mut blocks = Blocks::new();
         for (place, cell) in fields.iter().zip(transaction.get_many(Space::Meta, &keys).await?) {
             let next = cell.map_or(Ok(i64::MIN), |cell| decode(&cell.value))?;
-            blocks.insert(*place, Block { unused: next..i64::MAX, schema_version });
+            blocks.insert(*place, Block { unused: next..i64::MAX, schema_version, ..Block::default() });
         }
         let uncommitted = Uncommitted { schema_version, fields, blocks: Mutex::new(blocks) };
         Ok(Sequences { uncommitted: Some(Arc::new(uncommitted)), ..self.clone() })
@@ -110,7 +117,7 @@ impl Sequences {
     ///
     /// # Errors
     /// Node errors.
-    pub(crate) async fn take(
+    async fn take(
         &self,
         schema_version: u32,
         collection: CollectionId,
@@ -134,7 +141,7 @@ impl Sequences {
     ///
     /// # Errors
     /// Node errors.
-    pub(crate) async fn take_consecutive(
+    async fn take_consecutive(
         &self,
         schema_version: u32,
         collection: CollectionId,
@@ -158,7 +165,7 @@ impl Sequences {
     ///
     /// # Errors
     /// Node errors.
-    pub(crate) async fn pass(
+    async fn pass(
         &self,
         schema_version: u32,
         collection: CollectionId,
