@@ -2,8 +2,8 @@
 
 use super::Dropping;
 use super::namespace::schema_argument;
-use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
 use super::numbering::Numbering;
+use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
 use crate::tables::names;
 use sqlparser::ast::{
     self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior,

@@ -12,8 +12,8 @@ mod write;
 
 pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
-pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use crate::sequence::SequenceState;
+pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 

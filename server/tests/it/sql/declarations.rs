@@ -1,0 +1,74 @@
+//! Types, enums, defaults and sequences are kept as they were declared, and hold for every API.
+
+use super::client::{bind, execute, parse};
+use super::fixture::SqlServer;
+use crate::app::{data, query};
+use serde_json::json;
+
+/// Statements, each followed by PostgreSQL's answer on an indented line unless that is empty.
+const TRANSCRIPT: &str = include_str!("declarations.txt");
+
+#[test]
+fn statements_have_the_answers_of_postgresql() {
+    let server = SqlServer::start();
+    let mut session = server.session("");
+    let mut lines = TRANSCRIPT.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
+    while let Some(text) = lines.next() {
+        let (expected, answer) = (lines.next_if(|line| line.starts_with(' ')).unwrap_or_default(), session.query(text));
+        let actual = if answer.code().is_empty() { answer.rows() } else { format!("ERROR {}", answer.code()) };
+        assert_eq!(actual.trim(), expected.trim(), "{text}: {}", answer.report(b'E', b'M'));
+    }
+    let verified = data(&server.post("/admin/graphql", None, &query("{ verify { problems } }")));
+    assert_eq!(verified["verify"]["problems"], json!([]));
+}
+
+#[test]
+fn graphql_obeys_the_types_and_gets_the_defaults() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        r#"CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (7);
+        CREATE TABLE notes (token uuid NOT NULL DEFAULT gen_random_uuid(), made timestamp(0) NOT NULL DEFAULT now(),
+            code char(3), title varchar(2000), tags varchar(2)[] DEFAULT '{a}', price numeric(40,2), seen timestamptz(1),
+            extra jsonb NOT NULL DEFAULT '{"a-b": 1}', team_id int NOT NULL DEFAULT 7 REFERENCES teams)"#,
+    );
+    let create = |fields: &str| format!("mutation {{ createNote(data: {{ {fields} }}) {{ code price seen extra }} }}");
+    let given = r#"code: "x  ", price: "1.5", seen: "2024-01-01T10:00:00.26Z""#;
+    assert_eq!(
+        server.data(&create(given), json!({}))["createNote"],
+        json!({"code": "x", "price": "1.50", "seen": "2024-01-01T10:00:00.300000Z", "extra": {"a-b": 1}})
+    );
+    server.data(&create("extra: [123456789012345678901234567890]"), json!({}));
+    assert_eq!(
+        session.rows(
+            "SELECT count(DISTINCT token), bool_and(made = made::timestamp(0)), max(tags), sum(team_id) FROM notes"
+        ),
+        "2|t|{a}|14"
+    );
+    assert_eq!(session.rows("SELECT extra FROM notes WHERE code IS NULL"), "[123456789012345678901234567890]");
+    let long = format!("title: \"{}\"", "x".repeat(2001));
+    for fields in [&*long, r#"code: "abcd""#, r#"tags: ["abc"]"#, r#"price: "1.234""#] {
+        let reply = server.post("/graphql", None, &query(&create(fields))).json();
+        assert_eq!(reply["errors"][0]["extensions"]["code"], "CHECK_VIOLATION", "{reply}");
+    }
+    session.fails("UPDATE notes SET price = 1e30 + 0.01", "0A000");
+}
+
+#[test]
+fn an_enum_of_the_sdl_stays_text_and_has_its_order() {
+    let sdl = "enum Level { LOW MEDIUM HIGH } type Task @collection { id: ID! level: Level @index }";
+    let server = SqlServer::with(sdl, "");
+    let mut session = server.session("INSERT INTO tasks (level) VALUES ('HIGH'), ('LOW'), (upper('medium'))");
+    assert_eq!(
+        session.rows("SELECT level, pg_typeof(level), lower(level) FROM tasks WHERE level > 'LOW' ORDER BY level"),
+        "MEDIUM|text|medium HIGH|text|high"
+    );
+    assert_eq!(session.rows("SELECT max(level) FROM tasks WHERE level LIKE '%I%' AND level <> 'none'::text"), "HIGH");
+    assert_eq!(session.rows("SELECT coalesce(max(level), 'none') FROM tasks WHERE level = 'none'"), "none");
+    session.fails("SELECT * FROM tasks WHERE level > 'none'", "22P02");
+    session.fails("UPDATE tasks SET level = 'none'", "22P02");
+    for format in [0, 1] {
+        let text = "SELECT level FROM tasks WHERE level < $1 AND level <> $2";
+        let answer = session.extended(&[parse("", text), bind("", "", format, &[b"HIGH", b"LOW"]), execute("", 0)]);
+        assert_eq!(answer.rows(), "MEDIUM");
+    }
+}
