@@ -86,6 +86,11 @@ impl Transaction {
         self.batches
     }
 
+    /// How many rows count against its [`ReadLimit`] so far.
+    pub fn rows_read(&self) -> u64 {
+        self.budget.rows()
+    }
+
     /// How long its reads have waited for the shards of other nodes. That time cost this node no work.
     pub fn remote_wait(&self) -> std::time::Duration {
         self.budget.remote_wait()

@@ -82,6 +82,10 @@ impl ReadBudget {
         self.remote_wait_micros.get_or_init(Arc::default).fetch_add(time.as_micros() as u64, Ordering::Relaxed);
     }
 
+    pub fn rows(&self) -> u64 {
+        self.rows
+    }
+
     /// Charges rows against the limit, and yields if the time slice is used up.
     ///
     /// # Errors

@@ -70,6 +70,12 @@ pub trait DataSource: Session + Send + Sync {
         None
     }
 
+    /// Returns how many rows and index entries its scans have read so far, also those that their filters skipped.
+    /// An operator that keeps searching an index tells from this when reading the table once is cheaper.
+    fn rows_read(&self) -> u64 {
+        0
+    }
+
     /// Begins to read a table that [`DataSource::table`] of this source, or of an earlier one, has returned.
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned>;
 

@@ -19,7 +19,7 @@ const KEYS_MAX: usize = 2_000;
 /// The queries of one scan, which have no record in common.
 pub(super) struct ScanQueries {
     pub queries: Vec<Query>,
-    /// Whether there is a single query, and it requests the scan's order.
+    /// Whether the queries request the scan's order, and follow each other in it.
     pub has_order: bool,
 }
 
@@ -54,10 +54,36 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     }
     let order: Option<Vec<SortKey>> = scan.order.iter().map(|order| sort_key(table, order)).collect();
     let limit = scan.limit.filter(|_| translator.is_exact && order.is_some()).and_then(|limit| limit.try_into().ok());
-    ScanQueries {
-        has_order: order.is_some(),
-        queries: vec![Query { order: order.unwrap_or_default(), limit, ..query }],
+    let (has_order, query) = (order.is_some(), Query { order: order.unwrap_or_default(), limit, ..query });
+    let is_indexed = |first: &&Order| table.indexes.iter().any(|index| index.columns.first() == Some(&first.column));
+    let halves = scan.order.first().filter(|first| limit.is_some() && is_indexed(first)).and_then(|first| seek_halves(conjuncts, first.column));
+    let halves = halves.and_then(|halves| halves.iter().map(|half| translator.criterion(half)).collect::<Option<Vec<_>>>());
+    let Some(mut halves) = halves else {
+        return ScanQueries { has_order, queries: vec![query] };
+    };
+    if scan.order[0].descending {
+        halves.reverse();
     }
+    ScanQueries { has_order, queries: halves.into_iter().map(|half| Query { criteria: vec![half], ..query.clone() }).collect() }
+}
+
+/// Splits `a > 1 OR b > 2`, where `a >= 1`, into `a = 1 AND b > 2` and `a > 1`, so that an index on both columns can
+/// seek to the first row. The halves include the other conjuncts, and are ascending by `a`.
+fn seek_halves(conjuncts: &[Filter], column: usize) -> Option<[Filter; 2]> {
+    conjuncts.iter().find_map(|either| {
+        let Filter::Or(arms) = either else { return None };
+        let [beyond @ Filter::Compare(at, comparison, value), tie] = &arms[..] else { return None };
+        let bound = match comparison {
+            Comparison::Greater if *at == column => Filter::Compare(column, Comparison::GreaterOrEqual, value.clone()),
+            Comparison::Less if *at == column => Filter::Compare(column, Comparison::LessOrEqual, value.clone()),
+            _ => return None,
+        };
+        let others = conjuncts.iter().filter(|other| *other != either && **other != bound).cloned();
+        let with = |own: Vec<Filter>| Filter::And(own.into_iter().chain(others.clone()).collect());
+        let tied = with(vec![Filter::Compare(column, Comparison::Equal, value.clone()), tie.clone()]);
+        let beyond = with(vec![beyond.clone()]);
+        conjuncts.contains(&bound).then(|| if *comparison == Comparison::Greater { [tied, beyond] } else { [beyond, tied] })
+    })
 }
 
 fn is_key(table: &Table, column: usize) -> bool {

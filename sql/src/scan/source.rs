@@ -186,6 +186,10 @@ impl DataSource for TableSource {
         Ok(SystemCatalog::call_rows(name, arguments))
     }
 
+    fn rows_read(&self) -> u64 {
+        self.with(|transaction| Ok(transaction.rows_read())).unwrap_or(0)
+    }
+
     fn estimate(&self, table: &Table) -> Option<u64> {
         let collection = self.schema.table(&[&table.schema, &table.name]).ok()?.collection;
         self.schema.size(collection, || self.with(|transaction| Ok(transaction.estimate(collection))).ok()?)

@@ -101,6 +101,11 @@ impl Interactive {
         Statistics::of(self.database.node()).counted_records(self.database.id(), collection)
     }
 
+    /// The records and index entries that it has read, hidden ones included. For planning; it must not be shown.
+    pub fn rows_read(&self) -> u64 {
+        self.transaction.rows_read()
+    }
+
     /// The access paths of a scan that has not begun, one on each line.
     ///
     /// # Errors

@@ -58,6 +58,16 @@ fn pushed_filters_orders_and_limits_change_no_result() {
             }
         }
     }
+    for (filter, order) in [
+        ("(rank, id) > (2, 100)", "rank, id"),
+        ("(rank, id) >= (2, 101) AND id < 300", "rank DESC, id"),
+        ("(rank, name, id) < (3, 'n2', 200)", "rank DESC, name DESC, id DESC"),
+    ] {
+        for limit in ["", "LIMIT 5", "LIMIT 90"] {
+            let query = format!("SELECT id FROM things WHERE {filter} ORDER BY {order} {limit}");
+            assert_eq!(session.rows(&query), session.rows(&format!("{plain} {query}")), "{query}");
+        }
+    }
     for (order, first, last) in [("rank", "1 1", "NULL NULL"), ("rank DESC", "NULL NULL", "1 1")] {
         let ranks = session.rows(&format!("SELECT rank FROM things ORDER BY {order}"));
         assert!(ranks.starts_with(first) && ranks.ends_with(last) && ranks.split(' ').count() == 330, "{ranks}");
@@ -86,11 +96,13 @@ fn pushed_filters_orders_and_limits_change_no_result() {
 fn joins_read_by_index_and_know_the_size_of_each_table() {
     let server = SqlServer::with("", "[limits]\nrows_read_max = 900");
     let mut session = server.session(
-        "CREATE TABLE small (id int PRIMARY KEY); CREATE TABLE large (id int PRIMARY KEY, x int); CREATE INDEX ON large (x)",
+        "CREATE TABLE small (id int PRIMARY KEY);
+        CREATE TABLE large (id int PRIMARY KEY, x int, half int NOT NULL);
+        CREATE INDEX ON large (x); CREATE INDEX ON large (half, id)",
     );
     session.run("INSERT INTO small SELECT generate_series(1, 150)");
     for first in (1..1500).step_by(300) {
-        session.run(&format!("INSERT INTO large SELECT g, g FROM generate_series({first}, {first} + 299) g"));
+        session.run(&format!("INSERT INTO large SELECT g, g, g / 1000 FROM generate_series({first}, {first} + 299) g"));
     }
     for (table, rows) in [("small", "rows~150 "), ("large", "rows~1500 ")] {
         let plan = session.rows(&format!("EXPLAIN SELECT * FROM {table}"));
@@ -103,7 +115,7 @@ fn joins_read_by_index_and_know_the_size_of_each_table() {
         ("SELECT count(*) FROM small JOIN large ON x BETWEEN small.id AND small.id + 1", "300"),
         ("SELECT count(*) FROM small JOIN large ON x = small.id OR large.id = small.id + 1", "300"),
         ("SELECT max(id) + min(x) FROM large", "1501"),
-        ("SELECT id FROM large WHERE (id, x) > (1000, 1000) ORDER BY id, x LIMIT 2", "1001 1002"),
+        ("SELECT id FROM large WHERE (half, id) > (0, 998) ORDER BY half, id LIMIT 2", "999 1000"),
     ] {
         assert_eq!(session.rows(query), answer, "{query}");
     }

@@ -16,7 +16,7 @@ use crate::{
 pub(super) const BATCH_ROWS_MIN: usize = 32;
 pub(super) const BATCH_ROWS_MAX: usize = 1000;
 pub(super) const BATCH_BYTES_MAX: usize = 4 << 20;
-/// Up to this many keys are always looked up: a prepared query may have been planned when the table was empty.
+/// About this many keys are always looked up: a prepared query may have been planned when the table was empty.
 pub(super) const LOOKUPS_MIN: u64 = 200;
 /// An index join changes to a hash join only if that takes at most this part of the memory that is left.
 const MEMORY_SHARE: usize = 2;
@@ -37,8 +37,7 @@ impl Env {
             left,
             waiting: VecDeque::new(),
             batch_rows: BATCH_ROWS_MIN,
-            keys_sent: 0,
-            rows_fetched: 0,
+            lookup_cost: 0,
             may_hash: true,
             right: Vec::new(),
             chains: HashMap::new(),
@@ -76,8 +75,7 @@ struct HashJoin {
     /// Left rows whose matches are in `right`, with their keys.
     waiting: VecDeque<(Row, Row)>,
     batch_rows: usize,
-    keys_sent: u64,
-    rows_fetched: u64,
+    lookup_cost: u64,
     /// False once an index join has failed to hash its right side.
     may_hash: bool,
     right: Vec<Entry>,
@@ -151,14 +149,18 @@ impl HashJoin {
         self.batch_rows = (self.batch_rows * 4).min(BATCH_ROWS_MAX);
         let keys: Row = self.waiting.iter().map(|waiting| waiting.1[key].clone()).collect();
         let Some(Filter::In(slot, keys)) = one_of(slot, &keys) else { return Ok(()) };
-        self.keys_sent += keys.len() as u64;
-        let cost = self.keys_sent * KEY_COST + self.rows_fetched * FETCH_COST;
-        if self.may_hash && self.keys_sent > LOOKUPS_MIN && cost > cost_max {
+        self.lookup_cost += keys.len() as u64 * KEY_COST;
+        if self.may_hash && self.lookup_cost > cost_max.max(LOOKUPS_MIN * (KEY_COST + FETCH_COST)) {
             self.may_hash = false;
             self.memory.release();
             optional(self.read_right(None, self.env.context.bytes_left() / MEMORY_SHARE))?;
         }
-        if self.complete { Ok(()) } else { self.read_right(Some((key, slot, keys)), usize::MAX) }
+        if self.complete {
+            return Ok(());
+        }
+        let (result, cost) = self.env.clone().metered(|| self.read_right(Some((key, slot, keys)), usize::MAX));
+        self.lookup_cost += cost.max(self.right.len() as u64 * FETCH_COST);
+        result
     }
 
     /// Hashes the right side: all of it, or only the rows in which a key, which reads a slot, has one of the `wanted`
@@ -171,7 +173,6 @@ impl HashJoin {
         pushdown.filters.extend(wanted.clone().map(|(_, slot, keys)| Filter::In(slot, keys)));
         for row in self.env.open(&self.join.right, &self.seed, pushdown)? {
             let mut row = row?;
-            self.rows_fetched += 1;
             if self.memory.bytes() > bytes_max {
                 return Ok(());
             }

@@ -5,7 +5,7 @@ use super::Env;
 use crate::{
     Comparison, Filter, NO_MODIFIER, Order, Row, Scan, Table, Type, Value,
     function::like_prefix,
-    plan::{Expr, Join, JoinKind, Op, Probe, Quantified},
+    plan::{Expr, Join, JoinKind, Op, Probe, Quantified, Term},
     value::{
         cast::{Coercion, checked_int, fit},
         datetime::{date_of, midnight},
@@ -207,10 +207,14 @@ fn compared(operand: &Expr, comparison: Comparison, value: impl FnOnce() -> Opti
 pub(super) fn probe_filters(probes: &[Probe], values: &[Row]) -> Option<Vec<Filter>> {
     let terms = |(probe, values): (&Probe, &Row)| -> Vec<Filter> {
         let terms = probe.terms.iter().zip(values);
-        terms.filter_map(|(term, value)| compared(&term.key, term.comparison, || Some(value.clone()))).collect()
+        let filter = |(term, value): (&Term, &Value)| match value {
+            Value::Array(list) if term.is_list => one_of(term.key.as_column()?, &list.items),
+            _ => compared(&term.key, term.comparison, || Some(value.clone())),
+        };
+        terms.filter_map(filter).collect()
     };
     let possible = probes.iter().zip(values).filter(|(_, values)| !values.iter().any(Value::is_null));
-    let mut arms: Vec<Vec<Filter>> = possible.map(terms).collect();
+    let mut arms: Vec<Vec<Filter>> = possible.map(terms).filter(|arm| !arm.contains(&NEVER)).collect();
     match arms.len() {
         0 | 1 => arms.pop(),
         _ if arms.iter().any(Vec::is_empty) => Some(Vec::new()),

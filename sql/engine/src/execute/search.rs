@@ -24,6 +24,8 @@ use crate::{
 
 /// The cost of planning and opening one scan, in scanned rows.
 const OPEN_COST: u64 = 20;
+/// A search for ordered rows that costs more is taken to have sorted them.
+const ORDERED_COST_MAX: u64 = 200;
 /// Without an index, this many searches scan the relation before it is copied.
 const SCANS_MAX: u64 = 3;
 /// Fewer keys are searched one by one.
@@ -76,9 +78,7 @@ impl Env {
             return self.open(&search.input, seed, pushdown);
         };
         let searches = self.searches(search);
-        // An index may serve the order too, and then the search reads only its first rows.
-        let may_copy = pushdown.order.is_empty() || !search.is_indexed();
-        if let Some(copy) = self.copy_for(&searches, &values, may_copy)? {
+        if let Some(copy) = self.copy_for(&searches, &values)? {
             return Ok(self.found(copy, search.clone(), &values, seed.to_vec()));
         }
         if search.is_join {
@@ -87,12 +87,24 @@ impl Env {
             };
             pushdown.filters.extend(filters);
         }
-        searches.charge(if search.is_indexed() { OPEN_COST } else { searches.cost_max().div_ceil(SCANS_MAX) });
-        let row_cost = if search.is_indexed() { FETCH_COST } else { 0 };
-        Ok(self.open(&search.input, seed, pushdown)?.select(move |row| {
-            searches.charge(row_cost);
-            Ok(Some(row))
-        }))
+        if !search.is_indexed() {
+            searches.charge(searches.cost_max().div_ceil(SCANS_MAX));
+            return self.open(&search.input, seed, pushdown);
+        }
+        // An index that also serves the order reads only the first rows, whereas those of a copy would need a sort.
+        let mut uncharged = if pushdown.order.is_empty() { 0 } else { ORDERED_COST_MAX };
+        searches.charge(OPEN_COST.saturating_sub(uncharged));
+        let (mut rows, env) = (self.open(&search.input, seed, pushdown)?, self.clone());
+        let ordered = rows.ordered;
+        let mut stream = Stream::from_fn(move || {
+            let (row, cost) = env.metered(|| rows.next());
+            let cost = cost.max(if row.is_some() { FETCH_COST } else { 0 });
+            searches.charge(cost.saturating_sub(uncharged));
+            uncharged = uncharged.saturating_sub(cost);
+            row.transpose()
+        });
+        stream.ordered = ordered;
+        Ok(stream)
     }
 
     /// Reads `input` in batches, and looks up what the subqueries in `exprs` will search for in each batch at once.
@@ -139,7 +151,9 @@ impl Env {
             return Ok(());
         }
         searches.charge(keys.len() as u64 * KEY_COST);
-        let copy = optional(self.copy(&searches, Some((slot, keys))))?.flatten();
+        let (copy, cost) = self.metered(|| optional(self.copy(&searches, Some((slot, keys)))));
+        let copy = copy?.flatten();
+        searches.charge(cost.max(copy.as_ref().map_or(0, |copy| copy.indexes[0].rows.len() as u64 * FETCH_COST)));
         let mut kept = lock(&searches.kept);
         (kept.is_batch_too_large, kept.copy) = (copy.is_none(), copy);
         Ok(())
@@ -151,12 +165,12 @@ impl Env {
     }
 
     /// Returns a copy that has all rows with these values of the probes, if there is one or one is due.
-    fn copy_for(&self, searches: &Searches, values: &[Row], may_copy: bool) -> Result<Option<Arc<Sorted>>> {
+    fn copy_for(&self, searches: &Searches, values: &[Row]) -> Result<Option<Arc<Sorted>>> {
         let has =
             |keys: &Row| batch_term(&searches.search).is_some_and(|(at, _)| keys.binary_search(&values[0][at]).is_ok());
         let covering = || lock(&searches.kept).copy.clone().filter(|copy| copy.batch.as_ref().is_none_or(has));
         Ok(match covering() {
-            None if may_copy && self.copy_whole(searches)? => covering(),
+            None if self.copy_whole(searches)? => covering(),
             copy => copy,
         })
     }
@@ -205,7 +219,6 @@ impl Env {
             }
             values.extend(search.slots.iter().map(|slot| std::mem::take(&mut row[*slot])));
             memory.hold(&values[at * search.slots.len()..])?;
-            searches.charge(FETCH_COST);
         }
         for (probe, Index { keys, rows }) in search.probes.iter().zip(&mut indexes) {
             let (keys, width) = (&*keys, probe.terms.len());
@@ -215,14 +228,20 @@ impl Env {
     }
 
     fn found(&self, copy: Arc<Sorted>, search: Arc<Search>, values: &[Row], seed: Row) -> Stream {
-        let probes = search.probes.iter().zip(&copy.indexes).zip(values);
-        let ranges: Vec<Range<usize>> = probes.map(|((probe, index), values)| index.range(probe, values)).collect();
-        let (context, mut seen) = (self.context.clone(), HashSet::new());
-        let places = ranges.into_iter().enumerate().flat_map(|(probe, range)| range.map(move |at| (probe, at)));
+        let mut ranges: Vec<(usize, Range<usize>)> = Vec::new();
+        for (at, (probe, values)) in search.probes.iter().zip(values).enumerate() {
+            let range = |values: &[Value]| (at, copy.indexes[at].range(probe, values));
+            match &values[0] {
+                Value::Array(list) if probe.terms[0].is_list => ranges.extend(list.items.chunks(1).map(range)),
+                _ => ranges.push(range(values)),
+            }
+        }
+        let (context, mut seen, may_repeat) = (self.context.clone(), HashSet::new(), ranges.len() > 1);
+        let places = ranges.into_iter().flat_map(|(probe, range)| range.map(move |at| (probe, at)));
         Stream::new(places.filter_map(move |(probe, at)| {
             let at = copy.indexes[probe].rows[at];
-            if copy.indexes.len() > 1 && !seen.insert(at) {
-                return None;
+            if may_repeat && !seen.insert(at) {
+                return context.step().err().map(Err);
             }
             let (mut row, values) = (seed.clone(), &copy.values[at * search.slots.len()..]);
             search.slots.iter().zip(values).for_each(|(slot, value)| row[*slot] = value.clone());
@@ -270,7 +289,7 @@ impl Index {
 /// Returns the equality on an indexed column by which a search can be made for many values at once, and its position.
 fn batch_term(search: &Search) -> Option<(usize, &Term)> {
     let ([probe], false) = (&search.probes[..], search.is_join) else { return None };
-    probe.indexed.map(|at| (at, &probe.terms[at])).filter(|(_, term)| term.comparison == Comparison::Equal)
+    probe.indexed.map(|at| (at, &probe.terms[at])).filter(|(_, term)| term.comparison == Comparison::Equal && !term.is_list)
 }
 
 /// Returns the search with which a subquery begins, if it can be made in batches.

@@ -8,6 +8,7 @@ use super::{
     condition::{implied, normalize},
     order::{Graph, Step, bit},
     part::Part,
+    search::Term,
 };
 use crate::{DataSource, Table, deeper};
 
@@ -116,6 +117,12 @@ impl Planner<'_> {
             deferred.push(Vec::from_iter(own.extract_if(.., |condition| is_join && condition.runs_subquery_per_row())));
             parts.push(self.part(item, own));
         }
+        // If only the joined rows can be compared with the outer query, they are searched as one relation.
+        let all: Slots = parts.iter().flat_map(|part| part.slots.iter().copied()).collect();
+        let is_search = |condition: &mut Expr| {
+            condition.is_correlated() && !parts.iter().any(|part| part.is_correlated) && Term::of(condition, &all).is_some()
+        };
+        let searched: Vec<Expr> = conditions.extract_if(.., is_search).collect();
         let graph = Graph::new(&parts, &conditions);
         let steps = graph.order(self.first);
         assert_eq!(steps.len(), parts.len(), "a lateral relation reads only those before it");
@@ -133,7 +140,8 @@ impl Planner<'_> {
             }
             joined = Some(next.filtered(after));
         }
-        joined.unwrap_or_else(|| Part::new(Node::Unit.plan(), Slots::new())).filtered(conditions).filtered(fixed)
+        let joined = joined.unwrap_or_else(|| Part::new(Node::Unit.plan(), Slots::new()));
+        joined.restricted(searched).filtered(conditions).filtered(fixed)
     }
 
     fn slots(&self, from: &From) -> Slots {

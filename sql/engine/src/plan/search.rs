@@ -2,7 +2,7 @@
 //! side of a correlated subquery, and of a join on a range or on alternatives. A search may return rows that do not
 //! match, so the conditions that it comes from are always applied after it.
 
-use super::{Expr, Op, Plan, Slots};
+use super::{Expr, Op, Plan, Quantified, Slots};
 use crate::Comparison;
 
 /// The most arms of an `OR` that a search serves. Each needs a sorted copy of its keys.
@@ -24,7 +24,7 @@ pub(crate) struct Search {
     pub is_join: bool,
 }
 
-/// Terms that must all hold: equalities, then bounds on one more key.
+/// Terms that must all hold: equalities, then bounds on one more key. Or else one list.
 #[derive(Debug)]
 pub(crate) struct Probe {
     pub terms: Vec<Term>,
@@ -38,6 +38,8 @@ pub(crate) struct Term {
     pub key: Expr,
     pub comparison: Comparison,
     pub value: Expr,
+    /// Whether the value is an array, one of whose elements the key must equal.
+    pub is_list: bool,
 }
 
 impl Search {
@@ -73,7 +75,11 @@ impl Probe {
             .iter()
             .filter_map(|condition| Term::of(condition, slots))
             .partition(|term| term.comparison == Comparison::Equal);
+        let lists: Vec<Term> = terms.extract_if(.., |term| term.is_list).collect();
         let is_indexed = |term: &Term| term.key.as_column().is_some_and(|slot| indexed.contains(&slot));
+        if let Some(list) = lists.into_iter().max_by_key(is_indexed).filter(|_| terms.is_empty()) {
+            return Some(Probe { indexed: is_indexed(&list).then_some(0), terms: vec![list] });
+        }
         let end = |key: &Expr, is_end: fn(&Term) -> bool| bounds.iter().find(|term| is_end(term) && term.key == *key);
         let ends = |key: &Expr| end(key, Term::is_lower).into_iter().chain(end(key, Term::is_upper));
         if let Some(best) = bounds.iter().max_by_key(|term| (ends(&term.key).count(), is_indexed(term))) {
@@ -89,20 +95,25 @@ impl Probe {
 
 impl Term {
     pub(super) fn of(condition: &Expr, slots: &Slots) -> Option<Term> {
-        let (Op::Compare(comparison), [left, right]) = (&condition.op, &condition.args[..]) else { return None };
+        let [left, right] = &condition.args[..] else { return None };
+        let (comparison, is_list) = match &condition.op {
+            Op::Compare(comparison) => (*comparison, false),
+            Op::Quantified(quantified) if *quantified == Quantified::IN => (Comparison::Equal, true),
+            _ => return None,
+        };
         let fits = |key: &Expr, value: &Expr| {
             let (own, other) = (key.slots(), value.slots());
             let is_key = !own.is_empty() && own.is_subset(slots) && !key.is_correlated();
             is_key && other.is_disjoint(slots) && (!other.is_empty() || value.is_correlated())
         };
-        let (key, comparison, value) = match *comparison {
+        let (key, comparison, value) = match comparison {
             Comparison::NotEqual => return None,
             _ if condition.is_volatile() => return None,
             comparison if fits(left, right) => (left, comparison, right),
-            comparison if fits(right, left) => (right, comparison.mirrored(), left),
+            comparison if fits(right, left) && !is_list => (right, comparison.mirrored(), left),
             _ => return None,
         };
-        Some(Term { key: key.clone(), comparison, value: value.clone() })
+        Some(Term { key: key.clone(), comparison, value: value.clone(), is_list })
     }
 
     pub(super) fn is_lower(&self) -> bool {

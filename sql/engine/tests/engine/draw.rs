@@ -90,6 +90,7 @@ impl Draw {
             "R = L and R > L",
             "R = L and R <> L",
             "(R, R) = (L, L)",
+            "R = any (array[L, L])",
             "X between Y and Y + 2",
             "X > Y - 3 and X < Y",
             "Y between X - 1 and X",

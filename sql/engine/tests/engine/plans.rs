@@ -41,6 +41,8 @@ fn work_is_linear_even_if_the_source_uses_no_index() {
         ("n a JOIN n b ON b.id BETWEEN a.id AND a.id + 1", 2 * ROWS - 1),
         ("n a JOIN n b ON a.x BETWEEN b.x AND b.x + 3 AND a.g = b.g", 2 * ROWS - 3),
         ("n a LEFT JOIN n b ON b.id = a.x OR b.x = a.id + 1", 2 * ROWS - 1),
+        ("n a JOIN n b ON b.x = ANY (ARRAY[a.x, a.x + 1, a.id, NULL])", 2 * ROWS - 1),
+        ("n a WHERE EXISTS (SELECT FROM n b JOIN n c USING (x) WHERE b.id + c.id = a.x)", ROWS / 2),
         ("n a JOIN n b ON (a.x, a.g) = (b.x, b.g)", ROWS),
         ("n a, n b, n c WHERE a.x < b.x + 1 AND a.x = c.x AND b.x = c.x + 1", ROWS - 1),
         ("n WHERE (id, x) IN (SELECT id, x FROM n)", ROWS),
