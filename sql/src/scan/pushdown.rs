@@ -56,15 +56,23 @@ pub(super) fn push_down(catalog: &Catalog, table: &Table, scan: &Scan) -> ScanQu
     let limit = scan.limit.filter(|_| translator.is_exact && order.is_some()).and_then(|limit| limit.try_into().ok());
     let (has_order, query) = (order.is_some(), Query { order: order.unwrap_or_default(), limit, ..query });
     let is_indexed = |first: &&Order| table.indexes.iter().any(|index| index.columns.first() == Some(&first.column));
-    let halves = scan.order.first().filter(|first| limit.is_some() && is_indexed(first)).and_then(|first| seek_halves(conjuncts, first.column));
-    let halves = halves.and_then(|halves| halves.iter().map(|half| translator.criterion(half)).collect::<Option<Vec<_>>>());
+    let halves = scan
+        .order
+        .first()
+        .filter(|first| limit.is_some() && is_indexed(first))
+        .and_then(|first| seek_halves(conjuncts, first.column));
+    let halves =
+        halves.and_then(|halves| halves.iter().map(|half| translator.criterion(half)).collect::<Option<Vec<_>>>());
     let Some(mut halves) = halves else {
         return ScanQueries { has_order, queries: vec![query] };
     };
     if scan.order[0].descending {
         halves.reverse();
     }
-    ScanQueries { has_order, queries: halves.into_iter().map(|half| Query { criteria: vec![half], ..query.clone() }).collect() }
+    ScanQueries {
+        has_order,
+        queries: halves.into_iter().map(|half| Query { criteria: vec![half], ..query.clone() }).collect(),
+    }
 }
 
 /// Splits `a > 1 OR b > 2`, where `a >= 1`, into `a = 1 AND b > 2` and `a > 1`, so that an index on both columns can
@@ -82,7 +90,9 @@ fn seek_halves(conjuncts: &[Filter], column: usize) -> Option<[Filter; 2]> {
         let with = |own: Vec<Filter>| Filter::And(own.into_iter().chain(others.clone()).collect());
         let tied = with(vec![Filter::Compare(column, Comparison::Equal, value.clone()), tie.clone()]);
         let beyond = with(vec![beyond.clone()]);
-        conjuncts.contains(&bound).then(|| if *comparison == Comparison::Greater { [tied, beyond] } else { [beyond, tied] })
+        conjuncts
+            .contains(&bound)
+            .then(|| if *comparison == Comparison::Greater { [tied, beyond] } else { [beyond, tied] })
     })
 }
 

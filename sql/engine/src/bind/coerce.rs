@@ -25,8 +25,9 @@ pub(super) fn comparison_type(types: &[Type], operator: &str) -> Result<Type> {
         return Ok(Type::Enum(EnumId { is_text: matches!(operator, "=" | "<>"), ..*id }));
     }
     match common_type(types) {
-        _ if types.iter().all(is_textual) && (!types.contains(&Type::Bpchar) || types.contains(&Type::Char)) => {
-            Ok(Type::Text)
+        _ if types.iter().all(is_textual) => {
+            let pads = |ty: &Type| matches!(ty, Type::Bpchar | Type::Varchar | Type::Unknown);
+            Ok(if types.contains(&Type::Bpchar) && types.iter().all(pads) { Type::Bpchar } else { Type::Text })
         }
         Some(Type::Float4) if types.iter().any(|ty| ty.is_number() && *ty != Type::Float4) => Ok(Type::Float8),
         Some(Type::Int2Vector) if types.iter().any(|ty| matches!(ty, Type::Array(_))) => Ok(Type::Array(&Type::Int2)),

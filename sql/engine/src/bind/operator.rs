@@ -190,7 +190,10 @@ impl Binder<'_> {
     /// Tests whether a value is among others, in their common type.
     fn among(&mut self, left: Typed, items: Vec<Typed>) -> Result<Expr> {
         let types: Vec<Type> = [&left].into_iter().chain(&items).map(|typed| typed.ty).collect();
-        let ty = if common_type(&types) == Some(Type::Float4) { Type::Float4 } else { comparison_type(&types, "=")? };
+        let ty = match common_type(&types) {
+            Some(ty @ (Type::Float4 | Type::Bpchar)) => ty,
+            _ => comparison_type(&types, "=")?,
+        };
         // A left side of another type is not narrowed to `real`.
         let left_type = if ty == Type::Float4 { comparison_type(&[left.ty, ty], "=")? } else { ty };
         let left = self.comparable(left, left_type)?;
@@ -208,7 +211,6 @@ impl Binder<'_> {
     fn test(&self, left: Type, symbol: &str, right: Type) -> Result<(Test, Type, Type)> {
         if let Some(comparison) = Comparison::from_symbol(symbol) {
             let ty = comparison_type(&[left, right], symbol)?;
-            let ty = if ty == Type::Bpchar { Type::Text } else { ty };
             return Ok((Test::Compare(comparison), ty, ty));
         }
         let callee = resolve(symbol, &[left, right], self.source)?;
@@ -222,7 +224,12 @@ impl Binder<'_> {
             Error::new(SqlState::WRONG_OBJECT_TYPE, "ANY and ALL need an array or a subquery on the right side")
         })?;
         let (test, left_type, element) = self.test(left.ty, symbol, element)?;
-        let operands = [self.coerce(left, left_type)?, self.coerce(array, element.array_or_error()?)?];
+        let (left, array_type) = (Typed::new(self.coerce(left, left_type)?, left_type), element.array_or_error()?);
+        let array = Typed::new(self.coerce(array, array_type)?, array_type);
+        let operands = [
+            self.coerce(left, unpadded(&test, left_type))?,
+            self.coerce(array, unpadded(&test, element).array_or_error()?)?,
+        ];
         Ok(boolean(Op::Quantified(Quantified { test, all }), operands))
     }
 
@@ -241,12 +248,14 @@ impl Binder<'_> {
         }
         for (left, column) in left.into_iter().zip(&bound.columns) {
             let (test, left_type, right_type) = self.test(left.ty, symbol, column.ty)?;
-            operands.push(self.coerce(left, left_type)?);
+            let left = Typed::new(self.coerce(left, left_type)?, left_type);
+            operands.push(self.coerce(left, unpadded(&test, left_type))?);
             types.push(right_type);
             tests.push(test);
         }
+        let bound = self.coerce_columns(bound, &types)?;
+        let plan = self.coerce_columns(bound, &Vec::from_iter(types.iter().map(|ty| unpadded(&tests[0], *ty))))?.plan;
         let kind = SubqueryKind::Quantified(Quantified { test: tests.remove(0), all });
-        let plan = self.coerce_columns(bound, &types)?.plan;
         let subquery = Subquery { id: self.count(1)?, plan, kind, tested: operands.len(), volatile };
         operands.extend(captured);
         Ok(boolean(Op::Subquery(Arc::new(subquery)), operands))
@@ -255,6 +264,11 @@ impl Binder<'_> {
 
 fn boolean(op: Op, args: impl Into<Vec<Expr>>) -> Typed {
     Typed::new(Expr::new(op, args), Type::Bool)
+}
+
+/// Returns the type in which an operand is tested: a comparison ignores the padding of a `character(n)`.
+fn unpadded(test: &Test, ty: Type) -> Type {
+    if ty == Type::Bpchar && matches!(test, Test::Compare(_)) { Type::Text } else { ty }
 }
 
 fn symbol(op: &BinaryOperator) -> Result<String> {

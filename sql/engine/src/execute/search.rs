@@ -93,8 +93,9 @@ impl Env {
         }
         // An index that also serves the order reads only the first rows, whereas those of a copy would need a sort.
         let mut uncharged = if pushdown.order.is_empty() { 0 } else { ORDERED_COST_MAX };
-        searches.charge(OPEN_COST.saturating_sub(uncharged));
-        let (mut rows, env) = (self.open(&search.input, seed, pushdown)?, self.clone());
+        let (rows, cost) = self.metered(|| self.open(&search.input, seed, pushdown));
+        searches.charge((OPEN_COST + cost).saturating_sub(uncharged));
+        let (mut rows, env) = (rows?, self.clone());
         let ordered = rows.ordered;
         let mut stream = Stream::from_fn(move || {
             let (row, cost) = env.metered(|| rows.next());
@@ -289,7 +290,10 @@ impl Index {
 /// Returns the equality on an indexed column by which a search can be made for many values at once, and its position.
 fn batch_term(search: &Search) -> Option<(usize, &Term)> {
     let ([probe], false) = (&search.probes[..], search.is_join) else { return None };
-    probe.indexed.map(|at| (at, &probe.terms[at])).filter(|(_, term)| term.comparison == Comparison::Equal && !term.is_list)
+    probe
+        .indexed
+        .map(|at| (at, &probe.terms[at]))
+        .filter(|(_, term)| term.comparison == Comparison::Equal && !term.is_list)
 }
 
 /// Returns the search with which a subquery begins, if it can be made in batches.

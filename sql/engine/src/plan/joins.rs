@@ -120,7 +120,9 @@ impl Planner<'_> {
         // If only the joined rows can be compared with the outer query, they are searched as one relation.
         let all: Slots = parts.iter().flat_map(|part| part.slots.iter().copied()).collect();
         let is_search = |condition: &mut Expr| {
-            condition.is_correlated() && !parts.iter().any(|part| part.is_correlated) && Term::of(condition, &all).is_some()
+            condition.is_correlated()
+                && !parts.iter().any(|part| part.is_correlated)
+                && Term::of(condition, &all).is_some()
         };
         let searched: Vec<Expr> = conditions.extract_if(.., is_search).collect();
         let graph = Graph::new(&parts, &conditions);

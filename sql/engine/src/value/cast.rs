@@ -187,7 +187,10 @@ pub(crate) fn fit(value: Value, ty: Type, modifier: i32, coercion: Coercion) -> 
                         format!("value too long for type {}", ty.with_modifier(modifier)),
                     ));
                 }
-                None if ty == Type::Bpchar => format!("{text}{}", " ".repeat(length - text.chars().count())).into(),
+                None if ty == Type::Bpchar => match length - text.chars().count() {
+                    0 => Value::Text(text),
+                    spaces => [&*text, &" ".repeat(spaces)].concat().into(),
+                },
                 None => Value::Text(text),
             }
         }

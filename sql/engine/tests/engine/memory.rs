@@ -166,6 +166,10 @@ impl DataSource for Memory {
         Ok(Scanned { ordered, batches: Box::new(batches.into_iter()) })
     }
 
+    fn rows_read(&self) -> u64 {
+        self.scans.lock().unwrap().iter().map(|scan| scan.2 as u64).sum()
+    }
+
     fn explain(&self, _: &Table, _: &Scan) -> Result<Explained> {
         Ok(Explained { ordered: self.pushdown == Pushdown::Honoured, description: "memory".into() })
     }
