@@ -76,7 +76,7 @@ await step("push restores what is missing, and pull reads it", async () => {
   assert.match(readFileSync("work/pulled/schema.ts", "utf8"), /index\("books_author"\)/);
 });
 
-await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { stock author { name } publisher { name } } }`, {
-  books: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }],
+await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { nodes { stock author { name } publisher { name } } } }`, {
+  books: { nodes: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }] },
 });
 await db.$client.end();

@@ -108,7 +108,7 @@ await step("a migration that fails is rolled back", async () => {
 
 await step("a third run finds nothing to change", async () => assert.deepEqual(await migrate(), []));
 
-await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { stock author { name } publisher { name } } }`, {
-  books: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }],
+await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { nodes { stock author { name } publisher { name } } } }`, {
+  books: { nodes: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }] },
 });
 await knex.destroy();

@@ -75,7 +75,7 @@ await step("a third run finds nothing to change", () => {
   assert.match(prisma("db", "push", "--skip-generate"), /already in sync/);
 });
 
-await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { stock author { name } publisher { name } } }`, {
-  books: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }],
+await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { nodes { stock author { name } publisher { name } } } }`, {
+  books: { nodes: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }] },
 });
 await db.$disconnect();

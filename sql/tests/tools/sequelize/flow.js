@@ -109,7 +109,7 @@ await step("a third run finds nothing to change", async () => {
   assert.deepEqual([await migrate(), await describe()], [[], before]);
 });
 
-await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { stock author { name } publisher { name } } }`, {
-  books: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }],
+await answersInGraphql(`{ books(where: { title: { eq: "Cats" } }) { nodes { stock author { name } publisher { name } } } }`, {
+  books: { nodes: [{ stock: 3, author: { name: "Bob" }, publisher: { name: "Acme" } }] },
 });
 await sequelize.close();
