@@ -245,8 +245,9 @@ impl Output {
     }
 
     /// `CopyInResponse` or `CopyOutResponse`, for text.
-    pub fn copy_response(&mut self, tag: u8, columns: usize) {
-        self.message(tag, &[&[0], &count(columns), &vec![0; 2 * columns]]);
+    pub fn copy_response(&mut self, tag: u8, columns: usize, format: Format) {
+        let code = u8::from(matches!(format, Format::Binary));
+        self.message(tag, &[&[code], &count(columns), &[0, code].repeat(columns)]);
     }
 
     /// Returns the offset of the length field.

@@ -5,8 +5,8 @@
 use super::copy_format::{CopyFormat, bad};
 use super::portal::StatementResult;
 use super::statement::{Plan, Statement};
-use super::{Session, SessionStep};
-use crate::port::message::{Fields, Message, ROW_BYTES_MAX};
+use super::{Session, SessionStep, copy_binary};
+use crate::port::message::{Fields, Format, Message, ROW_BYTES_MAX};
 use crate::port::wire::{SessionError, violation};
 use crate::scan::{Schema, TableSource};
 use crate::tables::{Table, quote};
@@ -15,7 +15,7 @@ use sqlparser::ast::{self, CopySource, CopyTarget};
 use std::borrow::Cow;
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
-use vivarium_sql_engine::{Binder, Error, Execution, Query, Result, SqlState, Value, object_name, parse};
+use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, Rows, SqlState, Value, object_name, parse};
 
 /// A bound `COPY`.
 pub(super) struct Copy {
@@ -71,24 +71,26 @@ impl Copy {
         }
     }
 
+    fn wire_format(&self) -> Format {
+        if self.format.is_binary { Format::Binary } else { Format::Text }
+    }
+
     fn read(&self, mut data: &[u8], table: &Table, columns: &[usize], source: &TableSource) -> Result<Vec<Cells>> {
         let (mut rows, mut memory) = (Vec::new(), Memory::default());
         let at_line = |line: usize| move |error: Error| error.with_detail(format!("COPY {}, line {line}", table.name));
         if self.format.has_header {
             self.format.read(&mut data, columns.len()).map_err(at_line(1))?;
         }
+        if self.format.is_binary {
+            copy_binary::read_header(&mut data)?;
+        }
+        let described = Vec::from_iter(columns.iter().map(|at| &table.columns[*at].sql));
         let mut next = || {
             source.context.check()?;
-            let Some(fields) = self.format.read(&mut data, columns.len())? else { return Ok(None) };
-            if let Some(at) = columns.get(fields.len()) {
-                return Err(bad(format!("missing data for column \"{}\"", table.columns[*at].sql.name)));
-            }
+            let Some(values) = self.read_row(&mut data, &described, source)? else { return Ok(None) };
             let mut cells = vec![None; table.columns.len()];
-            for (at, field) in columns.iter().zip(fields) {
-                let column = &table.columns[*at].sql;
-                let value =
-                    |text: String| Value::from_text(&text, column.ty, source)?.assign(column.ty, column, source);
-                cells[*at] = Some(field.map(value).transpose()?.unwrap_or_default());
+            for ((at, column), value) in columns.iter().zip(&described).zip(values) {
+                cells[*at] = Some(if value.is_null() { value } else { value.assign(column.ty, column, source)? });
             }
             memory.add_cells(&cells).map(|()| Some(cells))
         };
@@ -96,6 +98,22 @@ impl Copy {
             rows.push(cells);
         }
         Ok(rows)
+    }
+
+    fn read_row(&self, data: &mut &[u8], columns: &[&Column], source: &TableSource) -> Result<Option<Vec<Value>>> {
+        if self.format.is_binary {
+            let Some(fields) = copy_binary::read_row(data, columns.len())? else { return Ok(None) };
+            let values = fields.into_iter().zip(columns);
+            let values = values.map(|(field, column)| field.map_or(Ok(Value::Null), |bytes| Value::from_binary(bytes, column.ty)));
+            return values.collect::<Result<_>>().map(Some);
+        }
+        let Some(fields) = self.format.read(data, columns.len())? else { return Ok(None) };
+        if let Some(column) = columns.get(fields.len()) {
+            return Err(bad(format!("missing data for column \"{}\"", column.name)));
+        }
+        let values = fields.into_iter().zip(columns);
+        let values = values.map(|(field, column)| field.map_or(Ok(Value::Null), |text| Value::from_text(&text, column.ty, source)));
+        values.collect::<Result<_>>().map(Some)
     }
 }
 
@@ -108,7 +126,10 @@ impl Session<'_> {
     ) -> Result<StatementResult, SessionError> {
         let Direction::Out(query) = &copy.direction else { unreachable!("COPY FROM is received first") };
         let (rows, mut count) = (execution.rows(query)?, 0_u64);
-        self.wire.output.copy_response(b'H', query.columns.len());
+        self.wire.output.copy_response(b'H', query.columns.len(), copy.wire_format());
+        if copy.format.is_binary {
+            return self.copy_out_binary(rows, &query.columns);
+        }
         if copy.format.has_header {
             self.copy_line(
                 &copy.format,
@@ -142,7 +163,7 @@ impl Session<'_> {
         self.refuse_if_read_only()?;
         let plan = statement.plan(&self.snapshot(Mode::ReadWrite)?)?;
         let Plan::Copy(copy) = &*plan else { unreachable!("the plan matches its statement") };
-        self.wire.output.copy_response(b'G', copy.width());
+        self.wire.output.copy_response(b'G', copy.width(), copy.wire_format());
         self.send()?;
         let (mut data, bytes_max) = (Vec::new(), self.context.held_bytes_max());
         let mut memory = self.context.hold();
@@ -199,6 +220,21 @@ impl Session<'_> {
         let rows = copy.read(data, table, columns, &source)?;
         let count = insert.copy(&source, table, &self.execution(&source, Vec::new()), rows)?;
         self.complete_simple(&StatementResult::done(format!("COPY {count}")), 0)
+    }
+
+    /// As in PostgreSQL, the header is in one message with what follows it.
+    fn copy_out_binary(&mut self, rows: Rows, columns: &[Column]) -> Result<StatementResult, SessionError> {
+        let (mut data, mut count) = (copy_binary::HEADER.to_vec(), 0_u64);
+        for row in rows {
+            copy_binary::write_row(&row?, columns, &mut data)?;
+            self.wire.output.message(b'd', &[&std::mem::take(&mut data)]);
+            self.send_if_large()?;
+            self.context.check()?;
+            count += 1;
+        }
+        self.wire.output.message(b'd', &[&data, &copy_binary::TRAILER]);
+        self.wire.output.message(b'c', &[]);
+        Ok(StatementResult::done(format!("COPY {count}")))
     }
 
     fn copy_line(&mut self, format: &CopyFormat, fields: &[Option<String>]) -> Result<(), SessionError> {

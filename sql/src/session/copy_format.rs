@@ -1,4 +1,4 @@
-//! The text and CSV formats of `COPY`.
+//! The options of `COPY`, and its text and CSV formats.
 //!
 //! Invariant: what [`CopyFormat::write`] wrote, [`CopyFormat::read`] reads as the same fields.
 
@@ -11,6 +11,7 @@ use vivarium_sql_engine::{Error, Result, SqlState, identifier};
 #[derive(Clone, Debug)]
 pub(super) struct CopyFormat {
     pub has_header: bool,
+    pub is_binary: bool,
     is_csv: bool,
     delimiter: u8,
     null: String,
@@ -26,11 +27,14 @@ impl CopyFormat {
     /// Reads the options of a `COPY` of these columns.
     pub fn of(options: &[CopyOption], legacy: &[CopyLegacyOption], columns: &[&str]) -> Result<CopyFormat> {
         let options = [options, &modernized(legacy)?].concat();
-        let is_csv =
-            options.iter().any(|option| matches!(option, CopyOption::Format(name) if identifier(name) == "csv"));
+        let is_format = |wanted: &str| {
+            options.iter().any(|option| matches!(option, CopyOption::Format(name) if identifier(name) == wanted))
+        };
+        let (is_csv, is_binary) = (is_format("csv"), is_format("binary"));
         let (delimiter, null) = if is_csv { (b',', "") } else { (b'\t', "\\N") };
         let mut format = CopyFormat {
             has_header: false,
+            is_binary,
             is_csv,
             delimiter,
             null: null.to_owned(),
@@ -42,9 +46,10 @@ impl CopyFormat {
         };
         for option in &options {
             match option {
-                CopyOption::Format(name) if ["text", "csv"].contains(&identifier(name).as_str()) => {}
+                CopyOption::Format(name) if ["text", "csv", "binary"].contains(&identifier(name).as_str()) => {}
                 CopyOption::Encoding(name) if name.replace('-', "").eq_ignore_ascii_case("utf8") => {}
                 CopyOption::Freeze(_) => {}
+                other if is_binary => return Err(Error::syntax(format!("cannot specify {other} in BINARY mode"))),
                 CopyOption::Header(has_header) => format.has_header = *has_header,
                 CopyOption::Delimiter(delimiter) => format.delimiter = byte(*delimiter)?,
                 CopyOption::Null(null) => null.clone_into(&mut format.null),
@@ -172,6 +177,7 @@ fn modernized(legacy: &[CopyLegacyOption]) -> Result<Vec<CopyOption>> {
         match option {
             CopyLegacyOption::Delimiter(delimiter) => options.push(CopyOption::Delimiter(*delimiter)),
             CopyLegacyOption::Null(null) => options.push(CopyOption::Null(null.clone())),
+            CopyLegacyOption::Binary => options.push(CopyOption::Format(Ident::new("binary"))),
             CopyLegacyOption::Header => options.push(CopyOption::Header(true)),
             CopyLegacyOption::Csv(more) => {
                 options.push(CopyOption::Format(Ident::new("csv")));
@@ -210,7 +216,7 @@ fn positions(names: &[Ident], columns: &[&str]) -> Result<Vec<usize>> {
 }
 
 fn unsupported(option: impl std::fmt::Display) -> Error {
-    Error::unsupported(format_args!("COPY with {option}")).with_hint("COPY reads and writes text and CSV, in UTF-8.")
+    Error::unsupported(format_args!("COPY with {option}")).with_hint("The formats are text, csv and binary, in UTF-8.")
 }
 
 pub(super) fn bad(message: impl Into<String>) -> Error {

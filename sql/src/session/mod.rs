@@ -5,6 +5,7 @@
 mod client;
 mod context;
 mod copy;
+mod copy_binary;
 mod copy_format;
 mod databases;
 mod execute;
