@@ -52,6 +52,10 @@ pub struct Transaction {
     tombstones: Option<Tombstones>,
     /// Links that were written while a tombstone may hide them, in a store that lacks shards.
     relinked: Vec<Key>,
+    /// The writes and tombstones that [`Transaction::swap_earlier_writes`] brings in.
+    earlier: Option<Box<(WriteSet, Option<Tombstones>)>>,
+    /// They are swapped in.
+    reads_earlier: bool,
     /// Shards that its reads treat as empty.
     skipped: ShardSet,
 }
@@ -77,6 +81,8 @@ impl Transaction {
             undo: None,
             tombstones: None,
             relinked: Vec::new(),
+            earlier: None,
+            reads_earlier: false,
             skipped: ShardSet::EMPTY,
         }
     }
@@ -320,6 +326,7 @@ impl Transaction {
 
     fn write(&mut self, space: Space, key: Key, value: Option<Vec<u8>>) {
         assert!(self.recording, "a read-only transaction writes nothing");
+        assert!(!self.reads_earlier, "nothing is written to the copy of earlier writes");
         assert!(!key.is_empty(), "every key has a first byte");
         match &mut self.undo {
             Some(undo) => {

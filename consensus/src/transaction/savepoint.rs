@@ -40,6 +40,9 @@ impl Transaction {
 
     /// Undoes the writes since `savepoint`, which stays valid. Later savepoints do not.
     pub fn roll_back_to(&mut self, savepoint: Savepoint) {
+        if self.reads_earlier {
+            self.drop_earlier_writes();
+        }
         let undone = self.undo.as_mut().map(|undo| undo.split_off(savepoint.writes));
         for (space, key, earlier) in undone.into_iter().flatten().rev() {
             // Undoing a tombstone restores links: reload the tombstones at the next index read.
@@ -57,9 +60,34 @@ impl Transaction {
 
     /// Estimates the memory of the writes, the undo log up to `last`, and the read set.
     pub fn memory_bytes(&self, last: Savepoint) -> usize {
-        let writes = self.writes.count() + last.writes;
+        let sets = || std::iter::once(&self.writes).chain(self.earlier.as_deref().map(|(writes, _)| writes));
+        let writes = sets().map(|set| set.count()).sum::<usize>() + last.writes;
+        let bytes = sets().map(|set| set.bytes()).sum::<usize>();
         // Values are written into buffers that grow by doubling.
-        self.writes.bytes() * 2 + last.bytes + writes * WRITE_BYTES + self.read_set.count() * READ_BYTES
+        bytes * 2 + last.bytes + writes * WRITE_BYTES + self.read_set.count() * READ_BYTES
+    }
+
+    /// Keeps a copy of the writes so far, so that reads can ignore the later ones without undoing them.
+    pub fn keep_earlier_writes(&mut self) {
+        self.earlier = Some(Box::new((self.writes.clone(), None)));
+    }
+
+    /// Makes reads see the copy in place of the writes, or the writes again. Does nothing without a copy. Nothing may be
+    /// written while reads see the copy.
+    pub fn swap_earlier_writes(&mut self) {
+        if let Some((writes, tombstones)) = self.earlier.as_deref_mut() {
+            std::mem::swap(writes, &mut self.writes);
+            std::mem::swap(tombstones, &mut self.tombstones);
+            self.reads_earlier = !self.reads_earlier;
+        }
+    }
+
+    /// Forgets the copy. Reads see the writes.
+    pub fn drop_earlier_writes(&mut self) {
+        if self.reads_earlier {
+            self.swap_earlier_writes();
+        }
+        self.earlier = None;
     }
 
     /// Fails early if the writes are too large to commit.

@@ -31,7 +31,7 @@ pub use source::{
     Signature, Table, Utc,
 };
 pub use sqlstate::SqlState;
-pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, prepare};
+pub use statement::{Execution, Expression, MEMORY_BYTES_MAX, Prepared, Query, Relation, Rows, Supplied, prepare};
 pub use types::{EnumId, NO_MODIFIER, Type};
 pub use value::{Array, DateOrder, Interval, Numeric, Record, Row, TextStyle, Value, datetime::time_zone};
 

@@ -1,14 +1,14 @@
 //! The entry points: a query is prepared once and executed many times; a write binds its parts and evaluates them per
 //! row.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use sqlparser::ast;
 
 use crate::{
     Binder, Column, DataSource, Error, Result, Row, SqlState, Type, Value,
     execute::{Context, Env, Pushdown},
-    plan::{Expr, Plan},
+    plan::{Common, Expr, Op, Plan},
     value::row_size,
 };
 
@@ -57,9 +57,32 @@ pub struct Expression {
     pub(crate) expr: Expr,
 }
 
+impl Expression {
+    /// Whether it may read tables.
+    pub fn has_subquery(&self) -> bool {
+        self.expr.ops().any(|op| matches!(op, Op::Subquery(_)))
+    }
+}
+
+/// A `WITH` query whose rows the host computes, and passes to [`Execution::supply`].
+#[derive(Clone, Debug)]
+pub struct Supplied(pub(crate) Arc<Common>);
+
+impl Supplied {
+    /// The reads that it begins with. They make the executor look for kept rows.
+    pub(crate) const READS_MIN: usize = 2;
+
+    /// Whether a part of the statement that has been bound refers to it.
+    pub fn is_read(&self) -> bool {
+        self.0.reads.load(Relaxed) > Self::READS_MIN
+    }
+}
+
 /// A name and columns that an expression may refer to. Its row holds the columns of all relations, one after another.
 #[derive(Clone, Debug)]
 pub struct Relation {
+    /// The table's schema, unless it has an alias.
+    pub schema: Option<String>,
     /// The table's name or alias, or `excluded`.
     pub name: String,
     /// Its columns.
@@ -94,6 +117,11 @@ impl Execution {
             running.take_if(|_| !matches!(next, Some(Ok(_))));
             next
         })))
+    }
+
+    /// Sets the rows of a `WITH` query, before anything reads them.
+    pub fn supply(&self, supplied: &Supplied, rows: Vec<Row>) -> Result<()> {
+        self.0.0.supply(&supplied.0, rows)
     }
 
     /// Evaluates an expression over a row of the scope in which it was bound.

@@ -126,9 +126,7 @@ impl Session<'_> {
         parameters: Row,
     ) -> Result<StatementResult, SessionError> {
         let source = match syntax {
-            ast::Statement::Insert(_) | ast::Statement::Update(_) | ast::Statement::Delete(_) => {
-                self.snapshot_to_write()?
-            }
+            _ if write::is_write(syntax) => self.snapshot_to_write()?,
             // No write can follow the last statement, so its reads need not be recorded.
             _ if self.is_last_statement() => self.snapshot_to_run(Mode::ReadOnly)?,
             _ => self.snapshot_to_run(Mode::ReadWrite)?,
@@ -180,6 +178,7 @@ impl Session<'_> {
         use ast::Statement::{Copy, Explain, Fetch, Query};
         let is_last = self.steps.iter().all(|step| matches!(step, SessionStep::End)) && self.wire.has_no_further_work();
         matches!(syntax, Query(_) | Explain { .. } | Fetch { .. } | Copy { to: true, .. })
+            && !write::is_write(syntax)
             && is_last
             && (self.transaction.block != Block::None || !self.transaction.has_changes())
     }

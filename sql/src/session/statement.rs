@@ -6,7 +6,7 @@ use super::copy::Copy;
 use super::memory::Trees;
 use crate::port::StatementText;
 use crate::scan::{Schema, TableSource};
-use crate::write::Write;
+use crate::write::{WriteStatement, is_write};
 use sqlparser::ast;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ pub(super) struct Statement {
 /// A statement on tables, bound to them.
 pub(super) enum Plan {
     Query(Query),
-    Write(Write),
+    Write(WriteStatement),
     Explain { plan: Box<Plan>, analyze: bool },
     Declare(Query),
     Copy(Copy),
@@ -180,6 +180,7 @@ impl Statement {
 impl Plan {
     fn of(syntax: &ast::Statement, source: &TableSource, binder: &mut Binder<'_>) -> Result<Plan> {
         Ok(match syntax {
+            _ if is_write(syntax) => Plan::Write(WriteStatement::bind(syntax, &source.schema, binder)?),
             ast::Statement::Query(query) => Plan::Query(binder.query(query)?),
             ast::Statement::Copy { .. } => Plan::Copy(Copy::bind(syntax, &source.schema, binder)?),
             ast::Statement::Declare { stmts } => match &stmts[..] {
@@ -207,10 +208,7 @@ impl Plan {
                 }
                 Plan::Explain { plan: Box::new(plan), analyze }
             }
-            other => match Write::bind(other, &source.schema, binder)? {
-                Some(write) => Plan::Write(write),
-                None => return Err(Error::syntax("only a query or a write can be explained")),
-            },
+            _ => return Err(Error::unsupported("EXPLAIN of this statement")),
         })
     }
 

@@ -10,14 +10,14 @@ use vivarium_sql_engine::{
 };
 
 impl Write {
-    /// Binds a statement; `None` if it is not an `INSERT`, `UPDATE` or `DELETE`.
-    pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Option<Write>> {
+    /// Binds an `INSERT`, `UPDATE` or `DELETE`.
+    pub(super) fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<Write> {
         let (table, action, scope, returning) = match statement {
             Statement::Insert(insert) => {
                 let ast::TableObject::TableName(name) = &insert.table else { return Err(other_dialect()) };
                 let table = schema.table(&object_name(name)?)?;
                 let alias = insert.table_alias.as_ref().map(|alias| identifier(&alias.alias));
-                let scope = relation(alias.unwrap_or_else(|| table.name.clone()), table);
+                let scope = relation(alias, table);
                 (table, Action::Insert(bind_insert(insert, table, &scope, binder)?), vec![scope], &insert.returning)
             }
             Statement::Update(update) => {
@@ -45,10 +45,10 @@ impl Write {
                 let (query, scope) = binder.matching(from, others, delete.selection.as_ref())?;
                 (table, Action::Delete(query), scope, &delete.returning)
             }
-            _ => return Ok(None),
+            _ => return Err(other_dialect()),
         };
         let returning = returning.as_ref().map(|items| binder.returning(items, &scope)).transpose()?;
-        Ok(Some(Write { table: table.path(), action, returning }))
+        Ok(Write { table: table.path(), action, returning })
     }
 }
 
@@ -153,7 +153,7 @@ fn on_conflict(
     let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
     let key = key.ok_or_else(|| Error::new(SqlState::INVALID_COLUMN_REFERENCE, message))?.id;
     let ast::OnConflictAction::DoUpdate(update) = &conflict.action else { return Ok(OnConflict::Skip(key)) };
-    let scope = [scope.clone(), relation("excluded".to_owned(), table)];
+    let scope = [scope.clone(), relation(Some("excluded".to_owned()), table)];
     let assignments = assignments(&update.assignments, table, &scope, binder)?;
     let condition =
         update.selection.as_ref().map(|each| binder.assignment(each, &scope, &Column::new("WHERE", Type::Bool)));
@@ -226,8 +226,10 @@ fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins) -> Result<&'s Tabl
     }
 }
 
-fn relation(name: String, table: &Table) -> Relation {
-    Relation { name, columns: table.columns.iter().map(|column| column.sql.clone()).collect() }
+fn relation(alias: Option<String>, table: &Table) -> Relation {
+    let [schema, name] = table.path();
+    let columns = table.columns.iter().map(|column| column.sql.clone()).collect();
+    Relation { schema: alias.is_none().then_some(schema), name: alias.unwrap_or(name), columns }
 }
 
 fn column_name(name: &ast::ObjectName) -> Result<&Ident> {

@@ -62,6 +62,12 @@ impl Insert {
         if let Rows::Query(query) = &self.rows { Some(query) } else { None }
     }
 
+    pub(super) fn upserts_with_subquery(&self) -> bool {
+        let Some(OnConflict::Update(_, upsert)) = &self.conflict else { return false };
+        let assigned = upsert.assignments.0.iter().filter_map(|(_, value)| value.as_ref());
+        assigned.chain(&upsert.condition).any(Expression::has_subquery)
+    }
+
     /// Computes the statement's rows.
     pub(super) fn rows(&self, table: &Table, execution: &Execution) -> Result<Vec<Cells>> {
         let mut memory = Memory::default();
@@ -136,12 +142,11 @@ impl Upsert {
                 (cell, _) => cell.unwrap_or_default(),
             });
         }
-        if let Some(condition) = &self.condition
-            && execution.evaluate(condition, &row)? != Value::Bool(true)
-        {
-            return Ok(None);
-        }
-        let change = self.assignments.evaluate(target.table, execution, &row)?;
+        let change = target.source.before_statement(|| match &self.condition {
+            Some(condition) if execution.evaluate(condition, &row)? != Value::Bool(true) => Ok(None),
+            _ => self.assignments.evaluate(target.table, execution, &row).map(Some),
+        })?;
+        let Some(change) = change else { return Ok(None) };
         target.update(&[row], &[change])?.pop().map(Some).ok_or_else(|| target.denied())
     }
 }

@@ -1,6 +1,6 @@
 //! `INSERT`, `UPDATE`, `DELETE` and `TRUNCATE`: the engine computes the rows, and the database's writer applies them.
 //!
-//! Invariant: a statement has computed all its rows before it writes the first, so it never reads its own writes.
+//! Invariant: a write has computed all its rows before it writes the first, and never reads its own writes.
 
 mod bind;
 mod deferred;
@@ -8,6 +8,7 @@ mod input;
 mod insert;
 mod invalid_row;
 mod links;
+mod statement;
 mod target;
 mod truncate;
 mod violation;
@@ -16,10 +17,12 @@ pub(crate) use bind::positions;
 pub(crate) use deferred::{check_references, refuse_pending_references, set_constraints};
 pub(crate) use insert::Insert;
 pub(crate) use invalid_row::of_new_constraint;
+pub(crate) use statement::{WriteStatement, is_write};
 pub(crate) use truncate::truncate;
 
 use crate::scan::TableSource;
 use crate::tables::Table;
+use statement::Place;
 use std::collections::BTreeSet;
 use target::Target;
 use vivarium_sql_engine::{
@@ -29,8 +32,8 @@ use vivarium_sql_engine::{
 /// The value that a statement sets in each column of a row; `None` where it sets none.
 pub(crate) type Cells = Vec<Option<Value>>;
 
-/// A bound statement that writes one table.
-pub(crate) struct Write {
+/// A bound write of one table.
+struct Write {
     table: [String; 2],
     action: Action,
     returning: Option<Vec<Expression>>,
@@ -59,12 +62,12 @@ pub(crate) struct Memory(usize);
 
 impl Write {
     /// The columns of `RETURNING`.
-    pub fn columns(&self) -> Option<Vec<Column>> {
+    fn columns(&self) -> Option<Vec<Column>> {
         Some(self.returning.as_ref()?.iter().map(|expression| expression.column.clone()).collect())
     }
 
     /// The lines of `EXPLAIN`.
-    pub fn explain(&self, execution: &Execution) -> Result<Vec<String>> {
+    fn explain(&self, execution: &Execution) -> Result<Vec<String>> {
         let (verb, query) = match &self.action {
             Action::Insert(insert) => ("Insert", insert.query()),
             Action::Update(query, _) => ("Update", Some(query)),
@@ -77,21 +80,28 @@ impl Write {
             .collect())
     }
 
-    pub fn run(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
+    /// Whether it has a subquery that runs after its first row is written.
+    fn reads_after_writing(&self) -> bool {
+        let upserts = matches!(&self.action, Action::Insert(insert) if insert.upserts_with_subquery());
+        upserts || self.returning.iter().flatten().any(Expression::has_subquery)
+    }
+
+    fn run(&self, source: &TableSource, execution: &Execution, place: Place) -> Result<Written> {
         let target = Target { source, table: source.schema.table(&self.table)? };
         let (verb, count, rows) = match &self.action {
             Action::Insert(insert) => {
-                let written = insert.write(&target, execution, insert.rows(target.table, execution)?)?;
-                ("INSERT 0", written.len(), self.returned(execution, || written.rows(&target))?)
+                let rows = source.before_statement(|| insert.rows(target.table, execution))?;
+                let written = insert.write(&target, execution, rows)?;
+                ("INSERT 0", written.len(), self.returned(source, execution, || written.rows(&target))?)
             }
             Action::Update(query, assignments) => {
                 let (count, rows) =
-                    self.update(&target, execution, matching(target.table, execution, query)?, assignments)?;
+                    self.update(&target, execution, target.matching(execution, query, place)?, assignments)?;
                 ("UPDATE", count, rows)
             }
             Action::Delete(query) => {
-                let deleted = target.delete(matching(target.table, execution, query)?)?;
-                ("DELETE", deleted.len(), self.returned(execution, || Ok(deleted))?)
+                let deleted = target.delete(target.matching(execution, query, place)?)?;
+                ("DELETE", deleted.len(), self.returned(source, execution, || Ok(deleted))?)
             }
         };
         Ok(Written { tag: format!("{verb} {count}"), rows })
@@ -109,9 +119,9 @@ impl Write {
             let cells = assignments.evaluate(target.table, execution, row)?;
             memory.add(cells.iter().flatten()).map(|()| cells)
         };
-        let changes: Vec<Cells> = rows.iter().map(change).collect::<Result<_>>()?;
+        let changes: Vec<Cells> = target.source.before_statement(|| rows.iter().map(change).collect())?;
         let ids = target.update(&rows, &changes)?;
-        let returned = self.returned(execution, || {
+        let returned = self.returned(target.source, execution, || {
             let updated = BTreeSet::from_iter(ids.iter().copied());
             rows.retain(|row| updated.contains(&target.id(row)));
             for (row, new) in rows.iter_mut().zip(target.read(&ids)?) {
@@ -122,13 +132,14 @@ impl Write {
         Ok((ids.len(), returned))
     }
 
-    fn returned(&self, execution: &Execution, rows: impl FnOnce() -> Result<Vec<Row>>) -> Result<Vec<Row>> {
+    fn returned(&self, source: &TableSource, execution: &Execution, rows: impl FnOnce() -> Result<Vec<Row>>) -> Result<Vec<Row>> {
         let (Some(expressions), mut memory) = (&self.returning, Memory::default()) else { return Ok(Vec::new()) };
         let evaluate = |row: Row| {
             let returned: Row = expressions.iter().map(|each| execution.evaluate(each, &row)).collect::<Result<_>>()?;
             memory.add(&returned).map(|()| returned)
         };
-        rows()?.into_iter().map(evaluate).collect()
+        let rows = rows()?;
+        source.before_statement(|| rows.into_iter().map(evaluate).collect())
     }
 }
 
@@ -162,6 +173,26 @@ impl Memory {
         }
         let message = format!("out of memory: the rows to write take more than {} MiB", MEMORY_BYTES_MAX >> 20);
         Err(Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("Write them in several transactions."))
+    }
+}
+
+impl Target<'_> {
+    /// The rows to update or delete. PostgreSQL does not say which of two writes of one row takes effect.
+    fn matching(&self, execution: &Execution, query: &Query, place: Place) -> Result<Vec<Row>> {
+        let rows = self.source.before_statement(|| matching(self.table, execution, query))?;
+        if place == Place::First || rows.is_empty() {
+            return Ok(rows);
+        }
+        if self.table.links.is_some() {
+            return Err(Error::unsupported("deleting from a link table after another write of the statement"));
+        }
+        let is_same = match self.read(&Vec::from_iter(rows.iter().map(|row| self.id(row)))) {
+            Ok(current) => rows.iter().zip(&current).all(|(row, current)| row.starts_with(current)),
+            // A row is gone.
+            Err(error) if error.code == SqlState::INSUFFICIENT_PRIVILEGE => false,
+            Err(error) => return Err(error),
+        };
+        if is_same { Ok(rows) } else { Err(Error::unsupported("changing a row twice in one statement")) }
     }
 }
 

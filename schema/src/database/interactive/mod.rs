@@ -5,6 +5,7 @@
 
 mod deferred;
 mod pause;
+mod earlier;
 mod scan;
 mod schema;
 mod sequence;

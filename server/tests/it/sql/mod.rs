@@ -16,6 +16,7 @@ mod sessions;
 mod settings;
 mod sign_in;
 mod transactions;
+mod write_statements;
 mod writes;
 
 #[test]
@@ -44,6 +45,10 @@ fn planted_bugs_are_detected() {
         ("pushed-order-puts-nulls-first", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("partial-pushdown-counts-as-exact", "sql::reads::pushed_filters_orders_and_limits_change_no_result"),
         ("join-keys-scan-the-table", "sql::reads::joins_read_by_index_and_know_the_size_of_each_table"),
+        (
+            "subquery-reads-writes-of-its-statement",
+            "sql::write_statements::subqueries_read_the_tables_as_they_were_before_their_statement",
+        ),
         ("sql-retry-repeats-output", "sql::transactions::statements_outside_a_block_are_retried_and_answered_once"),
         ("memory-budget-never-refuses", "sql::sessions::what_sessions_hold_counts_in_one_budget"),
         ("slow-reader-keeps-its-slots", "sql::sessions::a_client_that_does_not_read_holds_no_slot_and_loses_no_row"),

@@ -17,7 +17,7 @@ use super::{
     select::{check_columns, output_position},
 };
 use crate::{
-    Column, Error, Order, Result, SqlState, Type, deeper, identifier,
+    Column, Error, Order, Result, SqlState, Supplied, Type, deeper, identifier,
     plan::{Common, Expr, Leaf, Limit, Node, Plan, Recursive},
 };
 
@@ -33,6 +33,8 @@ enum Origin {
     Query(Arc<Common>, Vec<Capture>, usize),
     /// The query whose recursive step is being bound: the scope whose first slot is the working table.
     Working(usize),
+    /// A write without `RETURNING`.
+    NoRows,
 }
 
 /// The clauses that follow the body of a query.
@@ -52,14 +54,18 @@ impl Binder<'_> {
         self.nest(|binder| {
             let commons = binder.commons.len();
             query.with.as_ref().map_or(Ok(()), |with| binder.with(with))?;
-            let tail = binder.tail(query)?;
-            let bound = match &*query.body {
-                SetExpr::Select(select) => binder.select(select, tail)?,
-                body => binder.body(body, targets).and_then(|bound| order_result(bound, tail))?,
-            };
+            let bound = binder.after_with(query, targets)?;
             binder.commons.truncate(commons);
             Ok(bound)
         })
+    }
+
+    pub(super) fn after_with(&mut self, query: &ast::Query, targets: Option<&[Column]>) -> Result<Bound> {
+        let tail = self.tail(query)?;
+        match &*query.body {
+            SetExpr::Select(select) => self.select(select, tail),
+            body => self.body(body, targets).and_then(|bound| order_result(bound, tail)),
+        }
     }
 
     /// Returns the relation of the `WITH` query with this name, if there is one.
@@ -68,6 +74,10 @@ impl Binder<'_> {
         let columns = table.columns.clone();
         let node = match &table.origin {
             Origin::Working(level) => Node::Working(self.reach((*level, Expr::slot(0)))),
+            Origin::NoRows => {
+                let message = format!("WITH query \"{name}\" does not have a RETURNING clause");
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
             Origin::Query(common, captures, loops) => {
                 common.reads.fetch_add(if *loops == self.loops { 1 } else { 2 }, Relaxed);
                 let (plan, captures) = (Node::Common(common.clone()).plan(), captures.clone());
@@ -77,33 +87,58 @@ impl Binder<'_> {
         Ok(Some((Leaf::Computed(node.plan(), Default::default()), columns)))
     }
 
+    /// Binds a query of the statement's own `WITH`, for the parts that are bound later.
+    pub fn with_query(&mut self, with: &ast::With, cte: &ast::Cte) -> Result<()> {
+        self.common_query(with, cte, 0)
+    }
+
+    /// As [`Binder::with_query`], for a write with these columns of `RETURNING`.
+    pub fn with_rows(&mut self, cte: &ast::Cte, columns: Option<Vec<Column>>) -> Result<Supplied> {
+        let name = self.common_name(cte, 0)?;
+        let common = Arc::new(Common {
+            id: self.count(1 + self.commons.len() / 8)?,
+            name: name.clone(),
+            // It never runs, and gives the planner its guess for a relation of unknown size.
+            plan: Node::Working(Expr::constant(0)).plan(),
+            reads: AtomicUsize::new(Supplied::READS_MIN),
+        });
+        let origin = if columns.is_some() { Origin::Query(common.clone(), Vec::new(), 0) } else { Origin::NoRows };
+        let mut columns = columns.unwrap_or_default();
+        rename(&mut columns, &cte.alias)?;
+        self.commons.push(CommonTable { name, columns, origin });
+        Ok(Supplied(common))
+    }
+
     fn with(&mut self, with: &ast::With) -> Result<()> {
         let first = self.commons.len();
-        for cte in &with.cte_tables {
-            let name = identifier(&cte.alias.name);
-            if self.commons[first..].iter().any(|table| table.name == name) {
-                return Err(Error::new(
-                    SqlState::DUPLICATE_ALIAS,
-                    format!("WITH query name \"{name}\" specified more than once"),
-                ));
-            }
-            let (mut bound, captures) = self.framed(|binder| match with.recursive {
-                true => binder.recursive(cte),
-                false => binder.settled_query(&cte.query),
-            })?;
-            rename(&mut bound.columns, &cte.alias)?;
-            let common = Common {
-                id: self.count(1 + self.commons.len() / 8)?,
-                name: name.clone(),
-                plan: bound.plan,
-                reads: AtomicUsize::new(0),
-            };
-            self.commons.push(CommonTable {
-                name,
-                columns: bound.columns,
-                origin: Origin::Query(Arc::new(common), captures, self.loops),
-            });
+        with.cte_tables.iter().try_for_each(|cte| self.common_query(with, cte, first))
+    }
+
+    /// `first` is the position of the first query of the same `WITH`.
+    fn common_name(&self, cte: &ast::Cte, first: usize) -> Result<String> {
+        let name = identifier(&cte.alias.name);
+        if self.commons[first..].iter().any(|table| table.name == name) {
+            let message = format!("WITH query name \"{name}\" specified more than once");
+            return Err(Error::new(SqlState::DUPLICATE_ALIAS, message));
         }
+        Ok(name)
+    }
+
+    fn common_query(&mut self, with: &ast::With, cte: &ast::Cte, first: usize) -> Result<()> {
+        let name = self.common_name(cte, first)?;
+        let (mut bound, captures) = self.framed(|binder| match with.recursive {
+            true => binder.recursive(cte),
+            false => binder.settled_query(&cte.query),
+        })?;
+        rename(&mut bound.columns, &cte.alias)?;
+        let common = Common {
+            id: self.count(1 + self.commons.len() / 8)?,
+            name: name.clone(),
+            plan: bound.plan,
+            reads: AtomicUsize::new(0),
+        };
+        let origin = Origin::Query(Arc::new(common), captures, self.loops);
+        self.commons.push(CommonTable { name, columns: bound.columns, origin });
         Ok(())
     }
 
@@ -165,7 +200,7 @@ impl Binder<'_> {
                 self.combine(left, op, set_quantifier, right)
             }
             SetExpr::Table(_) => Err(Error::unsupported("TABLE in this place").with_hint("Use SELECT * FROM.")),
-            _ => Err(Error::unsupported("a write inside a query or after WITH")),
+            _ => Err(Error::unsupported("MERGE, or a write that is not at the top level of its statement,")),
         })
     }
 

@@ -11,6 +11,12 @@ impl Binder<'_> {
         self.settled_query(query).map(|bound| Query { columns: bound.columns, plan: bound.plan })
     }
 
+    /// Binds a query without its `WITH`, whose parts went to [`Binder::with_query`] and [`Binder::with_rows`].
+    pub fn query_after_with(&mut self, query: &ast::Query) -> Result<Query> {
+        let bound = self.after_with(query, None).and_then(|bound| self.settle_columns(bound))?;
+        Ok(Query { columns: bound.columns, plan: bound.plan })
+    }
+
     /// Binds the `SELECT` or `VALUES` of an `INSERT`. Its columns are assigned to the first of `targets`; more than
     /// those are 42601. For `VALUES` that hold `DEFAULT` (see [`is_default`]), bind each other cell with
     /// [`Binder::assignment`].
@@ -39,7 +45,7 @@ impl Binder<'_> {
             for relation in binder.scope().visible.clone().into_iter().flat_map(|namespace| namespace.relations) {
                 let columns =
                     relation.fields.iter().map(|field| binder.scopes[level].fields[*field].column.clone()).collect();
-                relations.push(Relation { name: relation.name, columns });
+                relations.push(Relation { schema: relation.schema, name: relation.name, columns });
                 for field in relation.fields {
                     outputs.push(binder.field(level, field)?.expr);
                 }
@@ -78,6 +84,9 @@ impl Binder<'_> {
                 .iter()
                 .map(|relation| scope.add(relation.name.clone(), relation.columns.clone(), &[]))
                 .collect();
+            for (names, relation) in scope.visible.iter_mut().zip(relations) {
+                names.relations[0].schema.clone_from(&relation.schema);
+            }
             scope.fields.iter_mut().enumerate().for_each(|(at, field)| field.slot = Some(at));
             scope.width = scope.fields.len();
             bind(binder)

@@ -42,6 +42,15 @@ impl Env {
         })))
     }
 
+    pub fn supply(&self, common: &Common, rows: Vec<Row>) -> Result<()> {
+        let mut memory = self.context.reserve();
+        rows.iter().try_for_each(|row| memory.hold(row))?;
+        let state = (rows.into_iter().map(Ok).collect(), Stream::new(std::iter::empty()), memory);
+        let spool = Spool { captured: Arc::new([]), state: Mutex::new(state) };
+        lock(&self.context.spools).insert(common.id, Arc::new(spool));
+        Ok(())
+    }
+
     pub(super) fn recursive(&self, plan: &Arc<Recursive>) -> Result<Stream> {
         let (mut current, env, plan) = (self.open(&plan.anchor, &[], Pushdown::default())?, self.clone(), plan.clone());
         let (mut seen, mut seen_memory) = (HashSet::new(), self.context.reserve());

@@ -58,7 +58,7 @@ pub(super) static FUNCTIONS: &[Definition] = &[
     ),
     ("parse_ident(text) _text", Strict(parse_ident)),
     ("format(text, any*) text", Lax(format)),
-    ("gen_random_uuid() uuid", Volatile(random_uuid)),
+    ("gen_random_uuid uuid_generate_v4() uuid", Volatile(random_uuid)),
 ];
 
 /// The keywords that PostgreSQL requires to be quoted when used as a name.

@@ -1,0 +1,75 @@
+//! Writes in `WITH`, subqueries that run after a statement's first write, and binary `COPY`.
+
+use super::fixture::{ACCOUNTS, SqlServer};
+
+const BALANCES: &str = "SELECT id, balance FROM accounts ORDER BY id";
+
+#[test]
+fn subqueries_read_the_tables_as_they_were_before_their_statement() {
+    let server = SqlServer::start();
+    let mut session = server.session(ACCOUNTS);
+    session.run("BEGIN; INSERT INTO accounts VALUES (4, 100)");
+    for (text, rows) in [
+        ("INSERT INTO accounts VALUES (5, 1), (6, 1) RETURNING (SELECT count(*) FROM accounts)", "4 4"),
+        ("UPDATE accounts a SET balance = 7 WHERE id = 4 RETURNING balance, (SELECT balance FROM accounts WHERE id = a.id)", "7|100"),
+        ("DELETE FROM accounts WHERE id > 4 RETURNING (SELECT max(id) FROM accounts)", "6 6"),
+        (
+            "INSERT INTO accounts VALUES (9, 1), (1, 0), (2, 0) ON CONFLICT (id) DO UPDATE
+             SET balance = (SELECT sum(balance) FROM accounts a WHERE a.id <> excluded.id)
+             WHERE NOT EXISTS (SELECT FROM accounts WHERE id = 9) RETURNING public.accounts.balance",
+            "1 207 207",
+        ),
+    ] {
+        assert_eq!(session.rows(text), rows, "{text}");
+    }
+    session.run("COMMIT");
+    assert_eq!(session.rows(BALANCES), "1|207 2|207 3|100 4|7 9|1");
+}
+
+#[test]
+fn writes_in_with_run_once_and_share_only_their_returned_rows() {
+    let server = SqlServer::start();
+    let mut session = server.session(ACCOUNTS);
+    session.run("CREATE TABLE moves (account int NOT NULL REFERENCES accounts, amount int)");
+    let logged = "WITH paid AS (UPDATE accounts SET balance = balance - 10 WHERE id < 3 RETURNING id)
+        INSERT INTO moves SELECT id, -10 FROM paid";
+    assert_eq!(session.run(logged), "INSERT 0 2");
+    let counted = "WITH gone (key) AS (DELETE FROM moves RETURNING account), unread AS (INSERT INTO accounts VALUES (4, 0))
+        SELECT (SELECT sum(key) FROM gone), (SELECT count(*) FROM gone), (SELECT count(*) FROM moves), max(id) FROM accounts";
+    assert_eq!(session.rows(counted), "3|2|2|3");
+    assert_eq!(session.run("WITH poor AS (SELECT min(balance) AS least FROM accounts) DELETE FROM accounts USING poor WHERE balance = least"), "DELETE 1");
+    session.run("INSERT INTO moves VALUES (1, 1)");
+    for (text, code) in [
+        ("WITH a AS (DELETE FROM moves) SELECT * FROM a", "0A000"),
+        ("SELECT * FROM (WITH a AS (DELETE FROM moves RETURNING *) SELECT * FROM a) inner_query", "0A000"),
+        ("WITH a AS (UPDATE accounts SET balance = 1) UPDATE accounts SET balance = 2", "0A000"),
+        ("WITH a AS (DELETE FROM accounts RETURNING id) DELETE FROM moves WHERE account IN (TABLE a)", "0A000"),
+        ("WITH a AS (INSERT INTO accounts VALUES (7, 0) RETURNING id) INSERT INTO moves SELECT id + 1 FROM a", "23503"),
+        // A write whose rows nothing reads runs last.
+        ("WITH a AS (DELETE FROM accounts WHERE id = 3) INSERT INTO accounts VALUES (3, 0)", "23505"),
+        ("BEGIN READ ONLY; WITH a AS (DELETE FROM moves) SELECT 1", "25006"),
+    ] {
+        session.fails(text, code);
+    }
+    session.run("ROLLBACK");
+    assert_eq!(session.rows(BALANCES), "1|90 2|90 3|100");
+}
+
+#[test]
+fn binary_copy_reads_what_it_writes_and_refuses_damaged_data() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE notes (id int, body text); INSERT INTO notes VALUES (1, 'a'), (2, NULL)");
+    let answer = session.query("COPY (SELECT * FROM notes ORDER BY id) TO STDOUT (FORMAT binary)");
+    let data = Vec::from_iter(answer.bodies(b'd')).concat();
+    let rows = b"\0\x02\0\0\0\x04\0\0\0\x01\0\0\0\x01a\0\x02\0\0\0\x04\0\0\0\x02\xff\xff\xff\xff\xff\xff";
+    assert_eq!(data, [&b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0"[..], rows].concat());
+    let mut copy = |data: &[u8]| {
+        let ready = session.query("COPY notes FROM STDIN (FORMAT binary)");
+        assert_eq!(ready.bodies(b'G').next(), Some(&b"\x01\0\x02\0\x01\0\x01"[..]));
+        session.send(b'd', &[data]);
+        session.send(b'c', &[]);
+        session.answer().code()
+    };
+    assert_eq!([copy(&data[1..]), copy(&data[..30]), copy(&data.repeat(2)), copy(&data)], ["22P04", "22P04", "22P04", ""]);
+    assert_eq!(session.rows("SELECT * FROM notes ORDER BY id"), "1|a 1|a 2|NULL 2|NULL");
+}

@@ -1,0 +1,170 @@
+//! A statement that writes: one write or query, and the writes of its `WITH`.
+//!
+//! Invariant: its queries and subqueries read the tables as they were when it began. Its writes see each other.
+
+use super::{Action, Write, Written};
+use crate::scan::{Schema, TableSource};
+use crate::tables::Table;
+use sqlparser::ast::{self, SetExpr, Statement};
+use vivarium_schema::database::interactive::Interactive;
+use vivarium_sql_engine::{Binder, Column, Error, Execution, Query, Result, SqlState, Supplied};
+use vivarium_storage::runtime::mutant;
+
+/// The writes of one `WITH`. Each may hold as many rows as a statement.
+const WRITES_MAX: usize = 100;
+
+/// A bound statement that writes.
+pub(crate) struct WriteStatement {
+    /// In the order in which they run, each with the relation that gets its `RETURNING` rows. The main part has none.
+    parts: Vec<(Part, Option<Supplied>)>,
+}
+
+enum Part {
+    Write(Write),
+    Query(Query),
+}
+
+/// Whether an earlier part of the statement may have changed the rows that a write has matched.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    First,
+    Later,
+}
+
+/// Whether a statement is an `INSERT`, `UPDATE` or `DELETE`, or has one in its `WITH`.
+pub(crate) fn is_write(statement: &Statement) -> bool {
+    match statement {
+        Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => true,
+        Statement::Query(query) => {
+            let mut inner = query.with.iter().flat_map(|with| &with.cte_tables);
+            write_of(query).is_some() || inner.any(|cte| write_of(&cte.query).is_some())
+        }
+        _ => false,
+    }
+}
+
+impl WriteStatement {
+    /// Binds a statement for which [`is_write`] holds.
+    pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<WriteStatement> {
+        let Statement::Query(query) = statement else {
+            return Ok(WriteStatement { parts: vec![(Part::Write(Write::bind(statement, schema, binder)?), None)] });
+        };
+        let mut inner = Vec::new();
+        if let Some(with) = &query.with {
+            for cte in &with.cte_tables {
+                let Some(statement) = write_of(&cte.query) else {
+                    binder.with_query(with, cte)?;
+                    continue;
+                };
+                if cte.query.with.is_some() || inner.len() == WRITES_MAX {
+                    return Err(Error::unsupported(format_args!("a nested WITH, or more than {WRITES_MAX} writes,")));
+                }
+                let write = Write::bind(statement, schema, binder)?;
+                let supplied = binder.with_rows(cte, write.columns())?;
+                inner.push((Part::Write(write), Some(supplied)));
+            }
+        }
+        let main = match write_of(query) {
+            Some(statement) => Part::Write(Write::bind(statement, schema, binder)?),
+            None => Part::Query(binder.query_after_with(query)?),
+        };
+        // As in PostgreSQL, the writes whose rows nothing reads run last, in reverse order.
+        let (mut parts, unread): (Vec<_>, Vec<_>) =
+            inner.into_iter().partition(|(_, supplied)| supplied.as_ref().is_some_and(Supplied::is_read));
+        parts.push((main, None));
+        parts.extend(unread.into_iter().rev());
+        Ok(WriteStatement { parts })
+    }
+
+    /// The columns of its result, if it has rows.
+    pub fn columns(&self) -> Option<Vec<Column>> {
+        match &self.parts.iter().find(|(_, supplied)| supplied.is_none())?.0 {
+            Part::Write(write) => write.columns(),
+            Part::Query(query) => Some(query.columns.clone()),
+        }
+    }
+
+    /// The lines of `EXPLAIN`.
+    pub fn explain(&self, execution: &Execution) -> Result<Vec<String>> {
+        let lines = self.parts.iter().map(|(part, _)| match part {
+            Part::Write(write) => write.explain(execution),
+            Part::Query(query) => execution.explain(query),
+        });
+        Ok(lines.collect::<Result<Vec<_>>>()?.concat())
+    }
+
+    pub fn run(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
+        if matches!(&self.parts[..], [(Part::Write(write), _)] if !write.reads_after_writing())
+            || mutant("subquery-reads-writes-of-its-statement")
+        {
+            return self.run_parts(source, execution);
+        }
+        source.change(Interactive::keep_earlier_writes)?;
+        let written = self.run_parts(source, execution);
+        source.change(Interactive::drop_earlier_writes).and(written)
+    }
+
+    fn run_parts(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
+        let mut result = None;
+        for (at, (part, supplied)) in self.parts.iter().enumerate() {
+            let written = match part {
+                Part::Write(write) => write
+                    .run(source, execution, if at == 0 { Place::First } else { Place::Later })
+                    .map_err(|error| self.doubt(at, &source.schema, error))?,
+                Part::Query(query) => {
+                    let mut memory = super::Memory::default();
+                    let rows: Vec<_> = source.before_statement(|| {
+                        execution.rows(query)?.map(|row| row.and_then(|row| memory.add(&row).map(|()| row))).collect()
+                    })?;
+                    Written { tag: format!("SELECT {}", rows.len()), rows }
+                }
+            };
+            match supplied {
+                Some(supplied) => execution.supply(supplied, written.rows)?,
+                None => result = Some(written),
+            }
+        }
+        Ok(result.expect("a statement has a main part"))
+    }
+
+    /// PostgreSQL checks foreign keys after all parts. A violation that a later part might have mended is a refusal.
+    fn doubt(&self, failed: usize, schema: &Schema, error: Error) -> Error {
+        let mut writes = self.parts[failed..].iter().filter_map(|(part, _)| match part {
+            Part::Write(write) => Some((schema.table(&write.table).ok()?, matches!(write.action, Action::Delete(_)))),
+            Part::Query(_) => None,
+        });
+        let Some((table, deletes)) = writes.next().filter(|_| error.code == SqlState::FOREIGN_KEY_VIOLATION) else {
+            return error;
+        };
+        let refers = |from: &Table, to: &Table| from.foreign_keys.iter().any(|key| key.target == to.collection);
+        if !writes.any(|(later, _)| if deletes { refers(later, table) } else { refers(table, later) }) {
+            return error;
+        }
+        Error::unsupported("a foreign key that only a later write of the statement can satisfy")
+            .with_detail(error.message)
+            .with_hint("Use several statements.")
+    }
+}
+
+impl TableSource {
+    /// Computes something on the tables as they were when the statement began.
+    pub(super) fn before_statement<T>(&self, compute: impl FnOnce() -> Result<T>) -> Result<T> {
+        self.change(Interactive::swap_earlier_writes)?;
+        let computed = compute();
+        self.change(Interactive::swap_earlier_writes).and(computed)
+    }
+
+    fn change(&self, change: fn(&mut Interactive)) -> Result<()> {
+        self.with(|transaction| {
+            change(transaction);
+            Ok(())
+        })
+    }
+}
+
+fn write_of(query: &ast::Query) -> Option<&Statement> {
+    match &*query.body {
+        SetExpr::Insert(write) | SetExpr::Update(write) | SetExpr::Delete(write) => Some(write),
+        _ => None,
+    }
+}
