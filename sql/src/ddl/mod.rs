@@ -203,6 +203,12 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
             schema.create_namespace(schema_name, *if_not_exists).map(|()| "CREATE SCHEMA")
         }
         Statement::AlterSchema(alter) => schema.alter_namespace(alter).map(|()| "ALTER SCHEMA"),
+        // Nothing is stored: the functions of these that make version 4 UUIDs are built in.
+        Statement::CreateExtension(create)
+            if ["pgcrypto", "uuid-ossp"].contains(&vivarium_sql_engine::identifier(&create.name).as_str()) =>
+        {
+            Ok("CREATE EXTENSION")
+        }
         other => Err(match advice(other) {
             Some((what, hint)) => Error::unsupported(what).with_hint(hint),
             None => Error::unsupported("this statement"),
@@ -229,7 +235,7 @@ fn advice(statement: &Statement) -> Option<(&'static str, &'static str)> {
     Some(match statement {
         S::CreateView(_) | S::AlterView { .. } => ("a view", "Put its query into a WITH clause."),
         S::CreateDomain(_) => ("CREATE DOMAIN", "Use its base type, and a CHECK on each column."),
-        S::CreateExtension(_) => ("CREATE EXTENSION", "There are no extensions. gen_random_uuid() is built in."),
+        S::CreateExtension(_) => ("CREATE EXTENSION", "Only pgcrypto and uuid-ossp are accepted, for UUIDs."),
         S::CreateFunction(_) | S::CreateProcedure { .. } | S::CreateTrigger(_) => {
             ("a function or a trigger", "The SDL has @computed and @updatedAt, and a change stream reports writes.")
         }

@@ -37,6 +37,7 @@ pub(crate) struct Context {
     pub(super) has_left: Departure,
     pub(super) settings: Mutex<Settings>,
     pub(super) turn: Mutex<Turn>,
+    pub(super) locks: Mutex<super::advisory::Locks>,
     /// The system catalogs of the schema that was used last.
     pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,
 }

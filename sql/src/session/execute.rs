@@ -24,7 +24,9 @@ impl Session<'_> {
         statement: &Rc<Statement>,
         parameters: Row,
     ) -> Result<Option<StatementResult>, SessionError> {
+        self.check_locks()?;
         self.refuse_if_failed(statement)?;
+        self.follow_locks()?;
         self.enter();
         let Some(syntax) = statement.syntax() else { return Ok(Some(StatementResult::default())) };
         self.context.start(&statement.text);
@@ -41,12 +43,19 @@ impl Session<'_> {
                 write::truncate(truncate, &self.snapshot_to_write()?)?;
                 StatementResult::done("TRUNCATE TABLE")
             }
+            _ if super::temporary_function::is_concerned(syntax) => self.use_function(statement, syntax)?,
             _ if statement.is_planned() => self.run_plan(statement, syntax, parameters)?,
             _ if ddl::is_ddl(syntax) => {
                 self.refuse_if_read_only()?;
                 StatementResult::done(self.define(syntax)?)
             }
-            _ => self.utility(statement, syntax)?,
+            _ => match engine::Command::of(syntax) {
+                Some(engine::Command::Do { language, body }) => {
+                    self.run_block((&language, &body), &statement.text, &mut [])?;
+                    StatementResult::done("DO")
+                }
+                _ => self.utility(statement, syntax)?,
+            },
         }))
     }
 

@@ -34,6 +34,7 @@ impl Session<'_> {
     pub(super) fn prepare(&mut self, name: &str, mut statement: Statement) -> Result<()> {
         self.refuse_if_failed(&statement)?;
         if statement.is_planned() {
+            self.follow_locks()?;
             statement.prepare(&self.snapshot(Mode::ReadWrite)?)?;
         }
         statement.parameters.iter_mut().filter(|ty| **ty == Type::Unknown).for_each(|ty| *ty = Type::Text);

@@ -21,9 +21,7 @@ pub(crate) fn signatures(name: &str) -> Vec<Signature> {
         "clock_timestamp" | "statement_timestamp" => (&[&[]], Type::TimestampTz),
         "pg_is_in_recovery" => (&[&[]], Type::Bool),
         "pg_sleep" => (&[&[Type::Float8]], Type::Void),
-        // Connection pools call it when a connection is returned. A session holds no locks.
-        "pg_advisory_unlock_all" => (&[&[]], Type::Void),
-        _ => return Vec::new(),
+        _ => return super::advisory::signatures(name),
     };
     let volatile = matches!(name, "set_config" | "clock_timestamp" | "pg_sleep");
     let signature =
@@ -57,9 +55,8 @@ impl Context {
             ("statement_timestamp", _) => Value::Timestamp(self.now()),
             ("pg_is_in_recovery", _) => Value::Bool(false),
             ("pg_sleep", [Value::Float(seconds)]) => self.sleep(*seconds).map(|()| Value::text(""))?,
-            ("pg_advisory_unlock_all", _) => Value::text(""),
             ("current_setting" | "pg_sleep", _) => Value::Null,
-            _ => return Ok(None),
+            _ => return self.call_advisory(name, arguments),
         }))
     }
 

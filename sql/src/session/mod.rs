@@ -2,6 +2,8 @@
 //!
 //! Invariant: an implicit transaction is retried after a conflict only if none of its output has been sent.
 
+mod advisory;
+mod block;
 mod client;
 mod context;
 mod copy;
@@ -20,6 +22,7 @@ mod setting_kind;
 mod settings;
 pub(crate) mod sqlstate;
 mod statement;
+mod temporary_function;
 mod transaction;
 mod utility;
 
@@ -53,6 +56,7 @@ pub(crate) struct Session<'w> {
     /// The credential, which each transaction verifies again.
     credential: vivarium_schema::Session,
     statements: Statements,
+    functions: temporary_function::TemporaryFunctions,
     portals: Portals,
     transaction: Transaction,
     /// The steps to perform before reading the next message.
@@ -96,6 +100,7 @@ impl<'w> Session<'w> {
             turn: Mutex::new(Turn::new(port, runtime::now())),
             system: Mutex::default(),
             numbers: Mutex::default(),
+            locks: Mutex::default(),
             port: port.clone(),
             database,
             database_name: startup.database,
@@ -114,6 +119,7 @@ impl<'w> Session<'w> {
             context: Arc::new(context),
             credential: session,
             statements: Statements::default(),
+            functions: Rc::default(),
             transaction: Transaction::default(),
             steps: VecDeque::new(),
             replay: None,

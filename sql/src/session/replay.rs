@@ -62,6 +62,7 @@ impl Session<'_> {
     pub(super) fn replay_after(&mut self, error: &Error) -> bool {
         let is_possible =
             |replay: &Replay| error.code == SqlState::SERIALIZATION_FAILURE && runtime::now() < replay.deadline;
+        self.replay.take_if(|_| self.context.has_changed_session_locks());
         let Some(mut replay) = self.replay.take().filter(is_possible) else { return false };
         self.roll_back();
         if !mutant("sql-retry-repeats-output") {

@@ -7,6 +7,7 @@ use super::memory::Held;
 use super::schema_change::SchemaChange;
 use super::settings::Settings;
 use super::sqlstate::of_abort;
+use super::temporary_function::TemporaryFunctions;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use sqlparser::ast::{TransactionAccessMode, TransactionMode};
@@ -42,11 +43,17 @@ pub(super) struct Transaction {
     is_snapshot_used: bool,
     savepoints: Vec<Savepoint>,
     settings_before: Option<Settings>,
+    functions_before: Option<TemporaryFunctions>,
+    /// The time of a snapshot that it has left, which stays its `now()`.
+    now_micros: Option<i64>,
 }
 
 struct Savepoint {
     name: String,
     settings: Settings,
+    functions: TemporaryFunctions,
+    /// The number of the transaction's advisory locks.
+    locks: usize,
     schema_change: Option<SchemaChange>,
     has_written: bool,
     /// The portals from this number on were opened after it.
@@ -114,6 +121,7 @@ impl Session<'_> {
         if self.transaction.began.is_none() {
             self.transaction.began = Some(runtime::now());
             self.transaction.settings_before = Some(self.context.settings().clone());
+            self.transaction.functions_before = Some(self.functions.clone());
         }
     }
 
@@ -126,6 +134,9 @@ impl Session<'_> {
         }
         let mut open =
             self.context.wait(self.context.database.begin(&self.credential, mode, self.context.deadline()))?;
+        if let Some(now_micros) = self.transaction.now_micros {
+            open.backdate(now_micros);
+        }
         for _ in &self.transaction.savepoints {
             open.savepoint().map_err(of_abort)?;
         }
@@ -141,6 +152,18 @@ impl Session<'_> {
         }
         self.transaction.is_snapshot_used = true;
         Ok(source)
+    }
+
+    /// Drops the snapshot if no row was read or written in it. The next statement takes a new one.
+    pub(super) fn leave_unread_snapshot(&mut self) -> Result<()> {
+        let Some(source) = self.transaction.snapshot.clone().filter(|_| !self.transaction.has_changes()) else {
+            return Ok(());
+        };
+        self.portals.hold_all(self.context.held_bytes_max())?;
+        if !source.with(|open| Ok(open.has_used_records()))? {
+            self.transaction.now_micros = self.transaction.release().map(|open| open.now_micros());
+        }
+        Ok(())
     }
 
     pub(super) fn begin(&mut self, modes: &[TransactionMode]) {
@@ -171,13 +194,15 @@ impl Session<'_> {
             self.portals.hold_holdable(self.context.held_bytes_max())?;
         }
         self.transaction.snapshot.as_ref().map_or(Ok(()), crate::write::check_references)?;
-        let open = self.transaction.release().filter(Interactive::has_writes);
+        let mut open = self.transaction.release().filter(Interactive::has_writes);
+        open.as_mut().map_or(Ok(()), |open| self.context.fence(open))?;
         match self.transaction.schema_change.take() {
             Some(change) => self.commit_schema_change(&change, open)?,
             None => open.map_or(Ok(()), |open| self.commit_writes(open))?,
         }
         (self.transaction, self.replay) = (Transaction::default(), None);
         self.portals.commit();
+        self.context.end_transaction_locks();
         self.context.settings().end_transaction();
         Ok(())
     }
@@ -194,8 +219,12 @@ impl Session<'_> {
         if let Some(settings) = self.transaction.settings_before.take() {
             *self.context.settings() = settings;
         }
+        if let Some(functions) = self.transaction.functions_before.take() {
+            self.functions = functions;
+        }
         (self.transaction, self.replay) = (Transaction::default(), None);
         self.portals.close_from(0);
+        self.context.end_transaction_locks();
     }
 
     /// Ends the transaction after an error. A block stays, and keeps its writes for a rollback to a savepoint.
@@ -204,6 +233,7 @@ impl Session<'_> {
             return self.roll_back();
         }
         self.transaction.block = Block::Failed;
+        self.context.unlock_from(self.transaction.savepoints.last().map_or(0, |savepoint| savepoint.locks));
         if self.transaction.savepoints.is_empty() {
             self.transaction.release();
         }
@@ -226,6 +256,8 @@ impl Session<'_> {
         transaction.savepoints.push(Savepoint {
             name,
             settings: self.context.settings().clone(),
+            functions: self.functions.clone(),
+            locks: self.context.transaction_locks(),
             schema_change: transaction.schema_change.clone(),
             has_written: transaction.has_written,
             next_portal: self.portals.next_number(),
@@ -253,6 +285,8 @@ impl Session<'_> {
         transaction.savepoints.truncate(depth + 1);
         let savepoint = &transaction.savepoints[depth];
         *self.context.settings() = savepoint.settings.clone();
+        self.functions = savepoint.functions.clone();
+        self.context.unlock_from(savepoint.locks);
         self.portals.close_from(savepoint.next_portal);
         transaction.has_written = savepoint.has_written;
         (transaction.block, transaction.schema_change) = (Block::Open, savepoint.schema_change.clone());

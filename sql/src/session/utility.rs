@@ -62,6 +62,13 @@ impl Session<'_> {
                 crate::port::lock(&self.context.numbers).discard();
                 "DISCARD SEQUENCES"
             }
+            Syntax::Discard { object_type: ast::DiscardObject::TEMP } => {
+                self.functions = Rc::default();
+                "DISCARD TEMP"
+            }
+            Syntax::Lock(lock) if lock.lock_mode == Some(ast::LockTableMode::AccessShare) => {
+                self.keep_tables(lock).map(|()| "LOCK TABLE")?
+            }
             // These are no-ops: there is nothing to discard or unlisten, and the store does its own maintenance.
             Syntax::Discard { .. } => "DISCARD",
             Syntax::UNLISTEN { .. } => "UNLISTEN",
@@ -252,6 +259,13 @@ impl Session<'_> {
         outcome.split(count, self.context.held_bytes_max())
     }
 
+    /// `ACCESS SHARE` only keeps tables from being dropped or altered, as the snapshot does.
+    fn keep_tables(&mut self, lock: &ast::Lock) -> Result<()> {
+        self.transaction.require_block("LOCK TABLE")?;
+        let source = self.snapshot_to_run(Mode::ReadWrite)?;
+        lock.tables.iter().try_for_each(|table| source.schema.table(&object_name(&table.name)?).map(drop))
+    }
+
     fn discard_all(&mut self) -> Result<()> {
         if self.transaction.block != Block::None {
             return Err(Error::new(
@@ -263,6 +277,8 @@ impl Session<'_> {
         crate::port::lock(&self.context.numbers).discard();
         self.portals.close_all();
         self.statements.close_named();
+        self.functions = Rc::default();
+        self.context.unlock_all();
         self.context.settings().reset_all();
         Ok(())
     }
@@ -282,8 +298,8 @@ fn unsupported(syntax: &Syntax) -> Error {
     match syntax {
         Syntax::LISTEN { .. } | Syntax::NOTIFY { .. } => Error::unsupported("LISTEN and NOTIFY")
             .with_hint("Subscribe to a live query or a change stream through GraphQL."),
-        Syntax::Lock(_) | Syntax::LockTables { .. } => Error::unsupported("LOCK")
-            .with_hint("Transactions are serializable without locks: run one again after 40001."),
+        Syntax::Lock(_) | Syntax::LockTables { .. } => Error::unsupported("LOCK in this mode")
+            .with_hint("Transactions are serializable without locks. To make them take turns, use pg_advisory_xact_lock."),
         Syntax::Merge(_) => Error::unsupported("MERGE").with_hint("Use INSERT ... ON CONFLICT."),
         _ => Error::unsupported("this statement"),
     }

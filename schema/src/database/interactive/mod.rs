@@ -6,6 +6,7 @@
 mod deferred;
 mod pause;
 mod earlier;
+mod locks;
 mod scan;
 mod schema;
 mod sequence;
@@ -15,6 +16,7 @@ pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
 pub use crate::sequence::SequenceState;
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
+pub use locks::{AdvisoryLock, LockHolder};
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 

@@ -1,17 +1,17 @@
 //! Which cells belong to a database: what a purge deletes, a quota counts and a backup keeps.
 
 use crate::auth::cells::CellKind;
-use crate::meta::{self, AUDIT, CATALOG_HISTORY, CREDENTIALS, EXPIRY, Marker};
+use crate::meta::{self, ADVISORY_LOCKS, AUDIT, CATALOG_HISTORY, CREDENTIALS, EXPIRY, Marker};
 use vivarium_consensus::{tombstone_marker, tombstones};
 use vivarium_storage::engine::{RETENTION_PREFIX, catalog_key};
 use vivarium_storage::{DatabaseId, KeyRange, Space};
 
 /// The prefixes in the meta space that are followed by a database's id (docs/internals/format.md): pending schema
 /// change, its resume point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit
-/// log, retention, expiry and catalog history. They come before the records, so that a purge first stops the work that
-/// would write or retain those.
-const META_PREFIXES: [u8; 12] =
-    [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT, RETENTION_PREFIX, EXPIRY, CATALOG_HISTORY];
+/// log, retention, expiry, catalog history and advisory locks. They come before the records, so that a purge first
+/// stops the work that would write or retain those.
+const META_PREFIXES: [u8; 13] =
+    [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT, RETENTION_PREFIX, EXPIRY, CATALOG_HISTORY, ADVISORY_LOCKS];
 
 /// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are omitted, so
 /// that a restore cannot revive one that was ended since.

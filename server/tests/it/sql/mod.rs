@@ -1,6 +1,8 @@
 //! The SQL port, against real servers. Real drivers are tested in `sql/tests/clients`.
 
 mod access;
+mod advisory_locks;
+mod blocks;
 mod bounds;
 pub mod client;
 mod constraints;
@@ -35,6 +37,10 @@ fn planted_bugs_are_detected() {
         ),
         ("column-type-not-enforced", "sql::declarations::graphql_obeys_the_types_and_gets_the_defaults"),
         ("block-outlives-a-restart", "sql::declarations::statements_have_the_answers_of_postgresql"),
+        (
+            "advisory-lock-is-stolen",
+            "sql::advisory_locks::a_lock_excludes_other_sessions_until_it_is_released_as_often_as_it_was_taken",
+        ),
         ("sql-scan-ignores-rules", "sql::access::a_role_reads_what_its_rules_open_and_learns_nothing_of_the_rest"),
         ("key-change-ignores-references", "sql::constraints::what_sql_declares_holds_in_graphql"),
         ("dangling-key-becomes-null", "sql::constraints::a_foreign_key_over_rows_keeps_every_value"),

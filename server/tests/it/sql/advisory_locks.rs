@@ -1,0 +1,49 @@
+//! Advisory locks.
+
+use super::client::Client;
+use super::fixture::{ACCOUNTS, SqlServer};
+
+/// Whether the session can take the exclusive lock of each of the keys 1 to 3.
+fn free(session: &mut Client) -> String {
+    session.rows("SELECT pg_try_advisory_xact_lock(key) FROM generate_series(1, 3) key")
+}
+
+#[test]
+fn a_lock_excludes_other_sessions_until_it_is_released_as_often_as_it_was_taken() {
+    let server = SqlServer::start();
+    let mut holder = server.session("SELECT pg_advisory_lock(1), pg_advisory_lock(1), pg_advisory_lock_shared(2)");
+    let mut other = server.session("SET lock_timeout = 20");
+    assert_eq!(free(&mut other), "f f t");
+    assert_eq!(other.rows("SELECT pg_try_advisory_xact_lock_shared(2), pg_try_advisory_xact_lock(0, 1), pg_advisory_unlock(1)"), "t|t|f");
+    other.fails("SELECT pg_advisory_lock(1)", "55P03");
+    assert_eq!(holder.rows("BEGIN; SELECT pg_advisory_unlock(1), pg_advisory_unlock(2), pg_advisory_lock(NULL); ROLLBACK"), "t|f|NULL");
+    assert_eq!(free(&mut other), "f f t");
+    holder.run("SELECT pg_advisory_unlock(1)");
+    assert_eq!(free(&mut other), "t f t");
+    holder.run("DISCARD ALL");
+    assert_eq!(free(&mut other), "t t t");
+
+    holder.run("BEGIN; SELECT pg_advisory_xact_lock(1), pg_advisory_lock(3); SAVEPOINT s; SELECT pg_advisory_xact_lock(2)");
+    assert_eq!(free(&mut other), "f f f");
+    holder.run("ROLLBACK TO s");
+    assert_eq!(free(&mut other), "f t f");
+    holder.run("COMMIT");
+    assert_eq!(free(&mut other), "t t f");
+    drop(holder);
+    other.run("SET lock_timeout = '5s'; SELECT pg_advisory_lock(3)");
+    other.fails("SELECT pg_advisory_xact_lock(key) FROM generate_series(1, 101) key", "54000");
+}
+
+#[test]
+fn a_transaction_that_has_waited_for_a_lock_reads_what_its_holder_has_committed() {
+    let server = SqlServer::start();
+    let mut holder = server.session(ACCOUNTS);
+    holder.run("BEGIN; SELECT pg_advisory_xact_lock(1); UPDATE accounts SET balance = balance + 1");
+    let mut waiter = server.session("BEGIN");
+    let began = waiter.rows("SELECT now()");
+    waiter.start("SELECT pg_advisory_xact_lock(1)");
+    holder.run("COMMIT");
+    assert_eq!(waiter.answer().code(), "");
+    let update = "UPDATE accounts SET balance = balance + 1 WHERE id = 1 RETURNING balance, now(); COMMIT";
+    assert_eq!(waiter.rows(update), format!("102|{began}"));
+}
