@@ -3,7 +3,7 @@
 use super::insert::{Insert, OnConflict, Rows, Upsert};
 use super::{Action, Assignments, Write};
 use crate::scan::Schema;
-use crate::tables::{Filled, IndexKind, Table};
+use crate::tables::{Filled, IndexKind, SequenceKind, Table};
 use sqlparser::ast::{self, Expr, Ident, SetExpr, Statement};
 use vivarium_sql_engine::{
     Binder, Column, Error, Expression, Relation, Result, SqlState, Type, identifier, is_default, object_name, parse,
@@ -83,7 +83,7 @@ pub(crate) fn positions<'i>(table: &Table, names: impl IntoIterator<Item = &'i I
 }
 
 fn bind_insert(insert: &ast::Insert, table: &Table, scope: &Relation, binder: &mut Binder<'_>) -> Result<Insert> {
-    let is_foreign = insert.or.is_some() || insert.ignore || insert.overwrite || insert.replace_into;
+    let is_foreign = insert.or.is_some() || insert.ignore || insert.replace_into;
     if is_foreign || !insert.assignments.is_empty() || insert.partitioned.is_some() || insert.output.is_some() {
         return Err(other_dialect());
     }
@@ -115,6 +115,16 @@ fn bind_insert(insert: &ast::Insert, table: &Table, scope: &Relation, binder: &m
             Rows::Values(rows)
         }
     };
+    let is_given = |place: usize| match &rows {
+        Rows::Values(rows) => rows.iter().any(|row| row.get(place).is_some_and(Option::is_some)),
+        Rows::Query(query) => place < query.columns.len(),
+    };
+    // The parser sets this flag for `OVERRIDING SYSTEM VALUE`.
+    let mut given = columns.iter().enumerate().filter(|(place, _)| !insert.overwrite && is_given(*place));
+    if let Some((_, at)) = given.find(|(_, at)| is_always_generated(table, **at)) {
+        let message = format!("cannot insert a non-DEFAULT value into column \"{}\"", table.columns[*at].sql.name);
+        return Err(always_generated(message).with_hint("Use OVERRIDING SYSTEM VALUE to override."));
+    }
     let conflict = match &insert.on {
         None => None,
         Some(ast::OnInsert::OnConflict(conflict)) => Some(on_conflict(conflict, table, scope, binder)?),
@@ -195,6 +205,9 @@ fn assignments(
     let bind = |(at, value): (usize, &Expr)| {
         let column = &table.columns[at];
         let expression = match (&column.insert_default, &column.filled) {
+            _ if !is_default(value) && is_always_generated(table, at) => {
+                return Err(always_generated(format!("column \"{}\" can only be updated to DEFAULT", column.sql.name)));
+            }
             _ if !is_default(value) => Some(binder.assignment(value, scope, &column.sql)?),
             (Some(text), _) | (_, Filled::Default(text)) => Some(bind_text(text, &column.sql, binder)?),
             (None, Filled::Not) => None,
@@ -203,6 +216,14 @@ fn assignments(
         Ok((at, expression))
     };
     columns.into_iter().zip(values).map(bind).collect::<Result<_>>().map(Assignments)
+}
+
+fn is_always_generated(table: &Table, column: usize) -> bool {
+    table.columns[column].sequence.as_ref().is_some_and(|sequence| sequence.kind == SequenceKind::Always)
+}
+
+fn always_generated(message: String) -> Error {
+    Error::new(SqlState::GENERATED_ALWAYS, message).with_detail("It is an identity column defined as GENERATED ALWAYS.")
 }
 
 /// Binds a default of the schema.

@@ -1,7 +1,8 @@
 //! Advisory locks.
 
 use super::client::Client;
-use super::fixture::{ACCOUNTS, SqlServer};
+use super::fixture::{ACCOUNTS, SqlServer, sql_address};
+use crate::harness::cluster::{Cluster, Deployment};
 
 /// Whether the session can take the exclusive lock of each of the keys 1 to 3.
 fn free(session: &mut Client) -> String {
@@ -46,4 +47,27 @@ fn a_transaction_that_has_waited_for_a_lock_reads_what_its_holder_has_committed(
     assert_eq!(waiter.answer().code(), "");
     let update = "UPDATE accounts SET balance = balance + 1 WHERE id = 1 RETURNING balance, now(); COMMIT";
     assert_eq!(waiter.rows(update), format!("102|{began}"));
+}
+
+#[test]
+#[ignore = "make long"]
+fn long_a_lock_holds_on_every_node_and_a_holder_that_was_paused_too_long_commits_nothing() {
+    let mut deployment = Deployment::new(3, "type Note @collection { id: ID! text: String }");
+    deployment.arguments.extend(["--sql-listen", "127.0.0.1:0"].map(str::to_owned));
+    let cluster = Cluster::bootstrap(deployment);
+    let leader = cluster.leader(&[1, 2, 3]);
+    let connect = |node| Client::connect(&cluster.with(node, sql_address)).sign_in(&[("user", "someone")], "").unwrap();
+    let (paused, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    let [mut holder, mut waiter] = [paused, other].map(connect);
+    holder.run("SELECT pg_advisory_lock(1)");
+    // Longer than a lease.
+    waiter.fails("SET lock_timeout = '12s'; SELECT pg_advisory_lock(1)", "55P03");
+    holder.run("BEGIN; INSERT INTO notes (text) VALUES ('late')");
+    cluster.pause(paused);
+    waiter.run("SELECT pg_advisory_lock(1)");
+    holder.start("COMMIT");
+    cluster.resume(paused);
+    let code = holder.answer().code();
+    assert!(["40001", "57P01"].contains(&code.as_str()), "{code}");
+    assert_eq!(waiter.rows("SELECT count(*) FROM notes"), "0");
 }

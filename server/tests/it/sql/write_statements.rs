@@ -73,3 +73,15 @@ fn binary_copy_reads_what_it_writes_and_refuses_damaged_data() {
     assert_eq!([copy(&data[1..]), copy(&data[..30]), copy(&data.repeat(2)), copy(&data)], ["22P04", "22P04", "22P04", ""]);
     assert_eq!(session.rows("SELECT * FROM notes ORDER BY id"), "1|a 1|a 2|NULL 2|NULL");
 }
+
+#[test]
+fn an_identity_that_is_always_generated_takes_a_value_only_when_told_to() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int)");
+    for text in ["INSERT INTO t VALUES (DEFAULT, 1), (5, 1)", "INSERT INTO t (n, id) SELECT 1, 5", "UPDATE t SET id = 5"] {
+        session.fails(text, "428C9");
+    }
+    session.run("INSERT INTO t VALUES (DEFAULT, 1); INSERT INTO t OVERRIDING SYSTEM VALUE VALUES (5, 2)");
+    assert_eq!(session.copy("COPY t FROM STDIN", &["7\t3\n"]).code(), "");
+    assert_eq!(session.rows("TABLE t ORDER BY n"), "1|1 5|2 7|3");
+}
