@@ -66,9 +66,13 @@ impl Function {
 /// The overloads of a function of advisory locks; empty for any other name.
 pub(super) fn signatures(name: &str) -> Vec<Signature> {
     let Some(Function { action, .. }) = Function::of(name) else { return Vec::new() };
-    let overloads = if action == Action::UnlockAll { vec![vec![]] } else { vec![vec![Type::Int8], vec![Type::Int4; 2]] };
+    let overloads =
+        if action == Action::UnlockAll { vec![vec![]] } else { vec![vec![Type::Int8], vec![Type::Int4; 2]] };
     let ty = if matches!(action, Action::TryLock | Action::Unlock) { Type::Bool } else { Type::Void };
-    overloads.into_iter().map(|arguments| Signature { arguments, returns: Returns::Value(ty), volatile: true }).collect()
+    overloads
+        .into_iter()
+        .map(|arguments| Signature { arguments, returns: Returns::Value(ty), volatile: true })
+        .collect()
 }
 
 impl Locks {
@@ -165,7 +169,11 @@ impl Context {
             let holder = &mut locks.holder;
             let held = async { holder.get_or_insert_with(|| LockHolder::new(&self.database)).hold(all).await };
             if !self.port.handle.block_on(held).map_err(of_abort)? {
-                return if locks.holder.as_ref().is_some_and(LockHolder::is_evicted) { Err(evicted()) } else { Ok(false) };
+                return if locks.holder.as_ref().is_some_and(LockHolder::is_evicted) {
+                    Err(evicted())
+                } else {
+                    Ok(false)
+                };
             }
             locks.is_newer_than_snapshot = true;
         }

@@ -49,7 +49,11 @@ impl Session<'_> {
         result
     }
 
-    fn run_with_handlers(&mut self, Block { steps, handlers }: Block, frame: &mut Frame<'_>) -> Result<(), SessionError> {
+    fn run_with_handlers(
+        &mut self,
+        Block { steps, handlers }: Block,
+        frame: &mut Frame<'_>,
+    ) -> Result<(), SessionError> {
         if handlers.is_empty() {
             return self.run_steps(steps, frame);
         }
@@ -74,7 +78,10 @@ impl Session<'_> {
             match step {
                 BlockStep::Sql(syntax, into) => self.run_step(*syntax, into.as_deref(), frame)?,
                 BlockStep::GetDetail(name) => {
-                    let caught = frame.caught.as_ref().ok_or_else(|| Error::unsupported("GET STACKED DIAGNOSTICS outside a handler"))?;
+                    let caught = frame
+                        .caught
+                        .as_ref()
+                        .ok_or_else(|| Error::unsupported("GET STACKED DIAGNOSTICS outside a handler"))?;
                     let detail = Value::text(caught.detail.clone().unwrap_or_default());
                     frame.assign(&name, &[Column::new("detail", Type::Text)], Some(vec![detail]))?;
                 }
@@ -83,7 +90,12 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn run_step(&mut self, syntax: ast::Statement, into: Option<&str>, frame: &mut Frame<'_>) -> Result<(), SessionError> {
+    fn run_step(
+        &mut self,
+        syntax: ast::Statement,
+        into: Option<&str>,
+        frame: &mut Frame<'_>,
+    ) -> Result<(), SessionError> {
         if !write::is_write(&syntax) && !ddl::is_ddl(&syntax) {
             return Err(Error::unsupported("this statement in PL/pgSQL").into());
         }
@@ -92,7 +104,9 @@ impl Session<'_> {
         let (row, has_more) = (outcome.next()?, outcome.next()?.is_some());
         Ok(match (outcome.columns(), into) {
             (None, None) => Ok(()),
-            (Some(_), Some(_)) if has_more => Err(Error::new(SqlState::TOO_MANY_ROWS, "query returned more than one row")),
+            (Some(_), Some(_)) if has_more => {
+                Err(Error::new(SqlState::TOO_MANY_ROWS, "query returned more than one row"))
+            }
             (Some(columns), Some(name)) => frame.assign(name, columns, row),
             (Some(_), None) => Err(Error::syntax("query has no destination for result data")),
             (None, Some(_)) => Err(Error::syntax("INTO used with a command that cannot return data")),

@@ -104,7 +104,8 @@ impl Copy {
         if self.format.is_binary {
             let Some(fields) = copy_binary::read_row(data, columns.len())? else { return Ok(None) };
             let values = fields.into_iter().zip(columns);
-            let values = values.map(|(field, column)| field.map_or(Ok(Value::Null), |bytes| Value::from_binary(bytes, column.ty)));
+            let values = values
+                .map(|(field, column)| field.map_or(Ok(Value::Null), |bytes| Value::from_binary(bytes, column.ty)));
             return values.collect::<Result<_>>().map(Some);
         }
         let Some(fields) = self.format.read(data, columns.len())? else { return Ok(None) };
@@ -112,7 +113,8 @@ impl Copy {
             return Err(bad(format!("missing data for column \"{}\"", column.name)));
         }
         let values = fields.into_iter().zip(columns);
-        let values = values.map(|(field, column)| field.map_or(Ok(Value::Null), |text| Value::from_text(&text, column.ty, source)));
+        let values = values
+            .map(|(field, column)| field.map_or(Ok(Value::Null), |text| Value::from_text(&text, column.ty, source)));
         values.collect::<Result<_>>().map(Some)
     }
 }

@@ -39,7 +39,8 @@ pub(super) fn read_row<'d>(data: &mut &'d [u8], width: usize) -> Result<Option<V
 
 /// Appends one row.
 pub(super) fn write_row(row: &[Value], columns: &[Column], out: &mut Vec<u8>) -> Result<()> {
-    let too_long = || Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("a row is longer than {ROW_BYTES_MAX} bytes"));
+    let too_long =
+        || Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, format!("a row is longer than {ROW_BYTES_MAX} bytes"));
     out.extend(u16::try_from(row.len()).map_err(|_| too_long())?.to_be_bytes());
     for (value, column) in row.iter().zip(columns) {
         out.extend(NULL);

@@ -30,14 +30,22 @@ pub(super) fn is_concerned(syntax: &Syntax) -> bool {
 
 impl Session<'_> {
     /// Runs a statement for which [`is_concerned`] holds.
-    pub(super) fn use_function(&mut self, statement: &Rc<Statement>, syntax: &Syntax) -> Result<StatementResult, SessionError> {
+    pub(super) fn use_function(
+        &mut self,
+        statement: &Rc<Statement>,
+        syntax: &Syntax,
+    ) -> Result<StatementResult, SessionError> {
         match syntax {
             Syntax::CreateFunction(create) => self.create_function(statement, create)?,
             Syntax::DropFunction(drop) => self.drop_functions(drop)?,
             Syntax::Query(query) => return self.call_function(statement, query),
             _ => unreachable!("the caller has matched it"),
         }
-        Ok(StatementResult::done(if matches!(syntax, Syntax::DropFunction(_)) { "DROP FUNCTION" } else { "CREATE FUNCTION" }))
+        Ok(StatementResult::done(if matches!(syntax, Syntax::DropFunction(_)) {
+            "DROP FUNCTION"
+        } else {
+            "CREATE FUNCTION"
+        }))
     }
 
     fn create_function(&mut self, statement: &Rc<Statement>, create: &ast::CreateFunction) -> Result<()> {
@@ -68,7 +76,8 @@ impl Session<'_> {
         self.refuse_if_read_only()?;
         for function in &drop.func_desc {
             let name = temporary(&function.name).unwrap_or_default();
-            let is_dropped = function.args.iter().flatten().all(is_output) && Rc::make_mut(&mut self.functions).remove(&name).is_some();
+            let is_dropped = function.args.iter().flatten().all(is_output)
+                && Rc::make_mut(&mut self.functions).remove(&name).is_some();
             if !is_dropped && !drop.if_exists {
                 return Err(undefined(&name));
             }
@@ -102,16 +111,24 @@ impl Session<'_> {
         for parameter in create.args.iter().flatten() {
             let name = parameter.name.as_ref().map(identifier).filter(|_| is_output(parameter));
             let name = name.filter(|name| variables.iter().all(|earlier| earlier.name != *name));
-            let name = name.ok_or_else(|| Error::unsupported("a parameter that is not OUT, or has no name of its own,"))?;
+            let name =
+                name.ok_or_else(|| Error::unsupported("a parameter that is not OUT, or has no name of its own,"))?;
             let table = match &parameter.data_type {
                 DataType::Custom(table, _) => source.schema.table(&object_name(table)?).ok(),
                 _ => None,
             };
             let columns: Vec<Column> = match table {
-                Some(table) => table.columns.iter().map(|column| column.sql.clone()).filter(|column| !column.hidden).collect(),
+                Some(table) => {
+                    table.columns.iter().map(|column| column.sql.clone()).filter(|column| !column.hidden).collect()
+                }
                 None => vec![Column::new(name.as_str(), Type::from_ast(&parameter.data_type)?.0)],
             };
-            variables.push(Variable { name, values: vec![Value::Null; columns.len()], columns, is_row: table.is_some() });
+            variables.push(Variable {
+                name,
+                values: vec![Value::Null; columns.len()],
+                columns,
+                is_row: table.is_some(),
+            });
         }
         Ok(variables)
     }
@@ -138,7 +155,9 @@ fn code(create: &ast::CreateFunction) -> Result<(String, &str)> {
 fn call(query: &ast::Query) -> Option<(String, &ast::Select)> {
     let select = query.body.as_select()?;
     match &select.from.first()?.relation {
-        ast::TableFactor::Table { name, args: Some(given), alias: None, with_ordinality: false, .. } if given.args.is_empty() => {
+        ast::TableFactor::Table { name, args: Some(given), alias: None, with_ordinality: false, .. }
+            if given.args.is_empty() =>
+        {
             Some((temporary(name)?, select))
         }
         _ => None,
@@ -165,7 +184,9 @@ fn output(item: &SelectItem, function: &str, variables: &[Variable]) -> Result<(
     let variable = variables.iter().position(|variable| variable.name == name).ok_or_else(|| missing(&name))?;
     let Variable { columns, is_row, .. } = &variables[variable];
     let at = match field {
-        Some(field) if *is_row => columns.iter().position(|column| column.name == field).ok_or_else(|| missing(&field))?,
+        Some(field) if *is_row => {
+            columns.iter().position(|column| column.name == field).ok_or_else(|| missing(&field))?
+        }
         None if !is_row => 0,
         _ => return Err(unsupported()),
     };

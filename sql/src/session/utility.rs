@@ -298,8 +298,9 @@ fn unsupported(syntax: &Syntax) -> Error {
     match syntax {
         Syntax::LISTEN { .. } | Syntax::NOTIFY { .. } => Error::unsupported("LISTEN and NOTIFY")
             .with_hint("Subscribe to a live query or a change stream through GraphQL."),
-        Syntax::Lock(_) | Syntax::LockTables { .. } => Error::unsupported("LOCK in this mode")
-            .with_hint("Transactions are serializable without locks. To make them take turns, use pg_advisory_xact_lock."),
+        Syntax::Lock(_) | Syntax::LockTables { .. } => Error::unsupported("LOCK in this mode").with_hint(
+            "Transactions are serializable without locks. To make them take turns, use pg_advisory_xact_lock.",
+        ),
         Syntax::Merge(_) => Error::unsupported("MERGE").with_hint("Use INSERT ... ON CONFLICT."),
         _ => Error::unsupported("this statement"),
     }

@@ -132,7 +132,12 @@ impl Write {
         Ok((ids.len(), returned))
     }
 
-    fn returned(&self, source: &TableSource, execution: &Execution, rows: impl FnOnce() -> Result<Vec<Row>>) -> Result<Vec<Row>> {
+    fn returned(
+        &self,
+        source: &TableSource,
+        execution: &Execution,
+        rows: impl FnOnce() -> Result<Vec<Row>>,
+    ) -> Result<Vec<Row>> {
         let (Some(expressions), mut memory) = (&self.returning, Memory::default()) else { return Ok(Vec::new()) };
         let evaluate = |row: Row| {
             let returned: Row = expressions.iter().map(|each| execution.evaluate(each, &row)).collect::<Result<_>>()?;

@@ -173,7 +173,9 @@ impl Holder {
         let expires_micros = now + LEASE.as_secs() * 1_000_000;
         for (key, mut grants) in cells {
             grants.retain(|grant| grant.holder != self.id);
-            for grant in grants.extract_if(.., |grant| is_rival(grant) || now > grant.expires_micros + EXPIRED_MICROS_MAX) {
+            for grant in
+                grants.extract_if(.., |grant| is_rival(grant) || now > grant.expires_micros + EXPIRED_MICROS_MAX)
+            {
                 meta::put(transaction, self.eviction_key(grant.holder), &grant.holder);
             }
             let own = wanted.iter().filter(|lock| self.grants_key(lock) == key);

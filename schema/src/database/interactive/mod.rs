@@ -4,9 +4,9 @@
 //! GraphQL operation. After a call has failed, the transaction must be dropped or rolled back to a savepoint.
 
 mod deferred;
-mod pause;
 mod earlier;
 mod locks;
+mod pause;
 mod scan;
 mod schema;
 mod sequence;

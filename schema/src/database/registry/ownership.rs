@@ -10,8 +10,21 @@ use vivarium_storage::{DatabaseId, KeyRange, Space};
 /// change, its resume point, catalog, sequences, schema history, import sources, unfinished imports, credentials, audit
 /// log, retention, expiry, catalog history and advisory locks. They come before the records, so that a purge first
 /// stops the work that would write or retain those.
-const META_PREFIXES: [u8; 13] =
-    [0x06, 0x0a, 0x01, 0x04, 0x05, 0x08, 0x09, CREDENTIALS, AUDIT, RETENTION_PREFIX, EXPIRY, CATALOG_HISTORY, ADVISORY_LOCKS];
+const META_PREFIXES: [u8; 13] = [
+    0x06,
+    0x0a,
+    0x01,
+    0x04,
+    0x05,
+    0x08,
+    0x09,
+    CREDENTIALS,
+    AUDIT,
+    RETENTION_PREFIX,
+    EXPIRY,
+    CATALOG_HISTORY,
+    ADVISORY_LOCKS,
+];
 
 /// The cells that a backup keeps: those of the cluster, or of one database. Sessions and mailed tokens are omitted, so
 /// that a restore cannot revive one that was ended since.

@@ -15,16 +15,25 @@ fn a_lock_excludes_other_sessions_until_it_is_released_as_often_as_it_was_taken(
     let mut holder = server.session("SELECT pg_advisory_lock(1), pg_advisory_lock(1), pg_advisory_lock_shared(2)");
     let mut other = server.session("SET lock_timeout = 20");
     assert_eq!(free(&mut other), "f f t");
-    assert_eq!(other.rows("SELECT pg_try_advisory_xact_lock_shared(2), pg_try_advisory_xact_lock(0, 1), pg_advisory_unlock(1)"), "t|t|f");
+    assert_eq!(
+        other
+            .rows("SELECT pg_try_advisory_xact_lock_shared(2), pg_try_advisory_xact_lock(0, 1), pg_advisory_unlock(1)"),
+        "t|t|f"
+    );
     other.fails("SELECT pg_advisory_lock(1)", "55P03");
-    assert_eq!(holder.rows("BEGIN; SELECT pg_advisory_unlock(1), pg_advisory_unlock(2), pg_advisory_lock(NULL); ROLLBACK"), "t|f|NULL");
+    assert_eq!(
+        holder.rows("BEGIN; SELECT pg_advisory_unlock(1), pg_advisory_unlock(2), pg_advisory_lock(NULL); ROLLBACK"),
+        "t|f|NULL"
+    );
     assert_eq!(free(&mut other), "f f t");
     holder.run("SELECT pg_advisory_unlock(1)");
     assert_eq!(free(&mut other), "t f t");
     holder.run("DISCARD ALL");
     assert_eq!(free(&mut other), "t t t");
 
-    holder.run("BEGIN; SELECT pg_advisory_xact_lock(1), pg_advisory_lock(3); SAVEPOINT s; SELECT pg_advisory_xact_lock(2)");
+    holder.run(
+        "BEGIN; SELECT pg_advisory_xact_lock(1), pg_advisory_lock(3); SAVEPOINT s; SELECT pg_advisory_xact_lock(2)",
+    );
     assert_eq!(free(&mut other), "f f f");
     holder.run("ROLLBACK TO s");
     assert_eq!(free(&mut other), "f t f");

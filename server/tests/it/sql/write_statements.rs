@@ -11,7 +11,10 @@ fn subqueries_read_the_tables_as_they_were_before_their_statement() {
     session.run("BEGIN; INSERT INTO accounts VALUES (4, 100)");
     for (text, rows) in [
         ("INSERT INTO accounts VALUES (5, 1), (6, 1) RETURNING (SELECT count(*) FROM accounts)", "4 4"),
-        ("UPDATE accounts a SET balance = 7 WHERE id = 4 RETURNING balance, (SELECT balance FROM accounts WHERE id = a.id)", "7|100"),
+        (
+            "UPDATE accounts a SET balance = 7 WHERE id = 4 RETURNING balance, (SELECT balance FROM accounts WHERE id = a.id)",
+            "7|100",
+        ),
         ("DELETE FROM accounts WHERE id > 4 RETURNING (SELECT max(id) FROM accounts)", "6 6"),
         (
             "INSERT INTO accounts VALUES (9, 1), (1, 0), (2, 0) ON CONFLICT (id) DO UPDATE
@@ -58,7 +61,8 @@ fn writes_in_with_run_once_and_share_only_their_returned_rows() {
 #[test]
 fn binary_copy_reads_what_it_writes_and_refuses_damaged_data() {
     let server = SqlServer::start();
-    let mut session = server.session("CREATE TABLE notes (id int, body text); INSERT INTO notes VALUES (1, 'a'), (2, NULL)");
+    let mut session =
+        server.session("CREATE TABLE notes (id int, body text); INSERT INTO notes VALUES (1, 'a'), (2, NULL)");
     let answer = session.query("COPY (SELECT * FROM notes ORDER BY id) TO STDOUT (FORMAT binary)");
     let data = Vec::from_iter(answer.bodies(b'd')).concat();
     let rows = b"\0\x02\0\0\0\x04\0\0\0\x01\0\0\0\x01a\0\x02\0\0\0\x04\0\0\0\x02\xff\xff\xff\xff\xff\xff";
@@ -70,7 +74,10 @@ fn binary_copy_reads_what_it_writes_and_refuses_damaged_data() {
         session.send(b'c', &[]);
         session.answer().code()
     };
-    assert_eq!([copy(&data[1..]), copy(&data[..30]), copy(&data.repeat(2)), copy(&data)], ["22P04", "22P04", "22P04", ""]);
+    assert_eq!(
+        [copy(&data[1..]), copy(&data[..30]), copy(&data.repeat(2)), copy(&data)],
+        ["22P04", "22P04", "22P04", ""]
+    );
     assert_eq!(session.rows("SELECT * FROM notes ORDER BY id"), "1|a 1|a 2|NULL 2|NULL");
 }
 
@@ -78,7 +85,9 @@ fn binary_copy_reads_what_it_writes_and_refuses_damaged_data() {
 fn an_identity_that_is_always_generated_takes_a_value_only_when_told_to() {
     let server = SqlServer::start();
     let mut session = server.session("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int)");
-    for text in ["INSERT INTO t VALUES (DEFAULT, 1), (5, 1)", "INSERT INTO t (n, id) SELECT 1, 5", "UPDATE t SET id = 5"] {
+    for text in
+        ["INSERT INTO t VALUES (DEFAULT, 1), (5, 1)", "INSERT INTO t (n, id) SELECT 1, 5", "UPDATE t SET id = 5"]
+    {
         session.fails(text, "428C9");
     }
     session.run("INSERT INTO t VALUES (DEFAULT, 1); INSERT INTO t OVERRIDING SYSTEM VALUE VALUES (5, 2)");

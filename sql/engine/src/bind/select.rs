@@ -63,6 +63,12 @@ impl<'a> Binder<'a> {
                 SelectItem::UnnamedExpr(expr) => {
                     outputs.push((column_name(expr).unwrap_or_else(|| "?column?".to_owned()), self.expr(expr)?))
                 }
+                SelectItem::ExprWithAlias {
+                    expr: ast::Expr::Identifier(_) | ast::Expr::CompoundIdentifier(_),
+                    alias,
+                } if alias.quote_style == Some('\'') => {
+                    return Err(Error::unsupported("a string after the name of this type").with_hint("Use a cast."));
+                }
                 SelectItem::ExprWithAlias { alias, .. } if alias.quote_style == Some('\'') => {
                     return Err(Error::syntax("a string cannot be an alias"));
                 }

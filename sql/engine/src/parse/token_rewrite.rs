@@ -106,9 +106,17 @@ fn option(before: &[TokenWithSpan], token: &TokenWithSpan, next: Option<&TokenWi
     let defers = is(this, "deferrable") || (is(next, "deferrable") && (is(this, "not") || token.token == Token::Comma));
     let negates = token.token == Token::Comma && is(next, "not");
     if (is(head, "begin start set") && (defers || negates))
+        || (is(head, "drop") && is(before.last(), "index") && is(this, "concurrently"))
         || (is(head, "vacuum") && is(this, "analyze freeze verbose"))
     {
         return Some(Vec::new());
+    }
+    match &token.token {
+        Token::DollarQuotedString(text) if is(head, "comment") => {
+            return Some(vec![Token::SingleQuotedString(text.value.clone())]);
+        }
+        _ if is(this, "analyse") => return Some(vec![Token::make_keyword("ANALYZE")]),
+        _ => {}
     }
     let [.., opening, name] = before else { return None };
     if !is(head, "copy") || !is(Some(name), "header freeze") || !matches!(opening.token, Token::LParen | Token::Comma) {

@@ -72,8 +72,11 @@ fn an_update_finds_its_rows_and_computes_over_them() {
 #[test]
 fn a_conflict_sees_the_stored_and_the_excluded_row() {
     let memory = Memory::new(TABLES, Pushdown::Ignored);
-    let scope = ["stock", "excluded"]
-        .map(|name| Relation { schema: None, name: name.into(), columns: vec![Column::new("count", Type::Int4)] });
+    let scope = ["stock", "excluded"].map(|name| Relation {
+        schema: None,
+        name: name.into(),
+        columns: vec![Column::new("count", Type::Int4)],
+    });
     let evaluate = |sql: &str| {
         let expr: Expr = query(&format!("SELECT 1 WHERE {sql}"))?.body.as_select().unwrap().selection.clone().unwrap();
         let expression = Binder::new(&*memory, &[]).expression(&expr, &scope)?;
