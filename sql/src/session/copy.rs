@@ -6,6 +6,7 @@ use super::copy_format::{CopyFormat, bad};
 use super::portal::StatementResult;
 use super::statement::{Plan, Statement};
 use super::{Session, SessionStep, copy_binary};
+use crate::port::encoding::Encoding;
 use crate::port::message::{Fields, Format, Message, ROW_BYTES_MAX};
 use crate::port::wire::{SessionError, violation};
 use crate::scan::{Schema, TableSource};
@@ -71,10 +72,6 @@ impl Copy {
         }
     }
 
-    fn wire_format(&self) -> Format {
-        if self.format.is_binary { Format::Binary } else { Format::Text }
-    }
-
     fn read(&self, mut data: &[u8], table: &Table, columns: &[usize], source: &TableSource) -> Result<Vec<Cells>> {
         let (mut rows, mut memory) = (Vec::new(), Memory::default());
         let at_line = |line: usize| move |error: Error| error.with_detail(format!("COPY {}, line {line}", table.name));
@@ -128,7 +125,8 @@ impl Session<'_> {
     ) -> Result<StatementResult, SessionError> {
         let Direction::Out(query) = &copy.direction else { unreachable!("COPY FROM is received first") };
         let (rows, mut count) = (execution.rows(query)?, 0_u64);
-        self.wire.output.copy_response(b'H', query.columns.len(), copy.wire_format());
+        let format = self.wire_format(copy)?;
+        self.wire.output.copy_response(b'H', query.columns.len(), format);
         if copy.format.is_binary {
             return self.copy_out_binary(rows, &query.columns);
         }
@@ -165,7 +163,8 @@ impl Session<'_> {
         self.refuse_if_read_only()?;
         let plan = statement.plan(&self.snapshot(Mode::ReadWrite)?)?;
         let Plan::Copy(copy) = &*plan else { unreachable!("the plan matches its statement") };
-        self.wire.output.copy_response(b'G', copy.width(), copy.wire_format());
+        let format = self.wire_format(copy)?;
+        self.wire.output.copy_response(b'G', copy.width(), format);
         self.send()?;
         let (mut data, bytes_max) = (Vec::new(), self.context.held_bytes_max());
         let mut memory = self.context.hold();
@@ -200,7 +199,9 @@ impl Session<'_> {
         if self.transaction.is_blank() {
             self.commit()?;
         }
-        if let Cow::Owned(decoded) = self.wire.output.encoding.decode(&data)? {
+        if !copy.format.is_binary
+            && let Cow::Owned(decoded) = self.wire.output.encoding.decode(&data)?
+        {
             data = decoded;
         }
         self.steps.push_front(SessionStep::CopyRows(statement.clone(), Rc::new(data)));
@@ -222,6 +223,14 @@ impl Session<'_> {
         let rows = copy.read(data, table, columns, &source)?;
         let count = insert.copy(&source, table, &self.execution(&source, Vec::new()), rows)?;
         self.complete_simple(&StatementResult::done(format!("COPY {count}")), 0)
+    }
+
+    fn wire_format(&self, copy: &Copy) -> Result<Format> {
+        match (copy.format.is_binary, self.wire.output.encoding) {
+            (false, _) => Ok(Format::Text),
+            (true, Encoding::Utf8) => Ok(Format::Binary),
+            (true, _) => Err(Error::unsupported("binary COPY with a client_encoding other than UTF8")),
+        }
     }
 
     /// As in PostgreSQL, the header is in one message with what follows it.

@@ -36,6 +36,8 @@ pub(super) struct Transaction {
     pub began: Option<Instant>,
     /// It may have written rows.
     pub has_written: bool,
+    /// `SET CONSTRAINTS` has run in its snapshot.
+    pub has_constraint_modes: bool,
     /// Its DDL, if it has changed the schema.
     pub schema_change: Option<SchemaChange>,
     snapshot: Option<TableSource>,
@@ -156,7 +158,8 @@ impl Session<'_> {
 
     /// Drops the snapshot if no row was read or written in it. The next statement takes a new one.
     pub(super) fn leave_unread_snapshot(&mut self) -> Result<()> {
-        let Some(source) = self.transaction.snapshot.clone().filter(|_| !self.transaction.has_changes()) else {
+        let is_unchanged = !self.transaction.has_changes() && !self.transaction.has_constraint_modes;
+        let Some(source) = self.transaction.snapshot.clone().filter(|_| is_unchanged) else {
             return Ok(());
         };
         self.portals.hold_all(self.context.held_bytes_max())?;

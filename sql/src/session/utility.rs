@@ -6,6 +6,7 @@ use super::settings::Scope;
 use super::statement::Statement;
 use super::transaction::{Block, access_mode};
 use crate::port::message::Severity;
+use crate::tables::Deferral;
 use sqlparser::ast::{self, Expr, FetchDirection, Ident, Set, Statement as Syntax};
 use std::rc::Rc;
 use vivarium_schema::database::interactive::Mode;
@@ -75,6 +76,10 @@ impl Session<'_> {
             Syntax::Analyze(_) => "ANALYZE",
             Syntax::Vacuum(_) => "VACUUM",
             other => match Command::of(other) {
+                Some(Command::SetConstraints { names, is_deferred }) => {
+                    let mode = if is_deferred { Deferral::Deferred } else { Deferral::Immediate };
+                    self.set_constraints(names.as_deref(), mode).map(|()| "SET CONSTRAINTS")?
+                }
                 Some(Command::CreateDatabase { name, options }) => {
                     self.create_database(&identifier(&name), &options).map(|()| "CREATE DATABASE")?
                 }
@@ -257,6 +262,16 @@ impl Session<'_> {
         self.replay = None;
         let PortalState::Executed(outcome) = &mut self.portals.get(name)?.state else { return Err(not_begun()) };
         outcome.split(count, self.context.held_bytes_max())
+    }
+
+    fn set_constraints(&mut self, names: Option<&[ast::ObjectName]>, mode: Deferral) -> Result<()> {
+        let name = |name: &ast::ObjectName| match &object_name(name)?[..] {
+            [name] => Ok(name.clone()),
+            _ => Err(Error::unsupported("the schema of a constraint in SET CONSTRAINTS")),
+        };
+        let names = names.map(|names| names.iter().map(name).collect::<Result<Vec<String>>>()).transpose()?;
+        self.transaction.has_constraint_modes = true;
+        crate::write::set_constraints(&self.snapshot_to_run(Mode::ReadWrite)?, names.as_deref(), mode)
     }
 
     /// `ACCESS SHARE` only keeps tables from being dropped or altered, as the snapshot does.
