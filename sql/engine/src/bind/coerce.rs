@@ -52,6 +52,13 @@ pub(super) fn matched_type(types: &[Type], construct: &str) -> Result<Type> {
     })
 }
 
+/// Whether a constant is converted when it is bound: a literal, or by a cast that cannot fail and reads no setting.
+fn is_constant_cast(from: Type, to: Type) -> bool {
+    from == Type::Unknown
+        || (from.is_integer() && to.is_number() && to > from)
+        || (from, to) == (Type::Bpchar, Type::Text)
+}
+
 impl Binder<'_> {
     /// Converts with any cast. The caller has checked that the context allows it.
     pub(super) fn coerce(&mut self, Typed { mut expr, mut ty, .. }: Typed, to: Type) -> Result<Expr> {
@@ -68,7 +75,7 @@ impl Binder<'_> {
         coercion(ty, to).ok_or_else(|| no_cast(ty, to))?;
         Ok(match expr.as_constant() {
             _ if is_free(ty, to) => expr,
-            Some(value) if ty == Type::Unknown || (ty.is_integer() && to.is_number() && to > ty) => {
+            Some(value) if is_constant_cast(ty, to) => {
                 let constant = Expr::constant(convert(value.clone(), ty, to, self.source)?);
                 self.weigh(&constant).map(|()| constant)?
             }

@@ -45,6 +45,8 @@ pub struct Binder<'a> {
     memory: Option<Box<dyn MemoryAccount>>,
     /// How many calls of volatile functions have been bound.
     volatile_calls: usize,
+    /// Whether the next `SELECT` is one whose columns nobody reads.
+    ignores_columns: bool,
 }
 
 /// An expression and its type. One of type `Unknown` is a literal or a parameter.
@@ -79,6 +81,7 @@ impl<'a> Binder<'a> {
             nodes: 0,
             memory: source.memory(),
             volatile_calls: 0,
+            ignores_columns: false,
         }
     }
 

@@ -88,6 +88,7 @@ impl Binder<'_> {
 
     /// Binds a subquery that returns one value.
     pub(super) fn subquery(&mut self, query: &ast::Query, kind: SubqueryKind) -> Result<Typed> {
+        self.ignores_columns = kind == SubqueryKind::Exists && is_plain_star(query);
         let (bound, captured, volatile) = self.inner_query(query)?;
         let bound = self.settle_columns(bound)?;
         let ty = match (&kind, &bound.columns[..]) {
@@ -260,6 +261,18 @@ impl Binder<'_> {
         operands.extend(captured);
         Ok(boolean(Op::Subquery(Arc::new(subquery)), operands))
     }
+}
+
+/// Whether a query is `SELECT * FROM`, without a clause that reads its columns or is bound before them.
+fn is_plain_star(query: &ast::Query) -> bool {
+    let has_tail =
+        query.with.is_some() || query.order_by.is_some() || query.limit_clause.is_some() || query.fetch.is_some();
+    query.body.as_select().filter(|_| !has_tail).is_some_and(|select| {
+        let is_ungrouped = matches!(&select.group_by, ast::GroupByExpr::Expressions(keys, _) if keys.is_empty());
+        let is_star =
+            matches!(&select.projection[..], [ast::SelectItem::Wildcard(options)] if options.to_string().is_empty());
+        is_star && is_ungrouped && select.having.is_none() && select.distinct.is_none() && !select.from.is_empty()
+    })
 }
 
 fn boolean(op: Op, args: impl Into<Vec<Expr>>) -> Typed {

@@ -93,11 +93,12 @@ impl<'a> Binder<'a> {
     }
 
     fn clauses(&mut self, select: &ast::Select, keys: &[ast::OrderByExpr]) -> Result<Clauses> {
+        let items = if std::mem::take(&mut self.ignores_columns) { &[] } else { &select.projection[..] };
         let from = self.from(&select.from)?;
         let conditions = self.where_clause(select.selection.as_ref())?;
         self.scope().clause = Clause::SELECT;
         self.named_windows(&select.named_window)?;
-        let mut outputs = self.select_list(&select.projection)?;
+        let mut outputs = self.select_list(items)?;
         let visible = outputs.len();
         let grouping = self.group_by(&select.group_by, &outputs)?;
         let clause = Clause { aggregates: true, ..Clause::plain("HAVING") };

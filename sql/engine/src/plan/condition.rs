@@ -2,12 +2,13 @@
 //! A rewritten list is true for the same rows; it may be false where the original is null.
 
 use super::{Expr, Op, Slots};
-use crate::{Comparison, Type};
+use crate::{Comparison, Type, Value};
 
 /// The most conditions of an `OR`'s first arm that are looked for in its other arms.
 const FACTORS_MAX: usize = 32;
-/// The assumed share of rows that satisfy an equality, one bound of a range, and anything else.
-const EQUAL_SHARE: f64 = 0.05;
+/// The assumed share of rows that satisfy an equality, a pattern, one bound of a range, and anything else.
+const EQUAL_SHARE: f64 = 0.01;
+const PATTERN_SHARE: f64 = 0.05;
 pub(super) const BOUND_SHARE: f64 = 0.3;
 pub(super) const OTHER_SHARE: f64 = 0.5;
 /// The assumed share of rows with one value of an indexed column.
@@ -37,11 +38,15 @@ pub(super) fn share(condition: &Expr) -> f64 {
         Op::And => condition.args.iter().map(share).product(),
         Op::Or => condition.args.iter().map(share).sum::<f64>().min(1.0),
         Op::Not => (1.0 - share(&condition.args[0])).max(OTHER_SHARE),
-        Op::Compare(Comparison::Equal) | Op::IsNull => EQUAL_SHARE,
+        Op::Compare(Comparison::Equal) if condition.args.iter().filter_map(Expr::as_constant).any(is_flag) => {
+            BOUND_SHARE
+        }
+        Op::Compare(Comparison::Equal) => EQUAL_SHARE,
+        Op::IsNull => BOUND_SHARE,
         Op::Compare(Comparison::NotEqual) | Op::IsNotNull => 1.0 - EQUAL_SHARE,
         Op::Compare(_) => BOUND_SHARE,
         Op::In(values) => (values.len() as f64 * EQUAL_SHARE).min(OTHER_SHARE),
-        Op::Call(callee) if callee.name == "~~" => EQUAL_SHARE,
+        Op::Call(callee) if callee.name == "~~" => PATTERN_SHARE,
         _ => OTHER_SHARE,
     })
 }
@@ -63,6 +68,11 @@ pub(super) fn listed(condition: &Expr) -> Option<(usize, f64)> {
 /// Estimates the rows with one value of an indexed column that is not a key.
 pub(super) fn rows_per_value(rows: f64) -> f64 {
     (rows * INDEXED_SHARE).max(1.0)
+}
+
+/// Whether a value is of a kind of which a column has only a few.
+fn is_flag(value: &Value) -> bool {
+    matches!(value, Value::Bool(_) | Value::Enum(..)) || value.as_text().is_ok_and(|text| text.len() == 1)
 }
 
 fn factor(condition: Expr) -> Vec<Expr> {

@@ -14,8 +14,6 @@ use crate::{DataSource, Table, deeper};
 
 /// The assumed row count of a table without statistics.
 const ROWS_UNKNOWN: u64 = 100_000;
-/// A smaller table is planned as if it had this many rows: a prepared query may have been planned when it was empty.
-const ROWS_MIN: u64 = 10;
 
 /// `FROM` as it was written.
 pub(crate) enum From {
@@ -100,7 +98,7 @@ impl Planner<'_> {
         };
         let indexed = table.indexed.iter().filter_map(|column| columns[*column]).collect();
         let key = if let [column] = table.key[..] { columns[column] } else { None };
-        let rows = table.rows.or_else(|| self.sizes?.estimate(&table)).unwrap_or(ROWS_UNKNOWN).max(ROWS_MIN);
+        let rows = table.rows.or_else(|| self.sizes?.estimate(&table)).unwrap_or(ROWS_UNKNOWN);
         let read = places.iter_mut().enumerate().map(|(at, place)| std::mem::replace(&mut place.0, at)).collect();
         let scan = Node::Scan(table, read).plan().estimated(rows as f64);
         Part { indexed, key, ..Part::new(Node::Place(scan, places.into(), present).plan(), slots) }

@@ -57,6 +57,7 @@ fn a_scan_gets_the_columns_the_filter_the_order_and_the_limit() {
         expected
     );
     assert_eq!(scan("SELECT count(*) FROM orders"), Scan::default());
+    assert_eq!(scan("SELECT EXISTS (SELECT * FROM orders)"), Scan { limit: Some(1), ..Scan::default() });
 }
 
 #[test]
