@@ -25,6 +25,7 @@ TABLES = ["region", "nation", "part", "supplier", "partsupp", "customer", "order
 ROWS_PER_COPY = 10_000
 # The targets: CPU time as a multiple of PostgreSQL's, and its growth as a multiple of the growth of the rows.
 RATIO_MAX, GROWTH_MAX = 10, 1.5
+IDLE_CPU_MS_MAX, IDLE_WAIT_SECONDS_MAX = 50, 120
 END = "end of the answer"
 
 
@@ -56,6 +57,14 @@ class Session:
         before, rows = self.cpu_ms(), self.run(query)
         return self.cpu_ms() - before, rows
 
+    def wait_until_idle(self) -> None:
+        """Compactions follow a load, and their CPU time would count for the queries."""
+        for _ in range(IDLE_WAIT_SECONDS_MAX):
+            before = self.cpu_ms()
+            time.sleep(1)
+            if self.cpu_ms() - before < IDLE_CPU_MS_MAX:
+                return
+
     def load(self, tables: str, data: Path) -> None:
         self.run(tables)
         for table in TABLES:
@@ -79,7 +88,7 @@ def install_generator(folder: Path) -> Path:
 
 
 def run_scale(binary: Path, generator: Path, scale: float, rounds: int) -> dict[str, Result]:
-    """Each time is the least of the rounds, which excludes the first reads from disk and background compactions."""
+    """Each time is the least of several runs in a row, so the caches of both databases are warm."""
     script = Path(__file__).with_suffix(".sql").read_text().replace(":fraction", f"{0.0001 / scale:.10f}")
     queries = dict(re.findall(r"^-- (\w+)\n(.*?;)\n(?:\n|\Z)", script, re.MULTILINE | re.DOTALL))
     tables, results = queries.pop("tables"), {}
@@ -93,16 +102,15 @@ def run_scale(binary: Path, generator: Path, scale: float, rounds: int) -> dict[
         vivarium = Session(url, pid, cleanup)
         for session in (vivarium, postgres):
             session.load(tables, folder)
+        vivarium.wait_until_idle()
         print(f"scale {scale}\nquery  Vivarium, ms  PostgreSQL, ms  ratio  rows", flush=True)
-        runs = [
-            {name: (vivarium.measure(query), postgres.measure(query)) for name, query in queries.items()}
-            for _ in range(rounds)
-        ]
-    for name in queries:
-        (ours, our_rows), (theirs, their_rows) = (min(run[name][side] for run in runs) for side in (0, 1))
-        results[name] = Result(ours, theirs, our_rows == their_rows)
-        answer = len(our_rows) if our_rows == their_rows else "different"
-        print(f"{name:5} {ours:13.1f} {theirs:15.1f} {ours / theirs:6.1f}  {answer}", flush=True)
+        for name, query in queries.items():
+            (ours, our_rows), (theirs, their_rows) = (
+                min(session.measure(query) for _ in range(rounds)) for session in (vivarium, postgres)
+            )
+            results[name] = Result(ours, theirs, our_rows == their_rows)
+            answer = len(our_rows) if our_rows == their_rows else "different"
+            print(f"{name:5} {ours:13.1f} {theirs:15.1f} {ours / theirs:6.1f}  {answer}", flush=True)
     return results
 
 
