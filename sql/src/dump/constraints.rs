@@ -2,7 +2,6 @@
 //!
 //! Each is tried as the source declares it, and then in a plainer form with a remark.
 
-use super::excerpt;
 use super::source::{ForeignKey, Index};
 use super::translate::{Translator, list, quote};
 use crate::tables::names::literal;
