@@ -163,16 +163,7 @@ impl<'s> Translator<'s> {
         let table = self.table(place);
         let column = |column: &Column| {
             let not_null = if self.is_required(place, column) { " NOT NULL" } else { "" };
-            let kind = column.identity.unwrap_or("BY DEFAULT");
-            let identity = self
-                .start(place, column)
-                .map(|start| format!(" GENERATED {kind} AS IDENTITY (START WITH {start} MINVALUE {})", start.min(1)));
-            format!(
-                "{} {}{not_null}{}",
-                quote(&column.name),
-                self.sql_type(column, detail),
-                identity.unwrap_or_default()
-            )
+            format!("{} {}{not_null}", quote(&column.name), self.sql_type(column, detail))
         };
         let key = (detail > Detail::WithoutKey && !table.key.is_empty()).then(|| {
             format!(
@@ -200,7 +191,7 @@ impl<'s> Translator<'s> {
     }
 
     /// The start value of a column that uses a sequence. Larger imported keys advance it.
-    fn start(&self, place: usize, column: &Column) -> Option<i64> {
+    pub(super) fn start(&self, place: usize, column: &Column) -> Option<i64> {
         let next = (*self.source.sequences.get(column.sequence.as_ref()?)?)?;
         let is_reference = self.table(place).foreign_keys.iter().any(|key| key.columns.contains(&column.name));
         let (ty, _) = column.ty.filter(|(ty, _)| ty.is_integer() && column.not_null && !is_reference)?;

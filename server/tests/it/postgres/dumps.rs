@@ -97,6 +97,12 @@ fn every_format_of_a_dump_gives_the_rows_of_the_shop() {
     assert!(target.import(4, &["data.sql"]).contains("declares no table"));
     assert!(target.import(0, &["schema.sql", "data.sql"]).contains("360 there already"));
     target.assert_has_rows_of(&postgres);
+    let declared =
+        "SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'orders'::regclass ORDER BY 1;
+        SELECT column_name, character_maximum_length, is_identity, column_default FROM information_schema.columns
+        WHERE table_name IN ('customers', 'categories') AND column_name IN ('id', 'name') ORDER BY table_name, 1;
+        SELECT indexdef FROM pg_indexes WHERE tablename = 'products' ORDER BY 1; SELECT max(status) FROM orders;";
+    assert_eq!(target.sql(declared), postgres.run(declared));
     let category = "INSERT INTO categories (name) VALUES ('New') RETURNING id;";
     assert_eq!([target.sql(category), postgres.run(category)], ["5\n", "5\n"]);
 

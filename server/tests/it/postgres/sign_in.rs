@@ -3,18 +3,36 @@
 use super::follower::Follower;
 use super::source::{PASSWORD, Postgres};
 use super::target::Target;
-use crate::harness::certificates::Authority;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use std::os::unix::fs::PermissionsExt;
+
+/// An authority, one that has signed nothing, and a certificate that has `localhost` only as its common name.
+fn certificates() -> [(&'static str, String); 4] {
+    let named = |name: &str, is_ca: IsCa| {
+        let mut parameters = CertificateParams::default();
+        parameters.distinguished_name.push(DnType::CommonName, name);
+        parameters.is_ca = is_ca;
+        (parameters, KeyPair::generate().unwrap())
+    };
+    let [(authority, signing), (stranger, other)] =
+        ["authority", "stranger"].map(|name| named(name, IsCa::Ca(BasicConstraints::Unconstrained)));
+    let (own, key) = named("localhost", IsCa::ExplicitNoCa);
+    [
+        ("stranger.pem", stranger.self_signed(&other).unwrap().pem()),
+        ("authority.pem", authority.self_signed(&signing).unwrap().pem()),
+        ("certificate.pem", own.signed_by(&key, &Issuer::new(authority, signing)).unwrap().pem()),
+        ("key.pem", key.serialize_pem()),
+    ]
+}
 
 #[test]
 #[ignore = "needs PostgreSQL"]
 fn long_each_way_to_sign_in_is_followed() {
-    let (mut postgres, target, authority) = (Postgres::start("logical"), Target::start(), Authority::new());
-    let file = |name: &str| std::fs::read_to_string(target.folder.path(name)).unwrap();
-    authority.sign("localhost", &target.folder.path(""));
-    ["certificate.pem", "key.pem", "authority.pem"]
-        .iter()
-        .for_each(|name| postgres.write(&format!("data/{name}"), &file(name)));
+    let (mut postgres, target) = (Postgres::start("logical"), Target::start());
+    for (name, text) in certificates() {
+        postgres.write(&format!("data/{name}"), &text);
+        target.folder.write(name, &text);
+    }
     postgres.run(&format!(
         "CREATE TABLE items (id serial PRIMARY KEY); CREATE USER plain SUPERUSER PASSWORD '{PASSWORD}'; CREATE USER holder SUPERUSER;
          SET password_encryption = md5; CREATE USER old SUPERUSER PASSWORD '{PASSWORD}';"
@@ -47,5 +65,18 @@ fn long_each_way_to_sign_in_is_followed() {
         postgres.run("INSERT INTO items DEFAULT VALUES;");
         follower.stop();
         assert_eq!(target.sql("SELECT count(*) FROM items;"), postgres.run("SELECT count(*) FROM items;"), "{url}");
+    }
+
+    // psql would refuse these first, so it gets other variables than the follower.
+    let script =
+        target.folder.write("psql", "#!/bin/sh\nunset PGSSLMODE PGSSLROOTCERT\nPATH=${PATH#*:} exec psql \"$@\"\n");
+    std::fs::set_permissions(script, std::fs::Permissions::from_mode(0o700)).unwrap();
+    let path = format!("{}:{}", target.folder.text(""), std::env::var("PATH").unwrap());
+    for (mode, roots, words) in
+        [("verify-full", "authority.pem", "not valid for name"), ("require", "stranger.pem", "UnknownIssuer")]
+    {
+        let mut command =
+            target.command(&["--from", &format!("postgres://shop@127.0.0.1:{port}/postgres"), "--follow"]);
+        Follower::spawn(command.env("PATH", &path).env("PGSSLMODE", mode).env("PGSSLROOTCERT", roots)).end(3, words);
     }
 }

@@ -144,6 +144,65 @@ lines" AS SELECT 1;
 }
 
 #[test]
+fn typed_tables_citext_and_quoted_names_are_read() {
+    let (source, rows) = read(
+        r#"CREATE TYPE public.pair AS (a integer, b text);
+        CREATE TABLE public.pairs OF public.pair (a NOT NULL);
+        CREATE TABLE public.users (name public.citext NOT NULL, token "uuid" DEFAULT "extensions"."uuid_generate_v4"());
+        CREATE TABLE public.posts (author public.citext, editor public.citext);
+        INSERT INTO public.pairs VALUES (1, 'x');
+        INSERT INTO public.users VALUES ('Ann', NULL);
+        INSERT INTO public.posts VALUES ('ann', 'Ann');
+        ALTER TABLE ONLY public.users ADD CONSTRAINT users_pkey PRIMARY KEY (name);
+        CREATE UNIQUE INDEX "one" ON "public"."pairs" USING "btree" ("b");
+        ALTER TABLE ONLY public.posts ADD CONSTRAINT by_author FOREIGN KEY (author) REFERENCES public.users(name);
+        ALTER TABLE ONLY public.posts ADD CONSTRAINT by_editor FOREIGN KEY (editor) REFERENCES public.users(name);"#,
+    )
+    .unwrap();
+    let sdl = translated(&source);
+    mapped(&source, &sdl).unwrap();
+    assert_eq!(rows.len(), 3);
+    for words in [
+        "a: Int!",
+        "b: String @unique",
+        "@default(uuid: true)",
+        "editor: User",
+        "author: String",
+        "by_author: its columns are plain values: it is citext",
+        "users.name: public.citext becomes String, so comparisons and unique keys become case-sensitive",
+    ] {
+        assert!(sdl.contains(words), "{words}: {sdl}");
+    }
+}
+
+#[test]
+fn a_selection_leaves_out_rows_remarks_and_references() {
+    let dump = framed(
+        "CREATE TABLE auth.users (id integer NOT NULL, at point);
+         CREATE VIEW auth.active AS SELECT 1;
+         CREATE TABLE posts (user_id integer);
+         CREATE TABLE auth.old_posts (user_id integer);
+         ALTER TABLE posts ATTACH PARTITION auth.old_posts DEFAULT;
+         INSERT INTO auth.users VALUES (1, NULL);
+         INSERT INTO auth.old_posts VALUES (1);
+         ALTER TABLE auth.users ADD CONSTRAINT p PRIMARY KEY (id);
+         ALTER TABLE posts ADD CONSTRAINT f FOREIGN KEY (user_id) REFERENCES auth.users(id);",
+    );
+    let select = |schemas: &[String], excluded: &[String]| {
+        let source = SourceSchema::new(Selection::new(schemas, &[], excluded).unwrap());
+        let mut reader = Reader::new(dump.as_bytes(), source, TimeZone::UTC);
+        let rows = std::iter::from_fn(|| reader.next_row().unwrap()).count();
+        (reader.finish(), rows)
+    };
+    let (source, rows) = select(&["public".to_owned()], &[]);
+    assert_eq!((source.check_selection(), rows), (Ok(()), 1));
+    let remarks = translate(&source, &Catalog::default(), Timestamps::Unzoned).unwrap().remarks;
+    assert_eq!(Vec::from_iter(remarks.iter().map(|remark| remark.object.as_str())), ["f", "auth.old_posts"]);
+    assert!(select(&["publik".to_owned()], &[]).0.check_selection().unwrap_err().contains("matches no schema"));
+    assert!(select(&[], &["old_*".to_owned()]).0.check_selection().unwrap_err().contains("only partitions"));
+}
+
+#[test]
 fn an_edited_schema_takes_the_rows_or_says_what_it_lacks() {
     let (source, rows) = read(
         "CREATE TABLE users (id numeric NOT NULL, mail text, password_hash text, age integer);
