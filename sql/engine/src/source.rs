@@ -61,7 +61,7 @@ pub trait DataSource: Session + Send + Sync {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>>;
 
     /// Returns the enum that a cast names.
-    fn named_type(&self, _name: &str) -> Option<Type> {
+    fn named_type(&self, _schema: Option<&str>, _name: &str) -> Option<Type> {
         None
     }
 

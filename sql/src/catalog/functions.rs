@@ -3,7 +3,7 @@
 use super::SystemCatalog;
 use super::objects::{Kind, PUBLIC_OID, Relation, Rule, Shape};
 use super::pg_catalog::PUBLIC_DESCRIPTION;
-use crate::tables::{IndexKind, quote};
+use crate::tables::quote;
 use vivarium_sql_engine::Type::{self, Bool, Int4, Int8, Name, Oid, RegClass, Text};
 use vivarium_sql_engine::{Column, Error, Result, Returns, Row, Signature, SqlState, Value};
 
@@ -70,7 +70,9 @@ impl SystemCatalog {
             "format_type" => self.format_type(oid, i32::try_from(int(1)).unwrap_or(-1)).into(),
             "pg_get_expr" => arguments[0].clone(),
             "pg_get_constraintdef" => self.constraint_definition(oid, style).into(),
-            "pg_get_indexdef" if int(1) > 0 => attribute().map(|attribute| quote(&attribute.sql.name)).into(),
+            "pg_get_indexdef" if int(1) > 0 => {
+                relation.and_then(|index| self.index_element(index, int(1), style)).into()
+            }
             "pg_get_indexdef" => relation.and_then(|index| self.index_definition(index, style)).into(),
             "pg_get_userbyid" => {
                 self.role_name(oid).map_or_else(|| format!("unknown (OID={oid})"), str::to_owned).into()
@@ -111,15 +113,6 @@ impl SystemCatalog {
             None => vec![option.clone(), Value::Null],
         };
         options.items.iter().map(row).collect()
-    }
-
-    /// `CREATE INDEX`, as `pg_get_indexdef` returns it.
-    pub(super) fn index_definition(&self, index: &Relation, style: Style) -> Option<String> {
-        let Kind::Index { table, declared, .. } = &index.kind else { return None };
-        let table = &self.objects().relations[table];
-        let on = if style == Style::Pretty { self.reference(table) } else { table.full_name() };
-        let unique = if declared.kind <= IndexKind::Unique { "UNIQUE " } else { "" };
-        Some(format!("CREATE {unique}INDEX {} ON {on} USING btree ({})", quote(&index.name), index.column_list()))
     }
 
     /// Whether the role has this privilege on at least some rows of a table.
@@ -165,13 +158,10 @@ impl SystemCatalog {
         let objects = self.objects();
         let constraint = objects.constraints.get(&oid)?;
         Some(match &constraint.rule {
-            Rule::Key { index, declared } => {
-                let kind = if declared.kind == IndexKind::Primary { "PRIMARY KEY" } else { "UNIQUE" };
-                format!("{kind} ({})", objects.relations[index].column_list())
-            }
-            Rule::Reference { declared, .. } => {
+            Rule::Key { declared, .. } => declared.constraint_definition(),
+            Rule::Reference { target, declared, .. } => {
                 let Kind::Table { at, .. } = objects.relations[&constraint.table].kind else { return None };
-                declared.definition(&self.tables.tables[at])
+                declared.definition_with(&self.tables.tables[at], &self.reference(&objects.relations[target]))
             }
             Rule::Check(check) => {
                 let condition = if style == Style::Pretty { &check.pretty } else { &check.condition };

@@ -1,10 +1,11 @@
-//! The rows of `information_schema`. Its views of routines, triggers and the sequences that users create are empty.
+//! The rows of `information_schema`. Its views of routines and triggers are empty.
 
 use super::SystemCatalog;
 use super::layout::Rows;
-use super::objects::{Attribute, Constraint, DATABASE_OWNER, Kind, PUBLIC_OID, Relation, Rule, sequence_max};
-use crate::tables::IndexKind;
+use super::objects::{Attribute, Constraint, DATABASE_OWNER, Kind, PUBLIC_OID, Relation, Rule};
 use crate::tables::value::MODIFIER_OFFSET;
+use crate::tables::{IndexKind, SequenceKind};
+use vivarium_schema::catalog::Deferral;
 use vivarium_sql_engine::Type;
 
 pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
@@ -18,6 +19,7 @@ pub(super) fn fill(catalog: &SystemCatalog, view: &str, rows: &mut Rows) {
         }),
         "tables" => objects.tables().for_each(|table| writer.table(table)),
         "columns" => objects.tables().for_each(|table| table.columns().for_each(|it| writer.column(table, it))),
+        "sequences" => objects.relations.values().for_each(|relation| writer.sequence(relation)),
         "table_privileges" => objects.tables().for_each(|table| writer.privileges(table)),
         _ => objects.constraints.values().for_each(|constraint| writer.constraint(view, constraint)),
     }
@@ -58,16 +60,23 @@ impl Writer<'_> {
         let (catalog, ty) = (self.catalog, attribute.sql.ty);
         let row =
             self.add_for(table).set("column_name", &*attribute.sql.name).set("ordinal_position", attribute.number);
-        row.set("dtd_identifier", attribute.number.to_string());
-        row.set("column_default", attribute.default.as_ref().map(|default| catalog.requalified(&default.text)));
+        let text = attribute.default.as_ref().map(|default| catalog.requalified(&default.text));
+        row.set(if attribute.is_generated { "generation_expression" } else { "column_default" }, text);
+        row.set("is_generated", if attribute.is_generated { "ALWAYS" } else { "NEVER" });
         row.set("is_nullable", yes(!attribute.not_null)).set("is_updatable", yes(catalog.allows(table, "UPDATE")));
-        row.set("data_type", if ty.element().is_some() { "ARRAY".to_owned() } else { ty.to_string() });
+        row.set("data_type", ty.to_string()).set("dtd_identifier", attribute.number.to_string());
         row.set("udt_catalog", &*catalog.session_user.database).set("udt_name", ty.name());
+        if let Some(host) = catalog.objects().types.get(&ty.oid()) {
+            row.set("data_type", "USER-DEFINED").set("udt_schema", &*host.schema).set("udt_name", &*host.name);
+        }
+        if ty.element().is_some() {
+            row.set("data_type", "ARRAY");
+        }
         row.set("is_identity", yes(attribute.identity.is_some()));
-        if let Some(start) = attribute.identity {
-            row.set("identity_generation", "BY DEFAULT").set("identity_start", start.to_string());
-            row.set("identity_increment", "1").set("identity_minimum", start.min(1).to_string());
-            row.set("identity_maximum", sequence_max(ty).to_string());
+        if let Some(sequence) = &attribute.identity {
+            row.set("identity_generation", if sequence.kind == SequenceKind::Always { "ALWAYS" } else { "BY DEFAULT" });
+            row.set("identity_start", sequence.start.to_string()).set("identity_increment", "1");
+            row.set("identity_minimum", sequence.min.to_string()).set("identity_maximum", sequence.max.to_string());
         }
         let modifier = Some(attribute.sql.modifier - MODIFIER_OFFSET).filter(|modifier| *modifier >= 0);
         let (precision, radix, scale) = match ty {
@@ -79,14 +88,31 @@ impl Writer<'_> {
         };
         row.set("numeric_precision", precision).set("numeric_precision_radix", radix).set("numeric_scale", scale);
         match ty {
-            Type::Text | Type::Varchar => {
+            Type::Text | Type::Varchar | Type::Bpchar => {
                 let octets = modifier.map_or(1 << 30, |length| length.saturating_mul(4));
                 row.set("character_maximum_length", modifier).set("character_octet_length", octets);
             }
             Type::Date => _ = row.set("datetime_precision", 0),
-            Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval => _ = row.set("datetime_precision", 6),
+            Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval => {
+                row.set("datetime_precision", if attribute.sql.modifier < 0 { 6 } else { attribute.sql.modifier });
+            }
             _ => {}
         }
+    }
+
+    /// The sequences of identity columns are not listed.
+    fn sequence(&mut self, relation: &Relation) {
+        let Kind::Sequence { declared, .. } = &relation.kind else { return };
+        if declared.kind != SequenceKind::Serial {
+            return;
+        }
+        self.rows.add();
+        let row = self.name("sequence", &relation.schema, &relation.name).set("data_type", declared.ty.to_string());
+        row.set("numeric_precision", 8 * declared.ty.length())
+            .set("numeric_precision_radix", 2)
+            .set("numeric_scale", 0);
+        row.set("start_value", declared.start.to_string()).set("increment", "1").set("cycle_option", "NO");
+        row.set("minimum_value", declared.min.to_string()).set("maximum_value", declared.max.to_string());
     }
 
     fn constraint(&mut self, view: &str, constraint: &Constraint) {
@@ -102,6 +128,8 @@ impl Writer<'_> {
                     Rule::Check(_) => ("CHECK", None),
                 };
                 self.add_for(table).set("constraint_type", kind).set("nulls_distinct", nulls_distinct);
+                self.rows.set("is_deferrable", yes(rule.deferral().is_deferrable()));
+                self.rows.set("initially_deferred", yes(rule.deferral() == Deferral::Deferred));
                 self.name("constraint", &table.schema, name);
             }
             ("key_column_usage", Rule::Key { .. } | Rule::Reference { .. }) => {
@@ -123,10 +151,16 @@ impl Writer<'_> {
                 }
             }
             ("referential_constraints", Rule::Reference { index, declared, .. }) => {
-                let on_delete = declared.on_delete.words();
-                self.rows.add().set("update_rule", "NO ACTION").set("delete_rule", on_delete);
+                self.rows
+                    .add()
+                    .set("update_rule", declared.on_update.words())
+                    .set("delete_rule", declared.on_delete.words());
+                self.rows.set("match_option", if declared.is_match_full { "FULL" } else { "NONE" });
                 self.name("constraint", &table.schema, name);
-                self.name("unique_constraint", &relations[index].schema, &relations[index].name);
+                let index = &relations[index];
+                if matches!(&index.kind, Kind::Index { declared, .. } if declared.is_constraint) {
+                    self.name("unique_constraint", &index.schema, &index.name);
+                }
             }
             ("check_constraints", Rule::Check(check)) => {
                 self.rows.add().set("check_clause", format!("({})", self.catalog.requalified(&check.condition)));

@@ -10,13 +10,17 @@ mod objects;
 mod operator_class;
 mod pg_catalog;
 mod pg_depend;
+mod pg_index;
 mod pg_type;
+mod state;
+
+pub use state::{Cursor, SessionState};
 
 use crate::tables::{PG_CATALOG, SearchPath, Tables};
 use layout::{Layout, Rows};
 use objects::Objects;
 use std::sync::{Arc, OnceLock};
-use vivarium_sql_engine::{self as engine, Row, Scan, Scanned};
+use vivarium_sql_engine::{self as engine, Result, Row, Scan, Scanned};
 
 /// The user and database of the session that reads the catalogs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,20 +57,18 @@ impl SystemCatalog {
         Some(engine::Table { rows, ..Layout::all()[at].table.clone() })
     }
 
-    /// Reads a table that [`SystemCatalog::table`] has returned; `None` for any other. `settings` supplies the names
-    /// and values of `pg_settings`.
-    pub fn scan(
-        &self,
-        table: &engine::Table,
-        scan: &Scan,
-        settings: impl FnOnce() -> Vec<(String, String)>,
-    ) -> Option<Scanned> {
-        let at = Layout::position(&table.schema, &table.name)?;
-        let current = (table.name == "pg_settings").then(|| pg_catalog::settings(&Layout::all()[at], settings()));
+    /// Reads a table that [`SystemCatalog::table`] has returned.
+    ///
+    /// # Errors
+    /// Those of `state`.
+    pub fn scan(&self, table: &engine::Table, scan: &Scan, state: &dyn SessionState) -> Result<Scanned> {
+        let at = Layout::position(&table.schema, &table.name).expect("the table is one of the catalogs");
+        let mut current = Rows::new(&Layout::all()[at]);
+        let current = state::fill(self, &table.name, state, &mut current)?.then(|| current.finish());
         let matches = |row: &&Row| scan.filter.as_ref().is_none_or(|filter| filter.matches(&|column| &row[column]));
         let rows = current.as_deref().unwrap_or_else(|| self.rows(at)).iter().filter(matches);
         let batch = rows.map(|row| scan.columns.iter().map(|column| row[*column].clone()).collect()).collect();
-        Some(Scanned { ordered: scan.order.is_empty(), batches: Box::new([Ok(batch)].into_iter()) })
+        Ok(Scanned { ordered: scan.order.is_empty(), batches: Box::new([Ok(batch)].into_iter()) })
     }
 
     fn objects(&self) -> &Objects {

@@ -3,12 +3,13 @@
 //! Invariant: the OID of a table or an enum derives from its ID, and survives schema changes. Others are sequential.
 
 use super::layout::Layout;
-use crate::tables::names::{self, Scope};
+use crate::tables::names;
 use crate::tables::{
-    Check, Column, Enum, Filled, ForeignKey, INFORMATION_SCHEMA, Index, IndexKind, PG_CATALOG, SCHEMA, Table, Tables,
-    quote,
+    Check, Column, Enum, Filled, ForeignKey, INFORMATION_SCHEMA, Index, IndexKind, PG_CATALOG, SCHEMA, Sequence,
+    SequenceKind, Table, Tables, quote,
 };
 use std::collections::BTreeMap;
+use vivarium_schema::catalog::Deferral;
 use vivarium_sql_engine::{self as engine, Type};
 
 pub(super) const PG_CATALOG_OID: u32 = 11;
@@ -58,17 +59,16 @@ pub(super) enum Kind {
     },
     SystemTable,
     SystemView,
+    /// `columns` has 0 for an expression.
     Index {
         table: u32,
         columns: Vec<i16>,
-        is_constraint: bool,
         declared: Index,
     },
     Sequence {
         table: u32,
         column: i16,
-        ty: Type,
-        start: i64,
+        declared: Sequence,
     },
 }
 
@@ -79,8 +79,10 @@ pub(super) struct Attribute {
     pub(super) sql: engine::Column,
     pub(super) not_null: bool,
     pub(super) default: Option<AttributeDefault>,
-    /// The start value, if it is an identity column.
-    pub(super) identity: Option<i64>,
+    /// Whether `default` is the expression of a generated column.
+    pub(super) is_generated: bool,
+    /// The sequence of an identity column.
+    pub(super) identity: Option<Sequence>,
     pub(super) description: Option<String>,
 }
 
@@ -137,14 +139,7 @@ impl Objects {
         }
         Layout::all().iter().for_each(|layout| objects.add_system_table(layout));
         tables.enums.iter().enumerate().for_each(|(at, each)| objects.add_enum(at, each));
-        let mut scope = Scope::default();
-        for table in &tables.tables {
-            let own = [&table.name].into_iter().chain(table.indexes.iter().map(|index| &index.name));
-            own.for_each(|name| drop(scope.take(&names::key(&table.schema, name))));
-        }
-        for (at, table) in tables.tables.iter().enumerate() {
-            objects.add_table(at, table, &mut scope);
-        }
+        tables.tables.iter().enumerate().for_each(|(at, table)| objects.add_table(at, table));
         tables.tables.iter().for_each(|table| objects.add_foreign_keys(tables, table));
         objects
     }
@@ -181,8 +176,7 @@ impl Objects {
     }
 
     fn add_enum(&mut self, at: usize, each: &Enum) {
-        let oid = FIRST_OID + 3 * each.id + 2;
-        let array = self.take_oid();
+        let (oid, array) = (each.oid(), each.array_oid());
         self.add_type(oid, &each.schema, each.name.clone(), Shape::Enum { at, array });
         self.add_type(array, &each.schema, format!("_{}", each.name), Shape::Array { element: oid });
     }
@@ -205,19 +199,21 @@ impl Objects {
         });
     }
 
-    fn add_table(&mut self, at: usize, table: &Table, scope: &mut Scope) {
+    fn add_table(&mut self, at: usize, table: &Table) {
         let (oid, row_type) = (table_oid(table), self.take_oid());
         let attributes = Vec::from_iter(table.columns.iter().enumerate().map(|(at, it)| self.attribute(at, it)));
-        for attribute in &attributes {
-            let Some(start) = attribute.identity else { continue };
-            let name = names::constraint(&table.name, [attribute.sql.name.as_str()], "seq");
-            let name = names::split(&scope.take(&names::key(&table.schema, &name))).1.to_owned();
-            let kind = Kind::Sequence { table: oid, column: attribute.number, ty: attribute.sql.ty, start };
-            let (oid, schema) = (self.take_oid(), table.schema.clone());
-            self.add(Relation { oid, schema, name, kind, attributes: Vec::new(), description: None });
+        for (at, column) in table.columns.iter().enumerate() {
+            let Some(sequence) = &column.sequence else { continue };
+            let kind = Kind::Sequence { table: oid, column: number(at), declared: sequence.clone() };
+            let (oid, schema, name) = (self.take_oid(), table.schema.clone(), sequence.name.clone());
+            let state = [("last_value", Type::Int8), ("log_cnt", Type::Int8), ("is_called", Type::Bool)];
+            let attributes = state.into_iter().enumerate().map(|(at, (name, ty))| Attribute {
+                not_null: true,
+                ..Attribute::plain(at, &engine::Column::new(name, ty))
+            });
+            self.add(Relation { oid, schema, name, kind, attributes: attributes.collect(), description: None });
         }
-        let declared = table.indexes.iter().filter(|index| index.kind <= IndexKind::Plain);
-        declared.for_each(|index| self.add_index(table, index));
+        table.indexes.iter().for_each(|index| self.add_index(table, index));
         for check in &table.checks {
             self.add_constraint(table, &check.name, &check.columns, Rule::Check(check.clone()));
         }
@@ -227,36 +223,33 @@ impl Objects {
     }
 
     fn attribute(&mut self, at: usize, column: &Column) -> Attribute {
-        let default = match (&column.filled, &column.insert_default) {
-            // PostgreSQL shows a literal in quotes with its type.
-            (Filled::Default(text), _) if text.starts_with('\'') => Some(format!("{text}::{}", column.sql.ty)),
-            (Filled::Default(text), _) | (_, Some(text)) => Some(text.clone()),
-            (Filled::Id, _) if !column.sql.hidden => Some(ID_DEFAULT.to_owned()),
-            _ => None,
-        };
-        let default = default.map(|text| AttributeDefault { oid: self.take_oid(), text });
-        let identity = if let Filled::Numbered(start) = column.filled { Some(start) } else { None };
-        let (not_null, description) = (!column.nullable, column.description.clone());
-        Attribute { not_null, default, identity, description, ..Attribute::plain(at, &column.sql) }
+        let of_id = (column.filled == Filled::Id && !column.sql.hidden).then(|| ID_DEFAULT.to_owned());
+        let text = column.generated.clone().or_else(|| column.default.clone()).or(of_id);
+        Attribute {
+            not_null: !column.nullable,
+            default: text.map(|text| AttributeDefault { oid: self.take_oid(), text }),
+            is_generated: column.generated.is_some(),
+            identity: column.sequence.clone().filter(|sequence| sequence.kind != SequenceKind::Serial),
+            description: column.description.clone(),
+            ..Attribute::plain(at, &column.sql)
+        }
     }
 
     fn add_index(&mut self, table: &Table, index: &Index) {
-        let (oid, is_constraint) = (self.take_oid(), index.is_constraint);
-        let columns = index.columns.iter().enumerate();
+        let names = index.elements.iter().map(|element| element.column.as_ref()).chain(index.include.iter().map(Some));
+        let positions = Vec::from_iter(names.map(|name| table.position(name?)));
+        let expression = engine::Column::new("expr", Type::Text);
+        let shown = positions.iter().map(|at| at.map_or(&expression, |at| &table.columns[at].sql));
+        let (oid, columns) = (self.take_oid(), positions.iter().map(|at| at.map_or(0, number)).collect());
         self.add(Relation {
             oid,
             schema: table.schema.clone(),
             name: index.name.clone(),
-            kind: Kind::Index {
-                table: table_oid(table),
-                columns: numbers(&index.columns),
-                is_constraint,
-                declared: index.clone(),
-            },
-            attributes: columns.map(|(at, column)| Attribute::plain(at, &table.columns[*column].sql)).collect(),
+            kind: Kind::Index { table: table_oid(table), columns, declared: index.clone() },
+            attributes: shown.enumerate().map(|(at, sql)| Attribute::plain(at, sql)).collect(),
             description: None,
         });
-        if is_constraint {
+        if index.is_constraint {
             self.add_constraint(table, &index.name, &index.columns, Rule::Key { index: oid, declared: index.clone() });
         }
     }
@@ -299,22 +292,25 @@ impl Relation {
     pub(super) fn columns(&self) -> impl Iterator<Item = &Attribute> {
         self.attributes.iter().filter(|attribute| attribute.number > 0)
     }
-
-    pub(super) fn column_list(&self) -> String {
-        names::list(self.columns().map(|attribute| &attribute.sql.name))
-    }
 }
 
 impl Attribute {
     fn plain(at: usize, sql: &engine::Column) -> Attribute {
         let number = if sql.hidden { -1 } else { number(at) };
-        Attribute { number, sql: sql.clone(), not_null: false, default: None, identity: None, description: None }
+        let ty = if sql.ty.enum_id().is_some_and(|id| id.is_text) { sql.ty.without_enum() } else { sql.ty };
+        let (sql, default, identity, description) = (engine::Column { ty, ..sql.clone() }, None, None, None);
+        Attribute { number, sql, not_null: false, default, is_generated: false, identity, description }
     }
 }
 
-/// The maximum value of an identity column.
-pub(super) fn sequence_max(ty: Type) -> i64 {
-    i64::MAX >> (64 - 8 * ty.length().clamp(2, 8))
+impl Rule {
+    pub(super) fn deferral(&self) -> Deferral {
+        match self {
+            Rule::Key { declared, .. } => declared.deferral,
+            Rule::Reference { declared, .. } => declared.deferral,
+            Rule::Check(_) => Deferral::Never,
+        }
+    }
 }
 
 fn table_oid(table: &Table) -> u32 {

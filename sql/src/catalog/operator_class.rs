@@ -38,7 +38,7 @@ pub(super) fn class_oid(method: &str, name: Option<&str>, ty: Type) -> u32 {
     let input = match ty {
         Type::Array(_) => ANY_ARRAY,
         Type::Varchar => Type::Text.oid(),
-        _ if ty.category() == 'E' && ty.oid() != Type::Text.oid() => ANY_ENUM,
+        Type::Enum(_) => ANY_ENUM,
         _ => ty.oid(),
     };
     let fits = |class: &Class| name.map_or(class.is_default && class.input == input, |name| class.name == name);

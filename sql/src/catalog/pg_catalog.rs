@@ -2,13 +2,14 @@
 
 use super::SystemCatalog;
 use super::functions::Style;
-use super::layout::{Layout, Rows};
-use super::objects::{DATABASE_OID, DATABASE_OWNER, Kind, Objects, PUBLIC_OID, Relation, Rule, Shape, sequence_max};
-use super::operator_class::{self, HEAP, class_oid, method_oid};
-use super::pg_depend;
+use super::layout::Rows;
+use super::objects::{DATABASE_OID, DATABASE_OWNER, Kind, Objects, PUBLIC_OID, Relation, Rule, Shape};
+use super::operator_class::{self, HEAP, method_oid};
 use super::pg_type::{self, DEFAULT_COLLATION, collation, is_by_value, procedures, storage};
-use crate::tables::IndexKind;
-use vivarium_sql_engine::{Row, Type, Value};
+use super::{pg_depend, pg_index};
+use crate::tables::{IndexKind, SequenceKind};
+use vivarium_schema::catalog::Deferral;
+use vivarium_sql_engine::{Type, Value};
 
 pub(super) const PG_ATTRDEF: u32 = 2604;
 pub(super) const PG_CLASS: u32 = 1259;
@@ -41,7 +42,7 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_class" => objects.relations.values().for_each(|relation| class(catalog, relation, rows)),
         "pg_attribute" => objects.relations.values().for_each(|relation| attributes(relation, rows)),
         "pg_attrdef" => defaults(catalog, rows),
-        "pg_index" => objects.relations.values().for_each(|relation| index(relation, rows)),
+        "pg_index" => objects.relations.values().for_each(|relation| pg_index::add(catalog, relation, rows)),
         "pg_constraint" => constraints(catalog, rows),
         "pg_description" => descriptions(catalog, rows),
         "pg_type" => pg_type::types(catalog, rows),
@@ -49,14 +50,6 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_depend" => pg_depend::dependencies(objects, rows),
         _ => objects.relations.values().for_each(|relation| listed(catalog, table, relation, rows)),
     }
-}
-
-pub(super) fn settings(layout: &'static Layout, settings: Vec<(String, String)>) -> Vec<Row> {
-    let mut rows = Rows::new(layout);
-    for (name, value) in settings {
-        rows.add().set("name", name).set("setting", value);
-    }
-    rows.finish()
 }
 
 fn namespaces(objects: &Objects, rows: &mut Rows) {
@@ -77,10 +70,10 @@ fn has_foreign_keys(objects: &Objects, table: u32) -> bool {
 }
 
 fn class(catalog: &SystemCatalog, relation: &Relation, rows: &mut Rows) {
-    let (kind, method) = match relation.kind {
+    let (kind, method) = match &relation.kind {
         Kind::Table { .. } | Kind::SystemTable => ("r", HEAP),
         Kind::SystemView => ("v", 0),
-        Kind::Index { .. } => ("i", method_oid("btree")),
+        Kind::Index { declared, .. } => ("i", method_oid(&declared.method)),
         Kind::Sequence { .. } => ("S", 0),
     };
     rows.add().set("oid", relation.oid).set("relname", &*relation.name);
@@ -101,7 +94,10 @@ fn attributes(relation: &Relation, rows: &mut Rows) {
         rows.set("atttypid", ty.oid()).set("atttypmod", attribute.sql.modifier).set("attlen", ty.length());
         rows.set("attndims", i32::from(matches!(ty, Type::Array(_)))).set("attbyval", is_by_value(ty));
         rows.set("attstorage", storage(ty)).set("attcollation", collation(ty)).set("attnotnull", attribute.not_null);
-        rows.set("atthasdef", attribute.default.is_some()).set("attidentity", attribute.identity.map_or("", |_| "d"));
+        rows.set("atthasdef", attribute.default.is_some());
+        let identity = attribute.identity.as_ref().map(|it| if it.kind == SequenceKind::Always { "a" } else { "d" });
+        rows.set("attidentity", identity.unwrap_or_default());
+        rows.set("attgenerated", if attribute.is_generated { "s" } else { "" });
     }
 }
 
@@ -115,19 +111,6 @@ fn defaults(catalog: &SystemCatalog, rows: &mut Rows) {
     }
 }
 
-fn index(relation: &Relation, rows: &mut Rows) {
-    let Kind::Index { table, columns, declared, .. } = &relation.kind else { return };
-    let kind = &declared.kind;
-    let zeros = Value::vector(columns.iter().map(|_| 0));
-    rows.add().set("indexrelid", relation.oid).set("indrelid", *table);
-    rows.set("indnatts", count(columns.len())).set("indnkeyatts", count(columns.len()));
-    rows.set("indisunique", *kind <= IndexKind::Unique).set("indisprimary", *kind == IndexKind::Primary);
-    rows.set("indkey", Value::vector(columns.iter().map(|number| i64::from(*number))));
-    rows.set("indcollation", Value::vector(relation.columns().map(|it| i64::from(collation(it.sql.ty)))));
-    rows.set("indclass", Value::vector(relation.columns().map(|it| i64::from(class_oid("btree", None, it.sql.ty)))));
-    rows.set("indoption", zeros);
-}
-
 fn constraints(catalog: &SystemCatalog, rows: &mut Rows) {
     let objects = catalog.objects();
     let array = |numbers: &[i16]| Value::array(numbers.iter().map(|number| Value::from(*number)));
@@ -135,6 +118,8 @@ fn constraints(catalog: &SystemCatalog, rows: &mut Rows) {
         rows.add().set("oid", *oid).set("conname", &*constraint.name).set("conrelid", constraint.table);
         rows.set("connamespace", objects.namespaces[&objects.relations[&constraint.table].schema]);
         rows.set("conkey", array(&constraint.columns)).set("connoinherit", !matches!(constraint.rule, Rule::Check(_)));
+        let deferral = constraint.rule.deferral();
+        rows.set("condeferrable", deferral.is_deferrable()).set("condeferred", deferral == Deferral::Deferred);
         rows.set("confupdtype", " ").set("confdeltype", " ").set("confmatchtype", " ");
         match &constraint.rule {
             Rule::Key { index, declared } => {
@@ -142,12 +127,9 @@ fn constraints(catalog: &SystemCatalog, rows: &mut Rows) {
             }
             Rule::Check(check) => rows.set("contype", "c").set("conbin", catalog.requalified(&check.condition)),
             Rule::Reference { target, columns, index, declared } => {
-                let on_delete = declared.on_delete.code();
-                rows.set("contype", "f")
-                    .set("confrelid", *target)
-                    .set("confkey", array(columns))
-                    .set("conindid", *index);
-                rows.set("confupdtype", "a").set("confdeltype", on_delete).set("confmatchtype", "s")
+                rows.set("contype", "f").set("confrelid", *target).set("confkey", array(columns));
+                rows.set("confupdtype", declared.on_update.code()).set("confdeltype", declared.on_delete.code());
+                rows.set("conindid", *index).set("confmatchtype", if declared.is_match_full { "f" } else { "s" })
             }
         };
     }
@@ -202,19 +184,14 @@ fn listed(catalog: &SystemCatalog, list: &str, relation: &Relation, rows: &mut R
             rows.add().set("relid", *table).set("schemaname", schema).set("relname", &*objects.relations[table].name);
             rows.set("indexrelid", relation.oid).set("indexrelname", name);
         }
-        ("pg_sequence", Kind::Sequence { ty, start, .. }) => {
-            rows.add().set("seqrelid", relation.oid).set("seqtypid", ty.oid()).set("seqstart", *start);
-            rows.set("seqmin", (*start).min(1)).set("seqmax", sequence_max(*ty));
-        }
-        ("pg_sequences", Kind::Sequence { ty, start, .. }) => {
-            rows.add().set("schemaname", schema).set("sequencename", name).set("sequenceowner", owner);
-            rows.set("data_type", ty.oid()).set("start_value", *start);
-            rows.set("min_value", (*start).min(1)).set("max_value", sequence_max(*ty));
+        ("pg_sequence", Kind::Sequence { declared, .. }) => {
+            rows.add().set("seqrelid", relation.oid).set("seqtypid", declared.ty.oid()).set("seqstart", declared.start);
+            rows.set("seqmin", declared.min).set("seqmax", declared.max).set("seqcache", declared.cache);
         }
         _ => {}
     }
 }
 
-fn count(count: usize) -> i16 {
+pub(super) fn count(count: usize) -> i16 {
     i16::try_from(count).unwrap_or(i16::MAX)
 }

@@ -3,6 +3,7 @@
 use super::layout::Rows;
 use super::objects::{Kind, Objects, Relation, Rule, Shape};
 use super::pg_catalog::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_TYPE};
+use crate::tables::SequenceKind;
 
 /// The OID of a catalog, that of an object in it, and the number of a column or 0.
 type Address = (u32, u32, i16);
@@ -42,19 +43,16 @@ fn of_relation(objects: &Objects, relation: &Relation, rows: &mut Rows) {
     let (own, schema) = ((PG_CLASS, relation.oid, 0), (PG_NAMESPACE, objects.namespaces[&relation.schema], 0));
     match &relation.kind {
         Kind::Table { .. } => add(rows, own, schema, NORMAL),
-        Kind::Index { table, columns, is_constraint: false, .. } => {
-            columns.iter().for_each(|number| add(rows, own, (PG_CLASS, *table, *number), AUTOMATIC));
-            return;
+        Kind::Index { table, declared, .. } if !declared.is_constraint => {
+            let columns = declared.columns.iter().map(|at| objects.relations[table].attributes[*at].number);
+            return columns.for_each(|number| add(rows, own, (PG_CLASS, *table, number), AUTOMATIC));
         }
-        Kind::Sequence { table, column, .. } => {
-            let attribute = objects.relations[table].attribute(*column);
+        Kind::Sequence { table, column, declared } => {
             add(rows, own, schema, NORMAL);
-            match attribute.and_then(|attribute| attribute.default.as_ref()) {
-                Some(default) => {
-                    add(rows, own, (PG_CLASS, *table, *column), AUTOMATIC);
-                    add(rows, (PG_ATTRDEF, default.oid, 0), own, NORMAL);
-                }
-                None => add(rows, own, (PG_CLASS, *table, *column), INTERNAL),
+            let kind = if declared.kind == SequenceKind::Serial { AUTOMATIC } else { INTERNAL };
+            add(rows, own, (PG_CLASS, *table, *column), kind);
+            if let Some(default) = objects.relations[table].attribute(*column).and_then(|it| it.default.as_ref()) {
+                add(rows, (PG_ATTRDEF, default.oid, 0), own, NORMAL);
             }
         }
         Kind::Index { .. } | Kind::SystemTable | Kind::SystemView => return,

@@ -1,6 +1,7 @@
 //! Maps PostgreSQL and MySQL column types to field types.
 
-use super::schema::{Schema, unqualified};
+use super::schema::Schema;
+use crate::tables::names::split;
 use crate::tables::value::{MODIFIER_OFFSET, scalar_type, type_check};
 use sqlparser::ast::{self, ArrayElemTypeDef, DataType};
 use vivarium_schema::Input;
@@ -46,12 +47,12 @@ impl Schema {
             return self.inline_enum(&format!("{table}_{column}"), &Vec::from_iter(labels.cloned())).map(of_enum);
         }
         if let DataType::Custom(name, _) = data_type
-            && let Ok(name) = unqualified(name)
+            && let Ok(name) = self.type_key(name)
         {
             if let Some(type_name) = self.enums.get(&name) {
                 return Ok(of_enum(type_name.clone()));
             }
-            if let Some(ty) = serial(&name) {
+            if let Some(ty) = serial(split(&name).1) {
                 return FieldType::of(ty, NO_MODIFIER).map(|found| FieldType { is_serial: true, ..found });
             }
         }

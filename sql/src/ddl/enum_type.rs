@@ -3,7 +3,7 @@
 use super::Dropping;
 use super::namespace::schema_argument;
 use super::naming::value_name;
-use super::schema::{Schema, check_name, has_dependents, named_type, texts, unqualified};
+use super::schema::{Schema, check_name, has_dependents, named_type, texts};
 use crate::tables::names::{self, Scope};
 use sqlparser::ast::{self, AlterTypeAddValuePosition as Position, AlterTypeOperation, ObjectName};
 use vivarium_schema::Input;
@@ -25,7 +25,8 @@ impl Schema {
                 Error::unsupported("a type other than an enum").with_hint("Use jsonb, or an embedded type of the SDL.")
             );
         };
-        self.create_enum(&unqualified(name)?, &Vec::from_iter(labels.iter().map(|label| label.value.clone()))).map(drop)
+        self.create_enum(&self.new_key(name)?, &Vec::from_iter(labels.iter().map(|label| label.value.clone())))
+            .map(drop)
     }
 
     /// Declares the enum of a MySQL column, and returns its name in the SDL.
@@ -36,7 +37,7 @@ impl Schema {
     }
 
     pub(super) fn alter_type(&mut self, alter: &ast::AlterType) -> Result<()> {
-        let name = unqualified(&alter.name)?;
+        let name = self.type_key(&alter.name)?;
         let type_name = self.enum_type(&name)?;
         match &alter.operation {
             AlterTypeOperation::Rename(rename) => {
@@ -71,7 +72,7 @@ impl Schema {
 
     pub(super) fn drop_types(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
         for name in names {
-            let name = unqualified(name)?;
+            let name = self.type_key(name)?;
             let type_name = match self.enum_type(&name) {
                 Err(error) if options.if_exists => {
                     self.notices.push(error.message + ", skipping");

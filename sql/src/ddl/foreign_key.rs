@@ -3,7 +3,7 @@
 use super::column::FIELDS_MAX;
 use super::constraint::{deferral, deferral_argument};
 use super::naming::camel_case;
-use super::schema::{ReferenceEntry, Schema, is_required, named_type, one_or_list, texts, unqualified};
+use super::schema::{ReferenceEntry, Schema, is_required, named_type, one_or_list, texts};
 use crate::tables::{IndexKind, can_refer, names};
 use sqlparser::ast::{ConstraintReferenceMatchKind, DataType, ForeignKeyConstraint, ReferentialAction};
 use vivarium_schema::Input;
@@ -210,7 +210,7 @@ impl Schema {
 
     /// The table and the unique columns that a foreign key refers to.
     pub(super) fn referenced(&self, constraint: &ForeignKeyConstraint) -> Result<(String, Vec<String>)> {
-        let target = unqualified(&constraint.foreign_table)?;
+        let target = self.relation_key(&constraint.foreign_table)?;
         let (entry, mut columns) =
             (self.records(&target)?, Vec::from_iter(constraint.referred_columns.iter().map(identifier)));
         if columns.is_empty() {

@@ -2,7 +2,8 @@
 
 use super::Dropping;
 use super::constraint::{beside, deferral, deferral_argument};
-use super::schema::{IndexEntry, Schema, has_dependents, list, one_or_list, texts, unqualified};
+use super::namespace::own_name;
+use super::schema::{IndexEntry, Schema, has_dependents, list, one_or_list, texts};
 use crate::tables::{Deferral, IndexKind, names};
 use sqlparser::ast::{self, Expr, Ident, IndexColumn, IndexType, ObjectName};
 use vivarium_schema::Input;
@@ -51,8 +52,8 @@ impl NewIndex<'_> {
 
 impl Schema {
     pub(super) fn create_index(&mut self, create: &ast::CreateIndex) -> Result<()> {
-        let table = unqualified(&create.table_name)?;
-        let name = create.name.as_ref().map(unqualified).transpose()?.map(|key| names::split(&key).1.to_owned());
+        let table = self.relation_key(&create.table_name)?;
+        let name = create.name.as_ref().map(own_name).transpose()?;
         let exists = |key: &str| self.has_relation(key) || self.find_index(key).is_ok();
         let is_link_table = self.table(&table)?.links.is_some();
         if let Some(name) = name.as_ref().filter(|name| create.if_not_exists && exists(&beside(&table, name))) {
@@ -147,7 +148,7 @@ impl Schema {
 
     pub(super) fn drop_indexes(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
         for name in names {
-            match self.find_index(&unqualified(name)?) {
+            match self.find_index(&self.relation_key(name)?) {
                 Ok((table, name)) => {
                     self.refuse_constraint_index(&table, &name)?;
                     self.drop_index(&table, &name, options)?;
@@ -189,8 +190,8 @@ impl Schema {
 
     pub(super) fn rename_index(&mut self, old: &ObjectName, new: &ObjectName) -> Result<()> {
         let missing = |error: Error| Error { code: SqlState::UNDEFINED_TABLE, ..error };
-        let (table, old) = self.find_index(&unqualified(old)?).map_err(missing)?;
-        self.rename_own_index(&table, &old, names::split(&unqualified(new)?).1)
+        let (table, old) = self.find_index(&self.relation_key(old)?).map_err(missing)?;
+        self.rename_own_index(&table, &old, &own_name(new)?)
     }
 
     /// Renames an index that is known to exist, and its constraint.

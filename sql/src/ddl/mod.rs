@@ -30,7 +30,7 @@ mod table;
 pub use print::print;
 pub use sequence::Restart;
 
-use crate::tables::names;
+use crate::tables::{SearchPath, names};
 use schema::Schema;
 use sqlparser::ast::{self, ObjectType, Statement};
 use vivarium_schema::Catalog;
@@ -98,6 +98,11 @@ impl Draft {
     /// Sets the time zone of the statements that follow.
     pub fn set_zone(&mut self, zone: &TimeZone) {
         self.schema.is_zone_utc = zone.to_fixed_offset().is_ok_and(|offset| offset.is_zero());
+    }
+
+    /// Sets the schemas in which the statements that follow look names up, and create objects.
+    pub fn set_search_path(&mut self, search_path: SearchPath) {
+        self.schema.search_path = search_path;
     }
 
     /// Applies a statement.
@@ -219,12 +224,12 @@ fn apply(schema: &mut Schema, statement: &Statement) -> Result<&'static str> {
 fn apply_command(schema: &mut Schema, command: &Command) -> Result<&'static str> {
     match command {
         Command::AlterSequence { name, if_exists, changes } => {
-            schema.alter_sequence(&schema::unqualified(name)?, *if_exists, changes).map(|()| "ALTER SEQUENCE")
+            schema.alter_sequence(&schema.relation_key(name)?, *if_exists, changes).map(|()| "ALTER SEQUENCE")
         }
         Command::AlterIdentity { table, if_exists, column, changes } => {
             schema.alter_identity((table, *if_exists), column, changes).map(|()| "ALTER TABLE")
         }
-        Command::AlterTypeOwner { name, .. } => schema.enum_type(&schema::unqualified(name)?).map(|_| "ALTER TYPE"),
+        Command::AlterTypeOwner { name, .. } => schema.enum_type(&schema.type_key(name)?).map(|_| "ALTER TYPE"),
         _ => Err(Error::unsupported("this statement")),
     }
 }

@@ -1,11 +1,11 @@
-//! `CREATE`, `ALTER` and `DROP SCHEMA`: `extend schema @sqlSchema`.
+//! `CREATE`, `ALTER` and `DROP SCHEMA`, as `extend schema @sqlSchema`, and the keys that names of statements stand for.
 //!
 //! Invariant: the schema of every table and enum of a draft exists.
 
 use super::Dropping;
 use super::schema::{Schema, check_name, has_dependents, texts};
 use crate::tables::names::{self, split};
-use crate::tables::{BUILT_IN_SCHEMAS, SCHEMA};
+use crate::tables::{BUILT_IN_SCHEMAS, PG_CATALOG, SCHEMA};
 use sqlparser::ast::{AlterSchema, AlterSchemaOperation, Ident, ObjectName, SchemaName};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::{Directive, Item};
@@ -70,7 +70,9 @@ impl Schema {
         let is_inside = |key: &&String| dropped.iter().any(|name| name == split(key).0);
         let tables = Vec::from_iter(self.tables.keys().filter(is_inside).cloned());
         let enums = Vec::from_iter(self.enums.keys().filter(is_inside).cloned());
-        for (what, key) in tables.iter().map(|key| ("table", key)).chain(enums.iter().map(|key| ("type", key))) {
+        let sequences = Vec::from_iter(self.unowned_sequences().iter().filter(is_inside).cloned());
+        let kinds = [("table", &tables), ("type", &enums), ("sequence", &sequences)];
+        for (what, key) in kinds.into_iter().flat_map(|(what, keys)| keys.iter().map(move |key| (what, key))) {
             if !options.cascade {
                 return Err(has_dependents(&format!("schema {}", split(key).0), &format!("{what} {key}"))
                     .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
@@ -79,8 +81,46 @@ impl Schema {
         }
         self.drop_tables(&written(&tables), options)?;
         self.drop_types(&written(&enums), options)?;
+        self.drop_sequences(&written(&sequences), options)?;
         dropped.iter().for_each(|name| self.remove_namespace(name));
         Ok(())
+    }
+
+    /// The key of the table or the index that a statement names. It need not exist.
+    pub(super) fn relation_key(&self, name: &ObjectName) -> Result<String> {
+        self.relation_key_of(&object_name(name)?)
+    }
+
+    pub(super) fn relation_key_of(&self, path: &[String]) -> Result<String> {
+        self.find_key(path, &|key| self.has_relation(key))
+    }
+
+    /// As [`Schema::relation_key`], for an enum.
+    pub(super) fn type_key(&self, name: &ObjectName) -> Result<String> {
+        self.find_key(&object_name(name)?, &|key| self.enums.contains_key(key))
+    }
+
+    /// The key of an object that a statement creates.
+    pub(super) fn new_key(&self, name: &ObjectName) -> Result<String> {
+        let path = object_name(name)?;
+        let [name] = &path[..] else { return self.find_key(&path, &|_| false) };
+        let schema = self.search_path.listed().find(|schema| self.has_namespace(schema));
+        let missing = || Error::new(SqlState::INVALID_SCHEMA_NAME, "no schema has been selected to create in");
+        Ok(names::key(schema.ok_or_else(missing)?, name))
+    }
+
+    /// The key of the first object on the search path that exists, or else one of a schema that lacks the object.
+    pub(super) fn find_key(&self, path: &[String], exists: &dyn Fn(&str) -> bool) -> Result<String> {
+        match path {
+            [name] => {
+                let schemas = || self.search_path.listed().filter(|schema| self.has_namespace(schema));
+                let keys = || schemas().map(|schema| names::key(schema, name));
+                let lacking = || keys().last().unwrap_or_else(|| names::key(PG_CATALOG, name));
+                Ok(keys().find(|key| exists(key)).unwrap_or_else(lacking))
+            }
+            [schema, name] => Ok(names::key(schema, name)),
+            _ => Err(Error::syntax("improper qualified name")),
+        }
     }
 
     /// Rejects the key of a new table or type unless its schema can hold it.
@@ -110,6 +150,15 @@ impl Schema {
         directives.filter(|each| each.name == DIRECTIVE).flat_map(|each| texts(each.argument("name"))).collect()
     }
 
+    /// The keys of the sequences that wait for a column.
+    fn unowned_sequences(&self) -> Vec<String> {
+        let key = |item: &Item| {
+            let [name, schema] = ["name", "schema"].map(|argument| texts(item.argument("sequence", argument)).pop());
+            Some(names::key(schema.as_deref().unwrap_or(SCHEMA), &name?))
+        };
+        self.outline.definitions.iter().filter_map(key).collect()
+    }
+
     fn remove_namespace(&mut self, name: &str) {
         let declares = |each: &Directive| each.name == DIRECTIVE && texts(each.argument("name")) == [name];
         let definitions = &mut self.outline.definitions;
@@ -118,6 +167,15 @@ impl Schema {
         if definitions[at].directives.is_empty() {
             self.outline.remove(at);
         }
+    }
+}
+
+/// The name of an object that stays in the schema of its table, or where it is.
+pub(super) fn own_name(name: &ObjectName) -> Result<String> {
+    match &object_name(name)?[..] {
+        [name] => Ok(name.clone()),
+        [schema, name] if schema == SCHEMA => Ok(name.clone()),
+        _ => Err(Error::syntax("this name cannot have a schema")),
     }
 }
 

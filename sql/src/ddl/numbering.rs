@@ -1,7 +1,7 @@
 //! The options of a sequence, between SQL and `@sequence`.
 
 use super::default::{Constant, constant};
-use super::schema::{texts, unqualified_path};
+use super::schema::texts;
 use crate::tables::SequenceKind;
 use crate::tables::declaration::{integer_max, integer_type};
 use sqlparser::ast::{DataType, Expr, GeneratedAs, SequenceOptions};
@@ -65,8 +65,7 @@ impl Numbering {
 
     pub(super) fn set(&mut self, option: &SequenceOptions) -> Result<()> {
         if let Some(path) = sequence_name(option) {
-            let key = unqualified_path(&Vec::from_iter(path.iter().map(identifier)))?;
-            self.name = Some(crate::tables::names::split(&key).1.to_owned());
+            self.name = path.last().map(identifier);
             return Ok(());
         }
         match option {

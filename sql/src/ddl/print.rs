@@ -1,16 +1,18 @@
 //! Prints a catalog as DDL that PostgreSQL accepts, and from which [`super::Draft`] recreates the same tables.
 
-use crate::tables::names::{self, literal};
-use crate::tables::{Column, Filled, Table, Tables, quote};
+use crate::tables::names::{self, literal, qualified};
+use crate::tables::{Column, Filled, ForeignKey, Table, Tables, quote};
 use vivarium_schema::Catalog;
 
 /// The types, tables, foreign keys, indexes and comments of a catalog. Rules, history, expiry and the expressions of
 /// computed fields cannot be expressed and are omitted.
 pub fn print(catalog: &Catalog) -> String {
     let tables = Tables::of(catalog);
-    let mut blocks = Vec::new();
+    let schemas = tables.schemas.iter().map(|name| format!("CREATE SCHEMA {};\n", quote(name)));
+    let mut blocks = vec![schemas.collect::<String>()];
     for each in &tables.enums {
-        let (name, labels) = (quote(&each.name), Vec::from_iter(each.labels.iter().map(|label| literal(label))));
+        let (name, labels) =
+            (qualified(&each.schema, &each.name), Vec::from_iter(each.labels.iter().map(|label| literal(label))));
         let create = format!("CREATE TYPE {name} AS ENUM ({});\n", labels.join(", "));
         blocks.push(create + &comment(&format!("TYPE {name}"), each.description.as_ref()));
     }
@@ -22,7 +24,11 @@ pub fn print(catalog: &Catalog) -> String {
         known.map(|key| {
             let columns = key.columns.iter().map(|at| table.columns[*at].sql.name.as_str());
             let named = constraint(&key.name, &names::constraint(&table.name, columns, "fkey"));
-            format!("ALTER TABLE {} ADD {named}{};\n", quote(&table.name), key.definition(table))
+            format!(
+                "ALTER TABLE {} ADD {named}{};\n",
+                qualified(&table.schema, &table.name),
+                reference(&tables, table, key)
+            )
         })
     });
     blocks.push(keys.collect());
@@ -32,7 +38,7 @@ pub fn print(catalog: &Catalog) -> String {
 }
 
 fn create_table(tables: &Tables, table: &Table) -> String {
-    let name = quote(&table.name);
+    let name = qualified(&table.schema, &table.name);
     let shown = || table.columns.iter().filter(|column| !column.sql.hidden);
     let mut lines = Vec::from_iter(shown().map(|column| column_definition(tables, column)));
     let mut after = String::new();
@@ -50,7 +56,7 @@ fn create_table(tables: &Tables, table: &Table) -> String {
     lines.extend(checks.iter().map(|check| format!("CONSTRAINT {} CHECK ({})", quote(&check.name), check.pretty)));
     if table.links.is_some() {
         let known = table.foreign_keys.iter().filter(|key| has_printed_target(tables, key));
-        lines.extend(known.map(|key| key.definition(table)));
+        lines.extend(known.map(|key| reference(tables, table, key)));
     }
     after += &comment(&format!("TABLE {name}"), table.description.as_ref());
     after.extend(shown().map(|it| comment(&format!("COLUMN {name}.{}", quote(&it.sql.name)), it.description.as_ref())));
@@ -60,7 +66,11 @@ fn create_table(tables: &Tables, table: &Table) -> String {
 fn column_definition(tables: &Tables, column: &Column) -> String {
     let mut text = format!("{} ", quote(&column.sql.name));
     text += &match tables.enums.iter().find(|each| Some(each.id) == column.enum_type()) {
-        Some(each) => format!("{}{}", quote(&each.name), if column.sql.ty.element().is_some() { "[]" } else { "" }),
+        Some(each) => format!(
+            "{}{}",
+            qualified(&each.schema, &each.name),
+            if column.sql.ty.element().is_some() { "[]" } else { "" }
+        ),
         None => column.sql.ty.with_modifier(column.sql.modifier),
     };
     match (&column.filled, &column.insert_default) {
@@ -76,10 +86,15 @@ fn column_definition(tables: &Tables, column: &Column) -> String {
 }
 
 /// Whether the columns that a foreign key refers to are printed.
-fn has_printed_target(tables: &Tables, key: &crate::tables::ForeignKey) -> bool {
+fn has_printed_target(tables: &Tables, key: &ForeignKey) -> bool {
     let is_shown =
         |target: &Table, name: &String| target.position(name).is_some_and(|at| !target.columns[at].sql.hidden);
-    tables.table(&key.target_table).is_some_and(|target| key.target_columns.iter().all(|name| is_shown(target, name)))
+    tables.of_collection(key.target).is_some_and(|target| key.target_columns.iter().all(|name| is_shown(target, name)))
+}
+
+fn reference(tables: &Tables, table: &Table, key: &ForeignKey) -> String {
+    let target = tables.of_collection(key.target).expect("only keys with a printed target are printed");
+    key.definition_with(table, &qualified(&target.schema, &target.name))
 }
 
 fn constraint(name: &str, derived: &str) -> String {

@@ -4,13 +4,12 @@
 
 use super::steps::Fill;
 use super::{Emptiness, invalid_schema};
-use crate::tables::{self, IndexKind, Start, Table, Tables, names};
-use sqlparser::ast::ObjectName;
+use crate::tables::{self, IndexKind, SearchPath, Start, Table, Tables, names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use vivarium_schema::sdl::outline::{Item, Outline};
 use vivarium_schema::{Catalog, Input, sdl};
-use vivarium_sql_engine::{self as engine, Error, Result, SqlState, object_name};
+use vivarium_sql_engine::{self as engine, Error, Result, SqlState};
 use vivarium_storage::CollectionId;
 
 #[derive(Clone, Debug, Default)]
@@ -36,6 +35,7 @@ pub(super) struct Schema {
     pub(super) converted: BTreeSet<(String, String)>,
     /// Whether the session's time zone is UTC, in which the SDL converts times.
     pub(super) is_zone_utc: bool,
+    pub(super) search_path: SearchPath,
     pub(super) must_be_empty: Vec<Emptiness>,
     /// The notices of the current statement.
     pub(super) notices: Vec<String>,
@@ -346,19 +346,6 @@ pub(super) fn one_or_list(texts: &[String]) -> Input {
 
 pub(super) fn list(texts: &[String]) -> Input {
     Input::List(texts.iter().cloned().map(Input::String).collect())
-}
-
-/// The key of a table, an index or a type.
-pub(super) fn unqualified(name: &ObjectName) -> Result<String> {
-    unqualified_path(&object_name(name)?)
-}
-
-pub(super) fn unqualified_path(path: &[String]) -> Result<String> {
-    match path {
-        [name] => Ok(name.clone()),
-        [schema, name] => Ok(names::key(schema, name)),
-        _ => Err(Error::syntax("improper qualified name")),
-    }
 }
 
 /// Rejects a name that `@table`, `@column` and `@sql` would reject.

@@ -8,7 +8,7 @@ use super::column::drop_default;
 use super::default::{Constant, constant};
 use super::namespace::schema_argument;
 use super::numbering::{Numbering, identity_kind, integer, invalid};
-use super::schema::{Schema, has_dependents, texts, unqualified, unqualified_path};
+use super::schema::{Schema, has_dependents, texts};
 use crate::tables::{SCHEMA, SequenceKind, names};
 use sqlparser::ast::{DataType, Expr, Ident, ObjectName, SequenceOptions};
 use sqlparser::dialect::PostgreSqlDialect;
@@ -62,7 +62,7 @@ impl Schema {
         let Some(Constant::Text(written)) = written else { return Err(Error::unsupported("this call of nextval")) };
         let name =
             Parser::new(&PostgreSqlDialect {}).try_with_sql(&written).and_then(|mut it| it.parse_object_name(false));
-        let key = unqualified(&name.map_err(|_| Error::new(SqlState::INVALID_NAME, "invalid name syntax"))?)?;
+        let key = self.relation_key(&name.map_err(|_| Error::new(SqlState::INVALID_NAME, "invalid name syntax"))?)?;
         self.change_owner(&key, Some((table, column)))?;
         let field = self.own_field(table, column)?;
         count(self.member(table, &field));
@@ -87,7 +87,7 @@ impl Schema {
         options: &[SequenceOptions],
         owner: Option<&ObjectName>,
     ) -> Result<()> {
-        let key = unqualified(name)?;
+        let key = self.new_key(name)?;
         if if_not_exists && self.has_relation(&key) {
             self.notices.push(format!("relation \"{key}\" already exists, skipping"));
             return Ok(());
@@ -143,7 +143,7 @@ impl Schema {
         column: &Ident,
         changes: &[SequenceChange],
     ) -> Result<()> {
-        let (table, column) = (unqualified(table)?, identifier(column));
+        let (table, column) = (self.relation_key(table)?, identifier(column));
         if if_exists && !self.tables.contains_key(&table) {
             self.notices.push(format!("relation \"{table}\" does not exist, skipping"));
             return Ok(());
@@ -165,7 +165,7 @@ impl Schema {
 
     pub(super) fn drop_sequences(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
         for name in names {
-            let key = unqualified(name)?;
+            let key = self.relation_key(name)?;
             if options.if_exists && !self.has_sequence(&key) {
                 self.notices.push(format!("sequence \"{key}\" does not exist, skipping"));
                 continue;
@@ -227,7 +227,7 @@ impl Schema {
     fn owned_by(&mut self, key: &str, owner: Option<&ObjectName>) -> Result<()> {
         let path = owner.map(object_name).transpose()?.unwrap_or_default();
         match path.split_last() {
-            Some((column, table)) => self.change_owner(key, Some((&unqualified_path(table)?, column))),
+            Some((column, table)) => self.change_owner(key, Some((&self.relation_key_of(table)?, column))),
             None => self.change_owner(key, None),
         }
     }

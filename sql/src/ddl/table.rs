@@ -1,13 +1,13 @@
 //! `CREATE`, `ALTER` and `DROP TABLE`, and `COMMENT`.
 
 use super::Dropping;
-use super::namespace::schema_argument;
+use super::namespace::{own_name, schema_argument};
 use super::numbering::Numbering;
-use super::schema::{Entry, Schema, Slot, has_dependents, list, unqualified, unqualified_path};
+use super::schema::{Entry, Schema, Slot, has_dependents, list};
 use crate::tables::names;
 use sqlparser::ast::{
-    self, AlterTableOperation as Operation, ColumnDef, ColumnOption, CommentDef, CommentObject, DropBehavior,
-    ObjectName, SqlOption,
+    self, AlterTableOperation as Operation, ColumnOption, CommentDef, CommentObject, DropBehavior, ObjectName,
+    SqlOption,
 };
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;
@@ -19,7 +19,7 @@ const TYPES_MAX: usize = 1_000;
 impl Schema {
     pub(super) fn create_table(&mut self, create: &ast::CreateTable) -> Result<()> {
         refuse_variants(create)?;
-        let table = unqualified(&create.name)?;
+        let table = self.new_key(&create.name)?;
         if create.if_not_exists && self.has_relation(&table) {
             self.notices.push(format!("relation \"{table}\" already exists, skipping"));
             return Ok(());
@@ -46,7 +46,7 @@ impl Schema {
     }
 
     pub(super) fn alter_table(&mut self, alter: &ast::AlterTable) -> Result<()> {
-        let mut table = unqualified(&alter.name)?;
+        let mut table = self.relation_key(&alter.name)?;
         // `pg_dump` names the owner of a sequence so.
         if matches!(alter.operations[..], [Operation::OwnerTo { .. }]) && self.has_sequence(&table) {
             return Ok(());
@@ -61,7 +61,7 @@ impl Schema {
                 Operation::RenameTable {
                     table_name: ast::RenameTableNameKind::To(name) | ast::RenameTableNameKind::As(name),
                 } => {
-                    table = self.rename_table(&table, names::key(names::split(&table).0, &unqualified(name)?))?;
+                    table = self.rename_table(&table, names::key(names::split(&table).0, &own_name(name)?))?;
                 }
                 other => self.alter(&table, other)?,
             }
@@ -72,7 +72,7 @@ impl Schema {
     pub(super) fn drop_tables(&mut self, names: &[ObjectName], options: Dropping) -> Result<()> {
         let mut tables = Vec::new();
         for name in names {
-            let name = unqualified(name)?;
+            let name = self.relation_key(name)?;
             if self.tables.contains_key(&name) {
                 tables.push(name);
             } else if options.if_exists {
@@ -117,19 +117,19 @@ impl Schema {
         let (path, comment) = (object_name(name)?, comment.filter(|text| !text.is_empty()));
         let item = match (kind, path.split_last()) {
             (CommentObject::Table, _) => {
-                let table = unqualified_path(&path)?;
+                let table = self.relation_key_of(&path)?;
                 match self.table(&table)?.links.clone() {
                     Some(field) => self.member(&table, &field),
                     None => self.item(&table),
                 }
             }
             (CommentObject::Column, Some((column, table))) => {
-                let table = unqualified_path(table)?;
+                let table = self.relation_key_of(table)?;
                 let field = self.own_field(&table, column)?;
                 self.member(&table, &field)
             }
             (CommentObject::Type, _) => {
-                let type_name = self.enum_type(&unqualified_path(&path)?)?;
+                let type_name = self.enum_type(&self.type_key(name)?)?;
                 self.definition_mut(&type_name)
             }
             _ => return Err(Error::unsupported(format_args!("COMMENT ON {kind}"))),

@@ -7,7 +7,7 @@ use super::mapping::field;
 use super::source::SourceSchema;
 use super::translate::{Detail, Timestamps, Translator, quote, reason};
 use crate::tables::names::literal;
-use crate::tables::{self, Tables};
+use crate::tables::{self, SCHEMA, Tables};
 use std::collections::BTreeSet;
 use vivarium_schema::Catalog;
 
@@ -36,7 +36,7 @@ pub fn extend(source: &SourceSchema, catalog: &Catalog, timestamps: Timestamps) 
     let added = tables.iter().flat_map(|place| translator.table(*place).stored());
     let added = added.chain(columns.iter().map(|(_, column)| *column));
     for name in BTreeSet::from_iter(added.filter_map(|column| column.enum_name.as_ref())) {
-        if here.enum_named(&translator.enums[name]).is_none() {
+        if here.enum_named(SCHEMA, &translator.enums[name]).is_none() {
             translator.create_enum(name);
         }
     }

@@ -30,6 +30,11 @@ impl StatementText {
         StatementText { script: script[..script.floor_char_boundary(KEPT_BYTES_MAX)].into(), position: 0 }
     }
 
+    /// The beginning of its script.
+    pub fn script(&self) -> Arc<str> {
+        Arc::clone(&self.script)
+    }
+
     /// Another statement of the same script.
     pub fn at(&self, position: usize) -> StatementText {
         StatementText { script: Arc::clone(&self.script), position }

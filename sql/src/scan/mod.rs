@@ -44,9 +44,9 @@ pub(crate) struct SchemaCache(Mutex<VecDeque<Arc<Schema>>>);
 
 impl SchemaCache {
     /// The schema of a transaction's caller. Plans stay valid as long as it is the same `Arc`.
-    pub fn of(&self, transaction: &Interactive) -> Arc<Schema> {
+    pub fn of(&self, transaction: &Interactive, search_path: SearchPath) -> Arc<Schema> {
         let catalog = transaction.catalog();
-        let search_path = SearchPath::default();
+        let search_path = search_path.existing(&transaction.whole_catalog().sql_schemas);
         let mut cached = lock(&self.0);
         let found = cached.iter().position(|it| Arc::ptr_eq(&it.catalog, catalog) && it.search_path == search_path);
         let schema = match found.and_then(|at| cached.remove(at)) {

@@ -1,7 +1,7 @@
 //! One transaction as the engine sees it: tables, catalogs, and the functions of the session.
 
 use super::{Schema, TableScan, sequence};
-use crate::catalog::SystemCatalog;
+use crate::catalog::{Cursor, SessionState, SystemCatalog};
 use crate::port::lock;
 use crate::session::memory::Held;
 use crate::session::{Context, functions};
@@ -28,17 +28,17 @@ pub(crate) struct TableSource {
 
 impl TableSource {
     pub fn new(context: Arc<Context>, transaction: Interactive) -> TableSource {
-        let (schema, now) = (context.port.schemas.of(&transaction), transaction.now_micros());
+        let (schema, now) = (context.port.schemas.of(&transaction, context.search_path()), transaction.now_micros());
         let memory = Arc::new(Mutex::new(context.hold()));
         TableSource { context, schema, memory, transaction: Arc::new(Mutex::new(Some(transaction))), now }
     }
 
-    /// Follows the transaction to its current schema, after DDL or a rollback to a savepoint.
+    /// Follows the transaction to its current schema and search path, after DDL, `SET` or a rollback to a savepoint.
     pub fn refresh(&mut self) {
-        if let Some(open) = lock(&self.transaction).as_ref()
-            && !Arc::ptr_eq(open.catalog(), &self.schema.catalog)
-        {
-            self.schema = self.context.port.schemas.of(open);
+        let Some(open) = &*lock(&self.transaction) else { return };
+        let search_path = self.context.search_path().existing(&open.whole_catalog().sql_schemas);
+        if !Arc::ptr_eq(open.catalog(), &self.schema.catalog) || search_path != self.schema.search_path {
+            self.schema = self.context.port.schemas.of(open, search_path);
         }
     }
 
@@ -128,6 +128,20 @@ impl Session for TableSource {
     }
 }
 
+impl SessionState for TableSource {
+    fn settings(&self) -> Vec<(String, String)> {
+        self.context.settings().all()
+    }
+
+    fn cursors(&self) -> Vec<Arc<Cursor>> {
+        self.context.cursors()
+    }
+
+    fn last_value(&self, table: &tables::Table, column: usize) -> Result<Option<i64>> {
+        self.last_number(table, column)
+    }
+}
+
 impl DataSource for TableSource {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
         let look = |schema: &str| match self.schema.tables.table_in(schema, name) {
@@ -138,14 +152,14 @@ impl DataSource for TableSource {
         self.schema.search_path.find(schema, look).transpose()
     }
 
-    fn named_type(&self, name: &str) -> Option<Type> {
-        self.schema.tables.enum_named(name).map(|each| Type::Enum(EnumId { oid: each.oid(), is_text: false }))
+    fn named_type(&self, schema: Option<&str>, name: &str) -> Option<Type> {
+        let found = self.schema.search_path.find(schema, |schema| self.schema.tables.enum_named(schema, name));
+        found.map(|each| Type::Enum(EnumId { oid: each.oid(), is_text: false }))
     }
 
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
         if is_system(table) {
-            let scanned = self.system().scan(table, scan, || self.context.settings().all());
-            return Ok(scanned.expect("a table of a system schema is one of the catalogs"));
+            return self.system().scan(table, scan, self);
         }
         let table = match self.schema.table(&[&table.schema, &table.name]) {
             Ok(table) => table,

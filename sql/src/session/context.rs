@@ -2,13 +2,14 @@
 
 use super::settings::Settings;
 use super::sqlstate::{cancelled_by_admin, of_abort, of_failure, timed_out};
-use crate::catalog::{SessionUser, SystemCatalog};
+use crate::catalog::{Cursor, SessionUser, SystemCatalog};
 use crate::port::{Backend, Departure, Guard, Permit, Port, RunningStatement, StatementText, lock};
 use crate::scan::{Schema, SessionNumbers};
+use crate::tables::SearchPath;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::task::Poll;
 use std::time::Duration;
 use vivarium_schema::memory::MemoryBudget;
@@ -38,6 +39,8 @@ pub(crate) struct Context {
     pub(super) settings: Mutex<Settings>,
     pub(super) turn: Mutex<Turn>,
     pub(super) locks: Mutex<super::advisory::Locks>,
+    /// For `pg_cursors`. Each lives as long as its portal.
+    pub(super) cursors: Mutex<Vec<Weak<Cursor>>>,
     /// The system catalogs of the schema that was used last.
     pub(super) system: Mutex<Option<(Arc<Schema>, Arc<SystemCatalog>)>>,
 }
@@ -110,6 +113,10 @@ impl Context {
         lock(&self.settings)
     }
 
+    pub fn search_path(&self) -> SearchPath {
+        SearchPath::parse(self.settings().value("search_path"), &self.user)
+    }
+
     pub fn deadline(&self) -> Instant {
         lock(&self.turn).deadline
     }
@@ -120,6 +127,19 @@ impl Context {
 
     pub(super) fn elapsed(&self) -> Duration {
         runtime::now() - self.began()
+    }
+
+    /// The open cursors.
+    pub fn cursors(&self) -> Vec<Arc<Cursor>> {
+        lock(&self.cursors).iter().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Lists a cursor until the result is dropped.
+    pub(super) fn list_cursor(&self, cursor: Cursor) -> Arc<Cursor> {
+        let (cursor, mut listed) = (Arc::new(cursor), lock(&self.cursors));
+        listed.retain(|each| each.strong_count() > 0);
+        listed.push(Arc::downgrade(&cursor));
+        cursor
     }
 
     /// The system catalogs of a schema, as this session sees them.

@@ -4,6 +4,7 @@ use super::portal::{Lifetime, PortalState, StatementResult, Tag};
 use super::statement::{Plan, Statement};
 use super::transaction::Block;
 use super::{ScriptLimits, Session, SessionStep};
+use crate::catalog::Cursor;
 use crate::port::message::Formats;
 use crate::port::wire::SessionError;
 use crate::scan::TableSource;
@@ -173,13 +174,31 @@ impl Session<'_> {
                     execution.rows(query)?,
                     source,
                 )));
-                self.portals.open(&identifier(&stmts[0].names[0]), state, Formats::default(), lifetime)?;
+                self.open_cursor(identifier(&stmts[0].names[0]), statement, state, lifetime)?;
                 self.portals.check_bounds(self.context.held_bytes_max())?;
                 StatementResult::done("DECLARE CURSOR")
             }
             (Plan::Copy(copy), _) => self.copy_out(copy, &source, &execution)?,
             (Plan::Declare(_), _) => unreachable!("the plan matches its statement"),
         })
+    }
+
+    fn open_cursor(
+        &mut self,
+        name: String,
+        statement: &Statement,
+        mut state: PortalState,
+        lifetime: Lifetime,
+    ) -> Result<()> {
+        if let PortalState::Executed(result) = &mut state {
+            result.listed = Some(self.context.list_cursor(Cursor {
+                name: name.clone(),
+                statement: statement.text.script(),
+                is_holdable: lifetime == Lifetime::Holdable,
+                created_micros: self.context.port.runtime.now_micros().cast_signed(),
+            }));
+        }
+        self.portals.open(&name, state, Formats::default(), lifetime).map(drop)
     }
 
     /// Whether a statement only reads, and no commit that the client has already asked for depends on it.

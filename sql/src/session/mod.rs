@@ -101,6 +101,7 @@ impl<'w> Session<'w> {
             system: Mutex::default(),
             numbers: Mutex::default(),
             locks: Mutex::default(),
+            cursors: Mutex::default(),
             port: port.clone(),
             database,
             database_name: startup.database,

@@ -5,11 +5,13 @@
 use super::memory::Held;
 use super::statement::Statement;
 use super::transaction::check_name;
+use crate::catalog::Cursor;
 use crate::port::StatementText;
 use crate::port::message::Formats;
 use crate::scan::TableSource;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
+use std::sync::Arc;
 use vivarium_schema::memory::MemoryBudget;
 use vivarium_sql_engine::{Column, Error, MemoryAccount, Result, Row, Rows, SqlState, Value};
 
@@ -35,6 +37,8 @@ pub(super) struct StatementResult {
     rest: Option<Rows>,
     /// Why the rest cannot be computed.
     failure: Option<Error>,
+    /// Keeps a cursor in `pg_cursors`.
+    pub listed: Option<Arc<Cursor>>,
 }
 
 #[derive(Default)]

@@ -62,7 +62,9 @@ impl Tables {
     /// The type of a column with its modifier, as `format_type` returns it.
     pub fn type_name(&self, column: &engine::Column) -> String {
         match self.enum_of(column.ty).filter(|_| column.ty.enum_id().is_some_and(|id| !id.is_text)) {
-            Some(each) => quote(&each.name) + if column.ty.element().is_some() { "[]" } else { "" },
+            Some(each) => {
+                names::qualified(&each.schema, &each.name) + if column.ty.element().is_some() { "[]" } else { "" }
+            }
             None => column.ty.with_modifier(column.modifier),
         }
     }
@@ -100,7 +102,7 @@ pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
             _ => None,
         });
         let taken = table.indexes.iter().map(|index| &index.name).chain(sequences).chain([&table.name]);
-        taken.for_each(|name| drop(relations.take(name)));
+        taken.for_each(|name| drop(relations.take(&names::key(&table.schema, name))));
     }
     let mut tables = std::mem::take(&mut all.tables);
     for table in &mut tables {
@@ -108,12 +110,13 @@ pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
         for column in &mut table.columns {
             let Start::Field(path) = &column.start else { continue };
             let field = collection.field_at(catalog, path).expect("a column is made of a field");
-            let derived = || relations.take(&names::constraint(&table.name, [column.sql.name.as_str()], "seq"));
+            let wanted = names::constraint(&table.name, [column.sql.name.as_str()], "seq");
+            let derived = || names::split(&relations.take(&names::key(&table.schema, &wanted))).1.to_owned();
             column.sequence = sequence(field, column.sql.ty, derived);
             if field.computed.is_some() {
                 column.generated = field.column.as_ref().and_then(|mapping| mapping.declared.clone());
             } else {
-                column.default = default(catalog, all, column, field);
+                column.default = default(catalog, all, (&table.schema, column), field);
             }
         }
     }
@@ -161,11 +164,11 @@ fn sequence(field: &Field, ty: Type, derived: impl FnOnce() -> String) -> Option
     })
 }
 
-fn default(catalog: &Catalog, all: &Tables, column: &Column, field: &Field) -> Option<String> {
+fn default(catalog: &Catalog, all: &Tables, (schema, column): (&str, &Column), field: &Field) -> Option<String> {
     if let Some(sequence) =
         column.sequence.as_ref().filter(|it| it.kind == SequenceKind::Serial && field.auto_increment.is_some())
     {
-        return Some(format!("nextval({}::regclass)", literal(&quote(&sequence.name))));
+        return Some(format!("nextval({}::regclass)", literal(&names::qualified(schema, &sequence.name))));
     }
     let declared = field.column.as_ref().and_then(|mapping| mapping.declared.as_ref().or(mapping.default.as_ref()));
     match (declared, &field.default, &column.filled) {

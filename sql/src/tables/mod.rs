@@ -201,9 +201,9 @@ impl Tables {
         self.tables.iter().find(|table| table.collection == collection && table.links.is_none())
     }
 
-    /// An enum by the name of its type.
-    pub fn enum_named(&self, name: &str) -> Option<&Enum> {
-        self.enums.iter().find(|each| each.name == name)
+    /// An enum by its schema and the name of its type.
+    pub fn enum_named(&self, schema: &str, name: &str) -> Option<&Enum> {
+        self.enums.iter().find(|each| each.name == name && each.schema == schema)
     }
 }
 

@@ -22,8 +22,6 @@ CREATE TABLE books (
     added timestamptz NOT NULL DEFAULT now()
 );
 CREATE INDEX books_by_title ON books (title, added);
--- A foreign key of Vivarium has this index by itself.
-CREATE INDEX books_author_id_idx ON books (author_id);
 
 CREATE TABLE "Shelf Places" (
     "Shelf" smallint,

@@ -4,8 +4,8 @@ use super::{declare, read};
 use sqlparser::ast::Statement;
 use std::sync::Arc;
 use vivarium_schema::Catalog;
-use vivarium_sql::catalog::{SessionUser, SystemCatalog};
-use vivarium_sql::tables::{SearchPath, Tables};
+use vivarium_sql::catalog::{Cursor, SessionState, SessionUser, SystemCatalog};
+use vivarium_sql::tables::{self, SearchPath, Tables};
 use vivarium_sql_engine::{
     DataSource, Explained, Result, Scan, Scanned, Session, Signature, Table, TimeZone, Type, Value, parse, prepare,
 };
@@ -27,12 +27,24 @@ impl Session for Catalogs {
     }
 }
 
+impl SessionState for Catalogs {
+    fn settings(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+    fn cursors(&self) -> Vec<Arc<Cursor>> {
+        Vec::new()
+    }
+    fn last_value(&self, _: &tables::Table, _: usize) -> Result<Option<i64>> {
+        Ok(None)
+    }
+}
+
 impl DataSource for Catalogs {
     fn table(&self, schema: Option<&str>, name: &str) -> Result<Option<Table>> {
         Ok(SearchPath::default().find(schema, |schema| self.0.table(schema, name)))
     }
     fn scan(&self, table: &Table, scan: &Scan) -> Result<Scanned> {
-        Ok(self.0.scan(table, scan, Vec::new).expect("there are no other tables"))
+        self.0.scan(table, scan, self)
     }
     fn explain(&self, _: &Table, _: &Scan) -> Result<Explained> {
         Ok(Explained { ordered: false, description: String::new() })

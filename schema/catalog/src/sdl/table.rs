@@ -7,13 +7,12 @@ use super::directive::DirectiveUse;
 use super::ids::Ids;
 use super::report::Report;
 use super::shape::{FieldAt, Shapes};
+use super::sql_schema;
 use crate::catalog::{Catalog, Collection, ColumnMapping, Field, FieldKind, TableMapping};
 use crate::did_you_mean;
 use apollo_compiler::parser::SourceSpan;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_storage::{CollectionId, FieldId};
-
-use super::sql_schema;
 
 /// PostgreSQL truncates names to 63 bytes; longer ones are kept whole, up to this.
 pub(super) const NAME_BYTES_MAX: usize = 255;

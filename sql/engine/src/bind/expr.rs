@@ -186,7 +186,11 @@ impl Binder<'_> {
 
     fn data_type(&self, data_type: &ast::DataType) -> Result<(Type, i32)> {
         let hosted = |data_type: &ast::DataType| match data_type {
-            ast::DataType::Custom(name, _) => self.source.named_type(object_name(name).ok()?.last()?),
+            ast::DataType::Custom(name, _) => {
+                let path = object_name(name).ok()?;
+                let (name, schemas) = path.split_last()?;
+                self.source.named_type(schemas.last().map(String::as_str), name)
+            }
             _ => None,
         };
         if let ast::DataType::Interval { fields: None, precision: Some(places) } = data_type {

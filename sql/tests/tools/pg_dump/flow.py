@@ -7,7 +7,6 @@ from pathlib import Path
 
 import servers
 from servers import POSTGRES_BIN, Server
-
 from steps import DATABASE_URL, GRAPHQL_URL, graphql, rows, same, succeed
 
 TRADERS = Path("traders.sql").read_text()
