@@ -6,7 +6,7 @@ use std::sync::{Arc, atomic::Ordering::Relaxed};
 use sqlparser::ast;
 
 use crate::{
-    Binder, Column, DataSource, Error, Result, Row, SqlState, Type, Value,
+    Binder, Column, DataSource, Error, MemoryAccount, Result, Row, SqlState, Type, Value,
     execute::{Context, Env, Pushdown},
     plan::{Common, Expr, Op, Plan},
     value::row_size,
@@ -122,6 +122,11 @@ impl Execution {
     /// Sets the rows of a `WITH` query, before anything reads them.
     pub fn supply(&self, supplied: &Supplied, rows: Vec<Row>) -> Result<()> {
         self.0.0.supply(&supplied.0, rows)
+    }
+
+    /// Opens an account in the host's memory budget, for rows that the caller keeps.
+    pub fn memory(&self) -> Option<Box<dyn MemoryAccount>> {
+        self.0.0.context.source.memory()
     }
 
     /// Evaluates an expression over a row of the scope in which it was bound.

@@ -73,7 +73,7 @@ impl Copy {
     }
 
     fn read(&self, mut data: &[u8], table: &Table, columns: &[usize], source: &TableSource) -> Result<Vec<Cells>> {
-        let (mut rows, mut memory) = (Vec::new(), Memory::default());
+        let (mut rows, mut memory) = (Vec::new(), Memory::new(Some(Box::new(source.context.work()))));
         let at_line = |line: usize| move |error: Error| error.with_detail(format!("COPY {}, line {line}", table.name));
         if self.format.has_header {
             self.format.read(&mut data, columns.len()).map_err(at_line(1))?;

@@ -14,6 +14,8 @@ const GUARANTEED_BYTES: usize = 1 << 20;
 const SHORT_TREE_BYTES_MAX: usize = 16 << 10;
 /// While memory is scarce, a statement needs a long-query slot to grow beyond this.
 const UNQUEUED_BYTES_MAX: usize = 4 << 20;
+/// Beyond this it always needs one.
+const LONG_BYTES_MIN: usize = 32 << 20;
 /// Memory is scarce once it lacks room for this many more statements of the same size.
 const SCARCE_FACTOR: usize = 4;
 
@@ -66,7 +68,7 @@ impl MemoryAccount for Working {
             return Ok(());
         }
         let is_large = bytes > UNQUEUED_BYTES_MAX.max(self.held.bytes());
-        if is_large && self.context.memory.shortage(bytes.saturating_mul(SCARCE_FACTOR)).is_some() {
+        if is_large && (bytes > LONG_BYTES_MIN || self.context.memory.shortage(bytes * SCARCE_FACTOR).is_some()) {
             self.context.take_long_slot()?;
         }
         self.held.resize(bytes)

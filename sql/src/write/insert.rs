@@ -70,7 +70,7 @@ impl Insert {
 
     /// Computes the statement's rows.
     pub(super) fn rows(&self, table: &Table, execution: &Execution) -> Result<Vec<Cells>> {
-        let mut memory = Memory::default();
+        let mut memory = Memory::new(execution.memory());
         let mut placed = |values: Cells| {
             let mut cells = vec![None; table.columns.len()];
             self.columns.iter().zip(values).for_each(|(at, value)| cells[*at] = value);

@@ -26,7 +26,7 @@ use statement::Place;
 use std::collections::BTreeSet;
 use target::Target;
 use vivarium_sql_engine::{
-    Column, Error, Execution, Expression, MEMORY_BYTES_MAX, Query, Result, Row, SqlState, Value,
+    Column, Error, Execution, Expression, MEMORY_BYTES_MAX, MemoryAccount, Query, Result, Row, SqlState, Value,
 };
 
 /// The value that a statement sets in each column of a row; `None` where it sets none.
@@ -57,8 +57,10 @@ pub(crate) struct Written {
 }
 
 /// Counts the memory of the rows that a statement holds.
-#[derive(Default)]
-pub(crate) struct Memory(usize);
+pub(crate) struct Memory {
+    bytes: usize,
+    account: Option<Box<dyn MemoryAccount>>,
+}
 
 impl Write {
     /// The columns of `RETURNING`.
@@ -114,7 +116,7 @@ impl Write {
         mut rows: Vec<Row>,
         assignments: &Assignments,
     ) -> Result<(usize, Vec<Row>)> {
-        let mut memory = Memory::default();
+        let mut memory = Memory::new(execution.memory());
         let change = |row: &Row| {
             let cells = assignments.evaluate(target.table, execution, row)?;
             memory.add(cells.iter().flatten()).map(|()| cells)
@@ -138,7 +140,9 @@ impl Write {
         execution: &Execution,
         rows: impl FnOnce() -> Result<Vec<Row>>,
     ) -> Result<Vec<Row>> {
-        let (Some(expressions), mut memory) = (&self.returning, Memory::default()) else { return Ok(Vec::new()) };
+        let (Some(expressions), mut memory) = (&self.returning, Memory::new(execution.memory())) else {
+            return Ok(Vec::new());
+        };
         let evaluate = |row: Row| {
             let returned: Row = expressions.iter().map(|each| execution.evaluate(each, &row)).collect::<Result<_>>()?;
             memory.add(&returned).map(|()| returned)
@@ -160,7 +164,12 @@ impl Assignments {
 }
 
 impl Memory {
-    /// Fails with 53200 above a statement's memory limit.
+    /// The count goes into this account of the node's budget, until it is dropped.
+    pub fn new(account: Option<Box<dyn MemoryAccount>>) -> Memory {
+        Memory { bytes: 0, account }
+    }
+
+    /// Fails with 53200 above a statement's memory limit, or the budget's.
     pub fn add<'v>(&mut self, values: impl IntoIterator<Item = &'v Value>) -> Result<()> {
         self.add_bytes(size_of::<Row>() + values.into_iter().map(Value::size).sum::<usize>())
     }
@@ -172,9 +181,9 @@ impl Memory {
     }
 
     fn add_bytes(&mut self, bytes: usize) -> Result<()> {
-        self.0 += bytes;
-        if self.0 <= MEMORY_BYTES_MAX {
-            return Ok(());
+        self.bytes += bytes;
+        if self.bytes <= MEMORY_BYTES_MAX {
+            return self.account.as_mut().map_or(Ok(()), |account| account.resize(self.bytes));
         }
         let message = format!("out of memory: the rows to write take more than {} MiB", MEMORY_BYTES_MAX >> 20);
         Err(Error::new(SqlState::OUT_OF_MEMORY, message).with_hint("Write them in several transactions."))
@@ -204,7 +213,7 @@ impl Target<'_> {
 /// The rows that a statement matches. If a join repeats a row, the first occurrence is used.
 fn matching(table: &Table, execution: &Execution, query: &Query) -> Result<Vec<Row>> {
     let key = table.id_column.map_or(0..table.columns.len(), |id| id..id + 1);
-    let (mut seen, mut memory, mut rows) = (BTreeSet::new(), Memory::default(), Vec::new());
+    let (mut seen, mut memory, mut rows) = (BTreeSet::new(), Memory::new(execution.memory()), Vec::new());
     for row in execution.rows(query)? {
         let row = row?;
         if seen.insert(row[key.clone()].to_vec()) {

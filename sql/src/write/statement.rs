@@ -112,7 +112,7 @@ impl WriteStatement {
                     .run(source, execution, if at == 0 { Place::First } else { Place::Later })
                     .map_err(|error| self.doubt(at, &source.schema, error))?,
                 Part::Query(query) => {
-                    let mut memory = super::Memory::default();
+                    let mut memory = super::Memory::new(execution.memory());
                     let rows: Vec<_> = source.before_statement(|| {
                         execution.rows(query)?.map(|row| row.and_then(|row| memory.add(&row).map(|()| row))).collect()
                     })?;

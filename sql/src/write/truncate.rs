@@ -36,7 +36,7 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
         let unreferenced = tables.iter().position(|table| !tables.iter().any(|other| refers(other, table)));
         let table = tables.remove(unreferenced.unwrap_or(0));
         let scan = Scan { columns: (0..table.columns.len()).collect(), ..Scan::default() };
-        let (mut rows, mut memory) = (Vec::new(), Memory::default());
+        let (mut rows, mut memory) = (Vec::new(), Memory::new(Some(Box::new(source.context.work()))));
         for batch in TableScan::new(source, table, &scan)? {
             let batch = batch?;
             batch.iter().try_for_each(|row| memory.add(row))?;

@@ -24,7 +24,11 @@ fn greedy(kind: usize) -> Vec<String> {
         1 => Vec::from_iter((0..6).map(|name| format!("PREPARE p{name} AS {}", values(60_000)))),
         2 => vec![format!("BEGIN; INSERT INTO blobs {}", rows(1_900))],
         3 => vec![format!("DECLARE c CURSOR WITH HOLD FOR {}", rows(8_000))],
-        _ => vec![values(100_000), format!("SELECT length('{}')", "x".repeat(15 << 20))],
+        _ => vec![
+            values(100_000),
+            "SELECT length(repeat('x', 60000000))".to_owned(),
+            format!("SELECT length('{}')", "x".repeat(15 << 20)),
+        ],
     }
 }
 

@@ -46,7 +46,9 @@ fn what_sessions_hold_counts_in_one_budget() {
         values(8_000),
         (0..4).map(|name| format!("PREPARE p{name} AS {};", values(2_000))).collect(),
         format!("SELECT '{}'", "x".repeat(12 << 20)),
-        "SELECT repeat('x', 12000000)".to_owned(),
+        "SELECT length(repeat('x', 6000000))".to_owned(),
+        format!("SELECT {} FROM repeat('x', 1000000) x", ["x"; 12].join(",")),
+        format!("INSERT INTO blobs {rows}"),
     ] {
         let answer = session.query(&text);
         let message = answer.report(b'E', b'M');

@@ -11,12 +11,17 @@ use std::{
 use vivarium_pattern::Pattern;
 
 use super::{common::Spool, search::Searches, subquery::Answers};
-use crate::{DataSource, Error, MemoryAccount, Result, Row, SqlState, Value, value::row_size};
+use crate::{
+    DataSource, Error, MemoryAccount, Result, Row, SqlState, Value,
+    value::{check_size, row_size},
+};
 
 /// The number of steps between cancellation checks.
 const STEPS_PER_CHECK: usize = 1024;
 /// The host's account changes in steps of this size. The first step is not counted.
 const GRANT_BYTES: usize = 64 << 10;
+/// Smaller computed values are not counted in the host's budget.
+const LARGE_VALUE_BYTES: usize = 1 << 20;
 
 pub(crate) struct Context {
     pub source: Arc<dyn DataSource>,
@@ -28,6 +33,8 @@ pub(crate) struct Context {
     pub(super) searches: Mutex<BTreeMap<usize, Arc<Searches>>>,
     pub patterns: Mutex<BTreeMap<String, Arc<Pattern>>>,
     memory: Arc<Memory>,
+    /// The size of the largest value that was computed, and the account with room for it.
+    largest: Mutex<(usize, Option<Box<dyn MemoryAccount>>)>,
     steps: AtomicUsize,
 }
 
@@ -65,6 +72,7 @@ impl Context {
             searches: Mutex::default(),
             patterns: Mutex::default(),
             memory,
+            largest: Mutex::default(),
             steps: AtomicUsize::new(0),
         }
     }
@@ -79,6 +87,21 @@ impl Context {
 
     pub fn bytes_left(&self) -> usize {
         self.memory.bytes_max.saturating_sub(self.memory.bytes.load(Relaxed))
+    }
+
+    /// Checks the size of a computed value. The host keeps room for the largest one, and for a copy of it.
+    pub fn make_room(&self, bytes: usize) -> Result<()> {
+        if bytes < LARGE_VALUE_BYTES {
+            return Ok(());
+        }
+        check_size(bytes)?;
+        let mut largest = lock(&self.largest);
+        if bytes > largest.0 {
+            largest.1 = largest.1.take().or_else(|| self.source.memory());
+            largest.1.as_mut().map_or(Ok(()), |account| account.resize(2 * bytes))?;
+            largest.0 = bytes;
+        }
+        Ok(())
     }
 
     pub fn reserve(&self) -> Reservation {

@@ -6,7 +6,7 @@ use super::Env;
 use crate::{
     Comparison, Error, Result, Row, SqlState, Value, deeper,
     plan::{Constant, Expr, Op, Quantified, Test},
-    value::{cast, check_size},
+    value::cast,
 };
 
 impl Env {
@@ -27,7 +27,7 @@ impl Env {
             let value = self.borrow(expr, row)?;
             if let Cow::Owned(computed) = &value {
                 bytes += computed.size();
-                check_size(bytes)?;
+                self.context.make_room(bytes)?;
             }
             values.push(value.into_owned());
         }

@@ -21,9 +21,8 @@ pub(crate) use pattern::like_prefix;
 pub use string::quote_identifier;
 
 use crate::{
-    Array, Column, Error, Interval, Numeric, Result, Row, Rows, Session, TimeZone, Type, Value,
-    execute::Context,
-    value::{check_size, json::Json},
+    Array, Column, Error, Interval, Numeric, Result, Row, Rows, Session, TimeZone, Type, Value, execute::Context,
+    value::json::Json,
 };
 
 /// Signatures, separated by `;`, and the body that they share.
@@ -102,7 +101,7 @@ impl Callee {
         let bytes = value.size();
         // Building a large value takes long enough that the statement may have been cancelled meanwhile.
         if bytes > 1 << 16 {
-            check_size(bytes).and_then(|()| context.source.check())?;
+            context.make_room(bytes).and_then(|()| context.source.check())?;
         }
         Ok(value)
     }

@@ -173,7 +173,7 @@ fn trim(call: &Call) -> Result<Value> {
 
 fn pad(call: &Call) -> Result<Value> {
     let length = call.int(1)?.max(0);
-    check_size(length as usize)?;
+    call.context.make_room(length as usize)?;
     let text = between(call.text(0)?, 0, length);
     let padding: String = call.text_or(2, " ")?.chars().cycle().take(length as usize - text.chars().count()).collect();
     Ok(if call.name() == "lpad" { padding + text } else { text.to_owned() + &padding }.into())
@@ -181,7 +181,7 @@ fn pad(call: &Call) -> Result<Value> {
 
 fn repeat(call: &Call) -> Result<Value> {
     let (text, times) = (call.text(0)?, call.int(1)?.max(0) as usize);
-    check_size(text.len().saturating_mul(times)).map(|()| text.repeat(times).into())
+    call.context.make_room(text.len().saturating_mul(times)).map(|()| text.repeat(times).into())
 }
 
 fn replace(call: &Call) -> Result<Value> {
