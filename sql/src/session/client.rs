@@ -3,6 +3,7 @@
 //! Invariant: a session that waits holds no slot, and ends soon after its key is revoked or an admin ends it.
 
 use super::Session;
+use super::sqlstate::of_failure;
 use crate::port::message::Message;
 use crate::port::wire::SessionError;
 use crate::port::{Activity, shutting_down, terminated};
@@ -43,14 +44,14 @@ impl Session<'_> {
             if runtime::now() >= deadline {
                 return Err(reached(code, setting));
             }
-            self.confirm()?;
+            self.confirm_if_due()?;
         }
         let message = self.wire.read(deadline);
         context.backend.is_idle.store(false, SeqCst);
         context.backend.set_activity(Activity::Active);
         // A cancel request that arrived while the session was idle does not apply to later statements.
         context.backend.cancelled.store(false, SeqCst);
-        self.confirm()?;
+        self.confirm_if_due()?;
         message?.ok_or(SessionError::Closed)
     }
 
@@ -90,6 +91,15 @@ impl Session<'_> {
         (began + limit, setting)
     }
 
+    /// Fails with 28000 if the key is no longer valid. A statement on tables finds that out by itself.
+    pub(super) fn confirm_key(&mut self) -> Result<(), Error> {
+        self.confirmed_at = runtime::now();
+        if mutant("sql-session-outlives-its-key") {
+            return Ok(());
+        }
+        self.context.guard.confirm(&self.credential).map_err(of_failure)
+    }
+
     /// Sends the rest of the output. The time that this takes does not count against the server's limit on statements.
     fn wait_for_reader(&mut self) -> Result<(), SessionError> {
         let (context, began) = (self.context.clone(), runtime::now());
@@ -116,21 +126,15 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Ends the session if its key is no longer valid, or an admin has ended it.
-    fn confirm(&mut self) -> Result<(), SessionError> {
+    /// Ends the session if an admin has ended it, or if its key is due for a check and fails it.
+    fn confirm_if_due(&mut self) -> Result<(), SessionError> {
         if self.context.backend.is_terminated() {
             return Err(SessionError::Fatal(terminated()));
         }
-        self.confirmed_at = runtime::now();
-        if mutant("sql-session-outlives-its-key") {
+        if runtime::now() < self.confirmed_at + CONFIRM_INTERVAL {
             return Ok(());
         }
-        let confirmed = self.context.guard.confirm(&self.credential);
-        confirmed.map_err(|failure| SessionError::Fatal(super::sqlstate::of_failure(failure)))
-    }
-
-    fn confirm_if_due(&mut self) -> Result<(), SessionError> {
-        if runtime::now() >= self.confirmed_at + CONFIRM_INTERVAL { self.confirm() } else { Ok(()) }
+        self.confirm_key().map_err(SessionError::Fatal)
     }
 
     /// The idle deadline, with the SQLSTATE and the setting to report when it passes.

@@ -31,6 +31,9 @@ impl Session<'_> {
         self.enter();
         let Some(syntax) = statement.syntax() else { return Ok(Some(StatementResult::default())) };
         self.context.start(&statement.text);
+        if !statement.is_planned() {
+            self.confirm_key()?;
+        }
         if self.is_useless_without_client(syntax) {
             self.context.end_with_client();
         }
@@ -99,7 +102,7 @@ impl Session<'_> {
             return Err(failed_block());
         }
         self.enter();
-        if is_running { self.snapshot_to_run(Mode::ReadWrite).map(drop) } else { Ok(()) }
+        if is_running { self.snapshot_to_run(Mode::ReadWrite).map(drop) } else { self.confirm_key() }
     }
 
     pub(super) fn refuse_if_failed(&self, statement: &Statement) -> Result<()> {

@@ -62,10 +62,11 @@ impl Context {
 
     fn sleep(&self, seconds: f64) -> Result<()> {
         let (began, wanted) = (runtime::now(), Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX));
+        self.pause();
         while let Some(left) = wanted.checked_sub(runtime::now() - began).filter(|left| !left.is_zero()) {
-            self.check()?;
+            self.check_interrupts()?;
             self.port.handle.block_on(runtime::sleep(left.min(SLEEP_STEP)));
         }
-        Ok(())
+        self.check()
     }
 }

@@ -68,6 +68,8 @@ pub(crate) struct Session<'w> {
     reported: [Option<String>; REPORTED.len()],
     /// Set if it runs one text, and keeps all output for its caller.
     script: Option<ScriptLimits>,
+    /// How long the server lets a statement of this caller run.
+    statement_limit: Duration,
     output_memory: Held,
     /// When the credential was last checked.
     confirmed_at: Instant,
@@ -114,6 +116,7 @@ impl<'w> Session<'w> {
         wire.input_memory = Some(context.hold());
         Ok(Session {
             wire,
+            statement_limit: context.guard.allowance().timeout,
             output_memory: context.hold(),
             confirmed_at: runtime::now(),
             portals: Portals::new(context.memory.clone()),
@@ -266,7 +269,7 @@ impl<'w> Session<'w> {
     }
 
     fn statement_max(&self) -> Duration {
-        let longest = self.context.guard.allowance().timeout;
+        let longest = self.statement_limit;
         self.context.settings().timeout("statement_timeout").map_or(longest, |own| own.min(longest))
     }
 

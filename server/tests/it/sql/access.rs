@@ -142,8 +142,8 @@ fn a_session_loses_its_rights_with_its_key_or_its_rules() {
     let (mut clerk, mut reader) = (as_role(&server, &admin, "clerk"), as_role(&server, &admin, "reader"));
     clerk.run("BEGIN; DELETE FROM people");
     administer(&server, &admin, r#"revokeKey(name: "clerk")"#);
-    clerk.fails("COMMIT", "40001");
-    assert_eq!(clerk.query("SELECT 1").kinds(), "E", "the session ends");
+    let answer = clerk.query("COMMIT");
+    assert_eq!((answer.kinds().as_str(), answer.code().as_str()), ("E", "28000"), "the session ends");
 
     assert_eq!(reader.extended(&[parse("names", "SELECT name FROM people")]).code(), "");
     reader.run("BEGIN; DECLARE c CURSOR FOR SELECT name FROM people");
