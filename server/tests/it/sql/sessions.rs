@@ -4,6 +4,7 @@ use super::client::{Client, bind, execute, parse};
 use super::fixture::SqlServer;
 use crate::app::{create_key, data, first_key, query};
 use crate::harness::cluster::until;
+use crate::instance::cli;
 use serde_json::Value;
 
 /// A session may hold 20 MiB, a database 24 and all sessions 30.
@@ -155,7 +156,12 @@ fn an_admin_sees_who_holds_memory_and_ends_sessions_in_any_state() {
     let own = data(&server.post("/db/tenant/admin/graphql", Some(&owner), &query("{ sqlSessions { id } }")));
     assert_eq!(own["sqlSessions"], serde_json::json!([]));
     assert!(!end(&server, "/db/tenant", Some(&owner), &listed[0]));
-    assert!(listed.iter().all(|session| end(&server, "", Some(&root), session)));
+    let command = |line: &str| cli(&server.dir, line).env("VIVARIUM_URL", &server.url).key(&root);
+    assert!(command("session list --cluster").succeed().contains("idle in transaction"));
+    assert_eq!(command("database quotas main --sessions 9").json()["quotas"]["sessions"], 9);
+    assert!(end(&server, "", Some(&root), &listed[0]));
+    let ids = Vec::from_iter(listed[1..].iter().map(|session| session["id"].as_str().unwrap())).join(" ");
+    command(&format!("session end nothing {ids}")).fail(4, "No session nothing");
     until("all have ended", || sessions(&server, Some(&root)).is_empty().then_some(()));
     assert_eq!(Vec::from_iter(clients[..3].iter_mut().map(|client| client.answer().code())), ["57P01"; 3]);
     assert_eq!(server.sign_in("root", "main", &root).unwrap().rows("SELECT count(*) FROM notes"), "0");
