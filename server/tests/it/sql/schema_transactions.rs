@@ -70,7 +70,8 @@ fn no_concurrent_write_escapes_a_migration() {
 
     // A change that reads no row does not conflict with writes.
     session.run("BEGIN; INSERT INTO log VALUES (2); ALTER TABLE accounts ADD note varchar(9); CREATE TABLE a (n int)");
-    other.run("INSERT INTO accounts VALUES (5, 5); BEGIN; INSERT INTO accounts VALUES (6, 6)");
+    other.run("INSERT INTO accounts VALUES (5, 5)");
+    other.run("BEGIN; INSERT INTO accounts VALUES (6, 6)");
     session.run("COMMIT");
     other.fails("COMMIT", "40001");
 
@@ -113,8 +114,8 @@ fn a_table_that_is_too_large_is_changed_online_or_not_at_all() {
 fn history_is_shown_in_the_schema_that_a_transaction_has_made() {
     let schema = r#"type Note @collection @history @access(to: [READ, HISTORY], role: "reader") { id: ID! n: Int }"#;
     let server = SqlServer::with(schema, "");
-    let created = server.post("/graphql", None, &query("mutation { createNote(data: { n: 1 }) { n } }"));
-    let version = created.header("vivarium-version").unwrap().to_owned();
+    let created = server.data("mutation { createNote(data: { n: 1 }) { commit { version } } }", json!({}));
+    let version = created["createNote"]["commit"]["version"].as_str().unwrap();
     server.session(
         "UPDATE notes SET n = 2; ALTER TABLE notes ADD level int NOT NULL DEFAULT 7;
          ALTER TABLE notes ALTER n TYPE text, ALTER level TYPE text",
