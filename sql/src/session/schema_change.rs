@@ -13,9 +13,9 @@ use crate::scan::TableSource;
 use crate::write::{of_new_constraint, refuse_pending_references};
 use sqlparser::ast;
 use std::rc::Rc;
-use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal};
+use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal, Violation};
 use vivarium_schema::database::{ApplyOptions, Safety};
-use vivarium_schema::{ApiError, Code};
+use vivarium_schema::ApiError;
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
 
@@ -140,10 +140,9 @@ impl Session<'_> {
                 Ok(()) => {}
                 Err(SchemaRefusal::TooLarge(reason)) => return Ok(Some(reason)),
                 Err(SchemaRefusal::Invalid(error)) => return Err(of_schema_change(error)),
-                Err(SchemaRefusal::Failed(failure)) => {
-                    return Err(
-                        of_new_constraint(source, &step.sdl, &failure).unwrap_or_else(|| of_invalid_row(*failure))
-                    );
+                Err(SchemaRefusal::Violated(violation, sentence)) => {
+                    let named = of_new_constraint(source, &step.sdl, violation, &sentence);
+                    return Err(named.unwrap_or_else(|| of_violation(violation, sentence)));
                 }
             }
         }
@@ -215,17 +214,13 @@ fn too_large(reason: &str) -> Error {
         .with_hint("Run the DDL outside a transaction block, or in one that has only DDL: it then runs online.")
 }
 
-/// The error for a row that violates the new schema. A migration has one code for all that is wrong with a row's own
-/// values, and tells them apart by its wording.
-fn of_invalid_row(failure: ApiError) -> Error {
-    let says = |words: &str| failure.code == Code::CheckViolation && failure.message.contains(words);
-    if says(" that does not fit: ") {
-        Error::new(SqlState::INVALID_TEXT_REPRESENTATION, failure.message)
-    } else if says(" does not fit in ") {
-        Error::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, failure.message)
-    } else if says(", which is required now") {
-        Error::new(SqlState::NOT_NULL_VIOLATION, failure.message)
-    } else {
-        of_failure(failure)
-    }
+fn of_violation(violation: Violation, sentence: String) -> Error {
+    let code = match violation {
+        Violation::Missing => SqlState::NOT_NULL_VIOLATION,
+        Violation::Unconvertible => SqlState::INVALID_TEXT_REPRESENTATION,
+        Violation::TooLong => SqlState::STRING_DATA_RIGHT_TRUNCATION,
+        Violation::OutOfRange => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+        other => return of_failure(ApiError::new(other.code(), sentence)),
+    };
+    Error::new(code, sentence)
 }

@@ -3,31 +3,32 @@
 use super::violation::{dangling, key_text, named};
 use crate::scan::TableSource;
 use crate::tables::{Table, Tables};
-use vivarium_schema::{ApiError, Catalog, Code, GlobalId, sdl};
+use vivarium_schema::database::interactive::Violation;
+use vivarium_schema::{Catalog, GlobalId, sdl};
 use vivarium_sql_engine::{Error, Row, SqlState};
 
-/// `failure` is that of the change of the transaction's schema to `text`. `None` if it is about no new constraint.
-pub(crate) fn of_new_constraint(source: &TableSource, text: &str, failure: &ApiError) -> Option<Error> {
+/// `violation` and `sentence` refuse the change of the transaction's schema to `text`. `None` if it is about no new constraint.
+pub(crate) fn of_new_constraint(source: &TableSource, text: &str, violation: Violation, sentence: &str) -> Option<Error> {
     let previous = source.with(|open| Ok(open.whole_catalog().clone())).ok()?;
     let mut next = sdl::declare(text, Some(&previous)).ok()?;
     next.collections.iter_mut().flat_map(|each| &mut each.indexes).for_each(|index| index.ready = true);
     // A migration's message begins with the type and the id of the record.
-    let record = GlobalId::parse(failure.message.split(' ').nth(1)?)?;
+    let record = GlobalId::parse(sentence.split(' ').nth(1)?)?;
     let (before, after) = (Tables::of(&previous), Tables::of(&next));
     let (old, new) = (before.of_collection(record.collection)?, after.of_collection(record.collection)?);
     let found = source.wait(async |open| open.get(record.collection, &[record.document]).await).ok()?.pop()??;
     let row = source.rows(old, &Vec::from_iter(0..old.columns.len()), &[found]).ok()?.pop()?;
-    match failure.code {
-        Code::UniqueViolation => duplicate(&next, (old, new), &row, &failure.message),
-        Code::ReferenceViolation => {
+    match violation {
+        Violation::Unique => duplicate(&next, (old, new), &row, sentence),
+        Violation::Reference => {
             let key = new.foreign_keys.iter().find(|key| old.foreign_keys.iter().all(|each| each.name != key.name))?;
             let values = key.columns.iter().map(|at| Some(row[old.position(&new.columns[*at].sql.name)?].clone()));
             Some(dangling(new, key, &values.collect::<Option<Row>>()?))
         }
-        Code::CheckViolation if failure.message.contains(" breaks a @check of ") => {
+        Violation::Check => {
             let added = new.checks.iter().filter(|check| old.checks.iter().all(|each| each.name != check.name));
             let added = Vec::from_iter(added.map(|check| &check.name));
-            let said = added.iter().find(|name| failure.message.contains(&format!("\"{name}\"")));
+            let said = added.iter().find(|name| sentence.contains(&format!("\"{name}\"")));
             let name = said.or(added.first().filter(|_| added.len() == 1))?;
             let message = format!("check constraint \"{name}\" of relation \"{}\" is violated by some row", new.name);
             Some(named(Error::new(SqlState::CHECK_VIOLATION, message), new, name))

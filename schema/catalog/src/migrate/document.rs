@@ -1,8 +1,8 @@
 //! Migrates one document to the target catalog: converts values, fills defaults, and computes fields.
 
-use super::convert;
+use super::{Violation, convert};
 use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId};
-use crate::{GlobalId, Input, compute, scalar};
+use crate::{Code, GlobalId, Input, compute, scalar};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use vivarium_storage::value::RecordRef;
@@ -74,19 +74,20 @@ impl<'a> DocumentMigrator<'a> {
     /// The migrated document; `None` if it is unchanged. `references` come from converted relations.
     ///
     /// # Errors
-    /// A message that names the record and its problem.
+    /// The kind of its problem, and a message that names the record.
     pub fn document(
         &self,
         collection: &Collection,
         id: DocumentId,
         cell: &Cell,
         references: Vec<(FieldId, Value)>,
-    ) -> Result<Option<Vec<u8>>, String> {
+    ) -> Result<Option<Vec<u8>>, (Violation, String)> {
         let stored = Document::trusted(&cell.value);
-        let named = |problem: String| format!("{} {}", record_name(collection, id), problem);
+        let invalid = |kind: Violation, problem: String| (kind, format!("{} {problem}", record_name(collection, id)));
+        let named = |problem: String| invalid(Violation::Other(Code::CheckViolation), problem);
         let is_own = cell.version == Version::UNCOMMITTED;
         let written = if is_own { self.now_micros } else { runtime::micros(cell.version) };
-        let mut converted = self.converted(collection, stored).map_err(named)?;
+        let mut converted = self.converted(collection, stored).map_err(|problem| invalid(Violation::Unconvertible, problem))?;
         converted.extend(references);
         converted.retain(|(field, value)| !is_identical(stored.field(*field), value));
         let converted = self.changed(stored, cell, converted).map_err(named)?;
@@ -95,7 +96,8 @@ impl<'a> DocumentMigrator<'a> {
         for field in &collection.fields {
             let value = self.field(field, document.field(field.id), written);
             let value = value.map_err(|problem| self.unconnected(collection, field, stored).unwrap_or(problem));
-            if let Some(value) = value.map_err(named)? {
+            let refused = |problem| invalid(Violation::of_value(field, document.field(field.id)), problem);
+            if let Some(value) = value.map_err(refused)? {
                 changes.push((field.id, value));
             }
         }

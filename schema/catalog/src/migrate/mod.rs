@@ -3,6 +3,8 @@
 pub(crate) mod convert;
 mod document;
 mod upgrades;
+mod violation;
 
 pub use document::{DocumentMigrator, LostValues, Migration, record_name};
 pub use upgrades::{Upgrade, Upgrades};
+pub use violation::Violation;

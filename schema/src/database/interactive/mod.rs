@@ -15,6 +15,7 @@ mod write;
 pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
 pub use crate::sequence::SequenceState;
+pub use crate::migrate::Violation;
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use locks::{AdvisoryLock, LockHolder};
 pub use scan::{Query, Scan, SortKey};

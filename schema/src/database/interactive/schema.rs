@@ -1,8 +1,8 @@
 //! The schema changes of an interactive transaction. Its later calls see them, and nobody else does until it commits.
 
 use super::{Interactive, Mode, SchemaEdit, SchemaRefusal};
+use crate::database::Error;
 use crate::database::schema_change::BufferedChange;
-use crate::{ApiError, Code};
 use std::sync::Arc;
 use vivarium_storage::runtime::BoxFuture;
 
@@ -11,12 +11,11 @@ impl Interactive {
     /// is forced. The commit conflicts with another schema change, and with writes to the collections that were migrated.
     ///
     /// # Errors
-    /// See [`SchemaRefusal`]. `FORBIDDEN` unless the caller is an admin, and the transaction may write.
+    /// See [`SchemaRefusal`]. `Refused` unless the caller is an admin, and the transaction may write.
     pub fn change_schema<'f>(&'f mut self, edit: SchemaEdit<'f>) -> BoxFuture<'f, Result<(), SchemaRefusal>> {
         Box::pin(async move {
             if self.admin().is_none() || self.mode == Mode::ReadOnly {
-                let failure = ApiError::new(Code::Forbidden, "This transaction may not change the schema.");
-                return Err(SchemaRefusal::Failed(Box::new(failure)));
+                return Err(Error::Refused("This transaction may not change the schema.".to_owned()).into());
             }
             if edit.sdl == self.whole_catalog().sdl {
                 return Ok(());

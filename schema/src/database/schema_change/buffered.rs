@@ -12,9 +12,9 @@ use super::{Error, access, transition};
 use crate::catalog::{Collection, Conversion};
 use crate::database::Database;
 use crate::database::compiled_schema::CompiledSchema;
-use crate::migrate::Migration;
+use crate::migrate::{Migration, Violation};
 use crate::write::Sequences;
-use crate::{ApiError, Catalog, meta, sdl};
+use crate::{Catalog, meta, sdl};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use vivarium_consensus::{Error as NodeError, FeatureLevel, Transaction};
@@ -41,8 +41,8 @@ pub struct SchemaEdit<'a> {
 pub enum SchemaRefusal {
     /// The schema cannot be applied, or the node failed. `Conflict` while another schema change is running.
     Invalid(Error),
-    /// The caller may not change it, or a record violates it; the code names the kind of constraint.
-    Failed(Box<ApiError>),
+    /// A record violates it. The message begins with the record's type and id.
+    Violated(Violation, String),
     /// Only [`Database::apply_schema`] can make this change. Holds the reason, as a sentence.
     TooLarge(String),
 }
@@ -67,7 +67,7 @@ impl From<NodeError> for SchemaRefusal {
 impl From<InvalidDocument> for SchemaRefusal {
     fn from(invalid: InvalidDocument) -> SchemaRefusal {
         match invalid {
-            InvalidDocument::Data(code, sentence) => SchemaRefusal::Failed(Box::new(ApiError::new(code, sentence))),
+            InvalidDocument::Data(violation, sentence) => SchemaRefusal::Violated(violation, sentence),
             InvalidDocument::Consensus(error) => error.into(),
         }
     }

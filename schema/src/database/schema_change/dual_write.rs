@@ -33,9 +33,9 @@ pub(in crate::database) async fn dual_write(
     let clock = (database.node().runtime(), now_micros);
     migrate_writes(transaction, database.id(), (catalog, pending), clock).await.map_err(|invalid| match invalid {
         InvalidDocument::Consensus(error) => error.into(),
-        InvalidDocument::Data(code, sentence) => {
+        InvalidDocument::Data(violation, sentence) => {
             let message = format!("The schema is being changed, and this write does not fit the next one: {sentence}");
-            ApiError::new(code, message).into()
+            ApiError::new(violation.code(), message).into()
         }
     })
 }

@@ -6,9 +6,9 @@ use super::record_migrator::InvalidDocument;
 use crate::catalog::{
     Catalog, Collection, Conversion, Field, FieldKind, KeyConversion, KeyDirection, Scalar, key_values,
 };
-use crate::migrate::{Migration, record_name};
+use crate::GlobalId;
+use crate::migrate::{Migration, Violation, record_name};
 use crate::view::relation_prefix;
-use crate::{Code, GlobalId};
 use vivarium_consensus::{Result, Transaction};
 use vivarium_storage::engine::Scan;
 use vivarium_storage::runtime::{BoxFuture, mutant};
@@ -60,7 +60,8 @@ pub(super) async fn convert(
                 if matches!((field.kind, &value), (FieldKind::Scalar(Scalar::Int), Value::Int(it)) if i32::try_from(*it).is_err())
                 {
                     let name = record_name(collection, *record);
-                    return Err(InvalidDocument::data(format!("{name} does not fit in {}: it is no Int.", field.name)));
+                    let sentence = format!("{name} does not fit in {}: it is no Int.", field.name);
+                    return Err(InvalidDocument::Data(Violation::OutOfRange, sentence));
                 }
                 given.push((*id, value));
             }
@@ -98,7 +99,7 @@ pub(super) async fn guard(
                 if is_lost {
                     let name = record_name(collection, record);
                     let sentence = format!("{name} must keep its key until the references to it are converted.");
-                    return Err(InvalidDocument::Data(Code::ReferenceViolation, sentence));
+                    return Err(InvalidDocument::Data(Violation::Reference, sentence));
                 }
             }
         }
@@ -236,5 +237,5 @@ fn dangling(
         Vec::from_iter(fields.map(|field| field.name.as_str())).join(" and "),
         previous.collection(conversion.target).map_or("record", |target| &target.name)
     );
-    InvalidDocument::Data(Code::ReferenceViolation, sentence)
+    InvalidDocument::Data(Violation::Reference, sentence)
 }

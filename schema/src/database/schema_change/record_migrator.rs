@@ -3,7 +3,7 @@
 use super::checks::Checks;
 use super::{keys, pairs, transition};
 use crate::catalog::{Catalog, Collection, Conversion, Index};
-use crate::migrate::{DocumentMigrator, LostValues, Migration, record_name};
+use crate::migrate::{DocumentMigrator, LostValues, Migration, Violation, record_name};
 use crate::write::{entries, sequence_key};
 use crate::{ApiError, Code, compute};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,14 +17,14 @@ use vivarium_storage::{
 #[derive(Debug)]
 pub(super) enum InvalidDocument {
     /// It violates the target schema; the message names the record.
-    Data(Code, String),
+    Data(Violation, String),
     /// A node error.
     Consensus(Error),
 }
 
 impl InvalidDocument {
     pub(super) fn data(sentence: String) -> InvalidDocument {
-        InvalidDocument::Data(Code::CheckViolation, sentence)
+        InvalidDocument::Data(Violation::Other(Code::CheckViolation), sentence)
     }
 }
 
@@ -42,7 +42,7 @@ impl From<vivarium_storage::Error> for InvalidDocument {
 
 impl From<ApiError> for InvalidDocument {
     fn from(failure: ApiError) -> InvalidDocument {
-        InvalidDocument::Data(failure.code, failure.message)
+        InvalidDocument::Data(Violation::Other(failure.code), failure.message)
     }
 }
 
@@ -239,9 +239,11 @@ impl<'a> RecordMigrator<'a> {
                 all.push(None);
                 continue;
             };
-            let document = self.documents.document(collection, *id, cell, references).map_err(InvalidDocument::data)?;
+            let document = self.documents.document(collection, *id, cell, references);
+            let document = document.map_err(|(kind, sentence)| InvalidDocument::Data(kind, sentence))?;
             let result = Document::trusted(document.as_deref().unwrap_or(&cell.value));
-            self.checks.test(collection, *id, result).map_err(InvalidDocument::data)?;
+            let checked = self.checks.test(collection, *id, result);
+            checked.map_err(|sentence| InvalidDocument::Data(Violation::Check, sentence))?;
             all.push(document.map(|document| self.with_previous_computed(collection, document)));
         }
         Ok(all)
@@ -296,7 +298,7 @@ impl<'a> RecordMigrator<'a> {
                 let entries = entries::of_document(catalog, self.database, owner, index, record.id, document);
                 entries.map_err(|failure| {
                     InvalidDocument::Data(
-                        failure.code,
+                        Violation::Other(failure.code),
                         format!("{}: {}", record_name(collection, record.id), failure.message),
                     )
                 })
@@ -392,5 +394,5 @@ pub(super) fn duplicate_key(collection: &Collection, name: &str, id: DocumentId,
         record_name(collection, first),
         record_name(collection, second),
     );
-    InvalidDocument::Data(Code::UniqueViolation, sentence)
+    InvalidDocument::Data(Violation::Unique, sentence)
 }

@@ -1,0 +1,49 @@
+//! The ways in which an existing record can violate a new schema. SQL reports each with a code of its own.
+
+use crate::Code;
+use crate::catalog::{Field, FieldKind, Scalar};
+use vivarium_storage::ValueRef;
+
+/// Why a record cannot be migrated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Violation {
+    /// A required field is null.
+    Missing,
+    /// A value has no equivalent in the new type.
+    Unconvertible,
+    /// A text is longer than its field allows.
+    TooLong,
+    /// A number is larger than its field allows.
+    OutOfRange,
+    /// A `@check` fails.
+    Check,
+    /// Another record has the same unique key.
+    Unique,
+    /// A key leads to no record.
+    Reference,
+    /// Anything else, with its code.
+    Other(Code),
+}
+
+impl Violation {
+    /// The code that GraphQL and REST report.
+    pub fn code(self) -> Code {
+        match self {
+            Violation::Unique => Code::UniqueViolation,
+            Violation::Reference => Code::ReferenceViolation,
+            Violation::Other(code) => code,
+            _ => Code::CheckViolation,
+        }
+    }
+
+    /// For a value that has the type of its field, and that the field refuses.
+    pub(super) fn of_value(field: &Field, value: ValueRef<'_>) -> Violation {
+        match field.kind {
+            _ if value.is_null() => Violation::Missing,
+            FieldKind::Scalar(Scalar::String) if field.column_type().is_some() => Violation::TooLong,
+            FieldKind::Scalar(Scalar::Decimal) => Violation::OutOfRange,
+            FieldKind::Enum(_) => Violation::Unconvertible,
+            _ => Violation::Other(Code::CheckViolation),
+        }
+    }
+}
