@@ -3,19 +3,19 @@
 //!
 //! Invariant: only a transaction that writes no row commits online, and only on the version that it began with.
 
-use super::Session;
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
 use crate::ddl::{DdlResult, Draft, Emptiness, Restart, SchemaChangeStep};
+use super::{Session, SessionStep};
 use crate::port::lock;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
 use crate::write::{of_new_constraint, refuse_pending_references};
 use sqlparser::ast;
 use std::rc::Rc;
+use vivarium_schema::ApiError;
 use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal, Violation};
 use vivarium_schema::database::{ApplyOptions, Safety};
-use vivarium_schema::ApiError;
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
 
@@ -33,6 +33,17 @@ pub(super) struct SchemaChange {
     version: u32,
     /// Why a statement did not fit into the transaction, which then holds a part of its work and cannot be used.
     postponed: Option<Rc<str>>,
+    /// Statements that have only added types, and wait for the DDL that follows in their text. Each change compiles the
+    /// whole schema, which a script that creates hundreds of tables should not do for every statement.
+    gathered: Option<Rc<Edits>>,
+}
+
+/// Edits of the transaction's current schema.
+#[derive(Clone)]
+struct Edits {
+    draft: Draft,
+    /// The SDL without them.
+    before: String,
 }
 
 impl SchemaChange {
@@ -53,11 +64,12 @@ impl Session<'_> {
         {
             return Err(not_in_block("CREATE INDEX CONCURRENTLY"));
         }
-        let outcome = match self.transaction.schema_change.clone() {
-            Some(SchemaChange { online: Some(mut online), version, postponed: postponed @ Some(_) }) => {
-                let outcome = self.edit(Rc::make_mut(&mut online), statement)?;
-                self.transaction.schema_change = Some(SchemaChange { online: Some(online), version, postponed });
-                outcome
+        let outcome = match self.transaction.schema_change.take() {
+            Some(mut change) if change.is_postponed() => {
+                let online = change.online.as_mut().expect("only what can run online is postponed");
+                let outcome = self.edit(Rc::make_mut(online), statement);
+                self.transaction.schema_change = Some(change);
+                outcome?
             }
             earlier => self.define_in_transaction(statement, earlier)?,
         };
@@ -72,15 +84,29 @@ impl Session<'_> {
         Ok(outcome.tag)
     }
 
-    /// Commits a transaction that has changed the schema. `open` is its snapshot.
+    /// Applies the statements that have waited for further DDL.
+    pub(super) fn apply_gathered(&mut self) -> Result<()> {
+        let taken = self.transaction.schema_change.take_if(|change| change.gathered.is_some());
+        let Some(mut change) = taken else { return Ok(()) };
+        let (edits, source) = (change.gathered.take(), self.snapshot_to_run(Mode::ReadWrite)?);
+        edits.map_or(Ok(()), |edits| self.apply_edits(&source, &edits.draft, change, ROWS_MAX))
+    }
+
+    /// Commits a transaction that has changed the schema. `open` is its snapshot, if that has writes.
     pub(super) fn commit_schema_change(&mut self, change: &SchemaChange, open: Option<Interactive>) -> Result<()> {
         let online = change.online.as_deref().filter(|_| !self.transaction.has_written);
-        if let Some(open) = open.filter(|_| !change.is_postponed()) {
+        if !change.is_postponed() {
+            let Some(open) = open else { return Ok(()) };
             // Online, other sessions' writes are migrated too instead of conflicting, and no limit of a commit applies.
             let may_repeat = online.is_some() && !open.has_used_records();
             let helped = [SqlState::SERIALIZATION_FAILURE, SqlState::PROGRAM_LIMIT_EXCEEDED, SqlState::DISK_FULL];
             match self.commit_writes(open) {
                 Err(error) if may_repeat && helped.contains(&error.code) => {}
+                Err(error) if error.code == SqlState::SERIALIZATION_FAILURE => {
+                    return Err(error.with_detail(
+                        "DDL that reads a table conflicts with every write to it, except in a transaction of its own.",
+                    ));
+                }
                 committed => return committed,
             }
         }
@@ -95,29 +121,58 @@ impl Session<'_> {
         let is_alone = self.transaction.is_blank() && self.is_last_statement();
         let source = self.snapshot_to_run(Mode::ReadWrite)?;
         let catalog = source.with(|open| admin(open).map(|_| open.whole_catalog().clone()))?;
-        let draft = Draft::new(&catalog)?;
-        let first = || SchemaChange { online: Some(Rc::new(draft.clone())), version: catalog.version, postponed: None };
-        let mut change = earlier.unwrap_or_else(first);
-        change.online.take_if(|_| self.transaction.has_written);
-        let mut draft = draft.atomic(change.online.as_deref());
-        let before = draft.sdl();
-        let outcome = self.edit(&mut draft, statement)?;
-        if draft.earlier_steps() == 0 && draft.sdl() == before {
-            return Ok(outcome);
-        }
-        refuse_pending_references(&source)?;
-        let steps = draft.finish()?;
+        let is_first = earlier.is_none();
+        let mut change =
+            earlier.unwrap_or(SchemaChange { online: None, version: catalog.version, postponed: None, gathered: None });
+        let mut edits = match change.gathered.take() {
+            Some(gathered) => Rc::unwrap_or_clone(gathered),
+            None => {
+                let draft = Draft::new(&catalog)?;
+                if is_first {
+                    change.online = Some(Rc::new(draft.clone()));
+                }
+                change.online.take_if(|_| self.transaction.has_written);
+                Edits { before: draft.sdl(), draft: draft.atomic(change.online.as_deref()) }
+            }
+        };
+        let outcome = self.edit(&mut edits.draft, statement)?;
         change.online.take_if(|online| self.edit(Rc::make_mut(online), statement).is_err());
+        let text = (edits.draft.earlier_steps() == 0).then(|| edits.draft.sdl());
+        if text.as_ref() == Some(&edits.before) {
+            self.transaction.schema_change = (!is_first).then_some(change);
+        } else if text.is_some_and(|text| text.starts_with(edits.before.trim_end())) && self.is_ddl_next() {
+            self.transaction.schema_change = Some(SchemaChange { gathered: Some(Rc::new(edits)), ..change });
+        } else {
+            // Online, only the first of several steps may fail on rows.
+            let records_max = if is_alone && edits.draft.earlier_steps() == 0 { ROWS_ALONE_MAX } else { ROWS_MAX };
+            self.apply_edits(&source, &edits.draft, change, records_max)?;
+        }
+        Ok(outcome)
+    }
+
+    fn is_ddl_next(&self) -> bool {
+        matches!(self.steps.front(), Some(SessionStep::Statement(next)) if next.syntax().is_some_and(crate::ddl::is_ddl))
+    }
+
+    /// Applies a draft in the transaction, or postpones it. `change` becomes the transaction's.
+    fn apply_edits(
+        &mut self,
+        source: &TableSource,
+        draft: &Draft,
+        mut change: SchemaChange,
+        records_max: usize,
+    ) -> Result<()> {
+        refuse_pending_references(source)?;
+        let steps = draft.finish()?;
         self.portals.hold_all(self.context.held_bytes_max())?;
-        let records_max = if is_alone { ROWS_ALONE_MAX } else { ROWS_MAX };
-        if let Some(reason) = self.apply_steps(&source, &steps, records_max)? {
+        if let Some(reason) = self.apply_steps(source, &steps, records_max)? {
             if change.online.is_none() {
                 return Err(too_large(&reason));
             }
             change.postponed = Some(reason.into());
         }
         self.transaction.schema_change = Some(change);
-        Ok(outcome)
+        Ok(())
     }
 
     fn edit(&self, draft: &mut Draft, statement: &ast::Statement) -> Result<DdlResult> {

@@ -8,7 +8,12 @@ use vivarium_schema::{Catalog, GlobalId, sdl};
 use vivarium_sql_engine::{Error, Row, SqlState};
 
 /// `violation` and `sentence` refuse the change of the transaction's schema to `text`. `None` if it is about no new constraint.
-pub(crate) fn of_new_constraint(source: &TableSource, text: &str, violation: Violation, sentence: &str) -> Option<Error> {
+pub(crate) fn of_new_constraint(
+    source: &TableSource,
+    text: &str,
+    violation: Violation,
+    sentence: &str,
+) -> Option<Error> {
     let previous = source.with(|open| Ok(open.whole_catalog().clone())).ok()?;
     let mut next = sdl::declare(text, Some(&previous)).ok()?;
     next.collections.iter_mut().flat_map(|each| &mut each.indexes).for_each(|index| index.ready = true);

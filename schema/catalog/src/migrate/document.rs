@@ -87,7 +87,8 @@ impl<'a> DocumentMigrator<'a> {
         let named = |problem: String| invalid(Violation::Other(Code::CheckViolation), problem);
         let is_own = cell.version == Version::UNCOMMITTED;
         let written = if is_own { self.now_micros } else { runtime::micros(cell.version) };
-        let mut converted = self.converted(collection, stored).map_err(|problem| invalid(Violation::Unconvertible, problem))?;
+        let mut converted =
+            self.converted(collection, stored).map_err(|problem| invalid(Violation::Unconvertible, problem))?;
         converted.extend(references);
         converted.retain(|(field, value)| !is_identical(stored.field(*field), value));
         let converted = self.changed(stored, cell, converted).map_err(named)?;

@@ -82,7 +82,8 @@ impl Transfer<'_> {
         let cell = Cell { version: written, value: Bytes::from(document.as_slice()) };
         let migration = Migration { previous: self.today, target: self.today, lossy: false };
         Ok(DocumentMigrator::new(migration, now_micros)
-            .document(collection, id, &cell, Vec::new()).map_err(|(_, sentence)| sentence)?
+            .document(collection, id, &cell, Vec::new())
+            .map_err(|(_, sentence)| sentence)?
             .unwrap_or(document))
     }
 

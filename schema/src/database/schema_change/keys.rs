@@ -3,10 +3,10 @@
 //! Invariant: while such a conversion is pending, no key on its way changes, and no converted reference loses its record.
 
 use super::record_migrator::InvalidDocument;
+use crate::GlobalId;
 use crate::catalog::{
     Catalog, Collection, Conversion, Field, FieldKind, KeyConversion, KeyDirection, Scalar, key_values,
 };
-use crate::GlobalId;
 use crate::migrate::{Migration, Violation, record_name};
 use crate::view::relation_prefix;
 use vivarium_consensus::{Result, Transaction};

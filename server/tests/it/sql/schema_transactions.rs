@@ -61,6 +61,23 @@ fn savepoints_and_failures_undo_schema_changes() {
 }
 
 #[test]
+fn the_statements_of_a_script_build_on_each_other() {
+    let server = SqlServer::start();
+    let mut session = server.session(ACCOUNTS);
+    session.run(
+        "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (n int); ALTER TABLE b ADD FOREIGN KEY (n) REFERENCES a;
+         ALTER TABLE accounts ADD m int DEFAULT 1; CREATE TABLE c (n int); CREATE TABLE IF NOT EXISTS c (m int)",
+    );
+    session.fails("CREATE TABLE d (n int); CREATE TABLE d (n int)", "42P07");
+    session.run("BEGIN; CREATE TABLE e (n int); SAVEPOINT s");
+    session.fails("CREATE TABLE d (n int); ALTER TABLE accounts ADD UNIQUE (m)", "23505");
+    session.run("ROLLBACK TO s; COMMIT");
+    let tables = "SELECT tablename FROM pg_tables WHERE schemaname = 'public' ORDER BY 1";
+    assert_eq!(session.rows(tables), "a accounts b c e");
+    session.fails("INSERT INTO b VALUES (1)", "23503");
+}
+
+#[test]
 fn no_concurrent_write_escapes_a_migration() {
     let server = SqlServer::start();
     let (mut session, mut other) = (server.session(ACCOUNTS), server.session("CREATE TABLE log (n int)"));
