@@ -5,8 +5,8 @@
 
 use super::sqlstate::{of_abort, of_failure, of_schema_change};
 use super::transaction::{Block, not_in_block};
-use crate::ddl::{DdlResult, Draft, Emptiness, Restart, SchemaChangeStep};
 use super::{Session, SessionStep};
+use crate::ddl::{DdlResult, Draft, Emptiness, Restart, SchemaChangeStep};
 use crate::port::lock;
 use crate::port::message::Severity;
 use crate::scan::TableSource;
@@ -98,7 +98,7 @@ impl Session<'_> {
         if !change.is_postponed() {
             let Some(open) = open else { return Ok(()) };
             // Online, other sessions' writes are migrated too instead of conflicting, and no limit of a commit applies.
-            let may_repeat = online.is_some() && !open.has_used_records();
+            let may_repeat = online.is_some() && !open.has_used_records() && !open.has_moved_own_sequence();
             let helped = [SqlState::SERIALIZATION_FAILURE, SqlState::PROGRAM_LIMIT_EXCEEDED, SqlState::DISK_FULL];
             match self.commit_writes(open) {
                 Err(error) if may_repeat && helped.contains(&error.code) => {}
@@ -166,7 +166,7 @@ impl Session<'_> {
         let steps = draft.finish()?;
         self.portals.hold_all(self.context.held_bytes_max())?;
         if let Some(reason) = self.apply_steps(source, &steps, records_max)? {
-            if change.online.is_none() {
+            if change.online.is_none() || source.with(|open| Ok(open.has_moved_own_sequence()))? {
                 return Err(too_large(&reason));
             }
             change.postponed = Some(reason.into());

@@ -14,8 +14,8 @@ mod write;
 
 pub use super::schema_change::{SchemaEdit, SchemaRefusal};
 pub use super::transact::Attempts;
-pub use crate::sequence::SequenceState;
 pub use crate::migrate::Violation;
+pub use crate::sequence::SequenceState;
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
 pub use locks::{AdvisoryLock, LockHolder};
 pub use scan::{Query, Scan, SortKey};
@@ -58,6 +58,7 @@ pub struct Interactive {
     /// Its change of the schema, which `caller` has adopted.
     change: Option<Arc<BufferedChange>>,
     has_used_records: bool,
+    has_moved_own_sequence: bool,
     savepoints: Vec<(Savepoint, Option<Arc<BufferedChange>>)>,
     /// The end of the undo log when its size was last checked.
     checked: Savepoint,
@@ -92,6 +93,7 @@ impl Database {
                 drawn: Vec::new(),
                 change: None,
                 has_used_records: false,
+                has_moved_own_sequence: false,
                 savepoints: Vec::new(),
                 checked: Savepoint::default(),
                 references: DeferredReferences::default(),

@@ -40,6 +40,11 @@ impl Interactive {
         self.has_used_records
     }
 
+    /// Whether it has drawn from or set a sequence that it has created, whose position only its commit would store.
+    pub fn has_moved_own_sequence(&self) -> bool {
+        self.has_moved_own_sequence
+    }
+
     pub(super) fn set_change(&mut self, change: Option<Arc<BufferedChange>>) {
         match (&change, &self.change) {
             (Some(change), _) => self.caller.adopt(change.schema.clone()),

@@ -20,6 +20,7 @@ impl Interactive {
         Box::pin(async move {
             self.offering(place.0, "create", |collection| collection.operations.create)?;
             let (sequences, at) = self.sequence(place);
+            self.has_moved_own_sequence |= sequences.is_uncommitted(place.0, place.1);
             Ok(sequences.draw(&mut self.transaction, at, 1).await?.pop())
         })
     }
@@ -31,6 +32,7 @@ impl Interactive {
     pub fn set_sequence(&mut self, place: Place, state: SequenceState) -> BoxFuture<'_, Result<(), TransactionError>> {
         Box::pin(async move {
             let (sequences, at) = self.admins_sequence(place)?;
+            self.has_moved_own_sequence |= sequences.is_uncommitted(place.0, place.1);
             sequences.set(&mut self.transaction, at, state).await
         })
     }
