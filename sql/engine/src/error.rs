@@ -25,6 +25,7 @@ pub struct Error {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum Object {
+    Schema,
     Table,
     Column,
     Constraint,

@@ -177,6 +177,7 @@ impl Output {
         let optional = [(b'D', &error.detail), (b'H', &error.hint)];
         let optional = optional.into_iter().filter_map(|(field, text)| Some((field, text.as_deref()?)));
         let names = error.names.iter().map(|(object, name)| match object {
+            Object::Schema => (b's', name.as_str()),
             Object::Table => (b't', name.as_str()),
             Object::Column => (b'c', name.as_str()),
             Object::Constraint => (b'n', name.as_str()),

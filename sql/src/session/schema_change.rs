@@ -71,7 +71,7 @@ impl Session<'_> {
                 self.transaction.schema_change = Some(change);
                 outcome?
             }
-            earlier => self.define_in_transaction(statement, earlier)?,
+            earlier => self.define_in_transaction(statement, earlier).map_err(|it| unless_not_valid(statement, it))?,
         };
         if let Some(Restart { table, column, next }) = outcome.restart {
             let source = self.snapshot_to_write()?;
@@ -261,6 +261,18 @@ fn admin(transaction: &Interactive) -> Result<String> {
             .with_hint("It needs a key with the role admin.")
     };
     transaction.admin().map(str::to_owned).ok_or_else(denied)
+}
+
+/// `NOT VALID` exempts the existing rows, and a schema has no such constraints.
+fn unless_not_valid(statement: &ast::Statement, error: Error) -> Error {
+    let is_exempt = |it: &ast::AlterTableOperation| matches!(it, ast::AlterTableOperation::AddConstraint { not_valid: true, .. });
+    let is_violation = [SqlState::FOREIGN_KEY_VIOLATION, SqlState::CHECK_VIOLATION].contains(&error.code);
+    if is_violation && matches!(statement, ast::Statement::AlterTable(alter) if alter.operations.iter().any(is_exempt)) {
+        return Error::unsupported("NOT VALID over rows that violate the constraint")
+            .with_detail(error.detail.unwrap_or(error.message))
+            .with_hint("Correct those rows first.");
+    }
+    error
 }
 
 fn too_large(reason: &str) -> Error {

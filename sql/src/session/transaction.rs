@@ -154,6 +154,11 @@ impl Session<'_> {
             source.wait(async |open| open.resume(self.context.deadline()).await)?;
         }
         self.transaction.is_snapshot_used = true;
+        let is_in_block = self.transaction.block != Block::None;
+        source.with(|open| {
+            open.references().is_in_block = is_in_block;
+            Ok(())
+        })?;
         Ok(source)
     }
 

@@ -81,8 +81,18 @@ pub(crate) fn refuse_pending_references(source: &TableSource) -> Result<()> {
     })
 }
 
+/// The error for a violation that cannot wait for the commit: 0A000 where PostgreSQL would let it wait.
+pub(super) fn undeferred(source: &TableSource, table: &Table, (name, declared): (&str, Deferral), error: Error) -> Error {
+    let is_in_block = source.with(|open| Ok(open.references().is_in_block));
+    if !(is_in_block.unwrap_or(false) && is_deferred(source, table, name, declared).unwrap_or(false)) {
+        return error;
+    }
+    Error { detail: error.detail, ..Error::unsupported(format_args!("deferring this violation of \"{name}\"")) }
+        .with_hint("Write the rows in an order that satisfies the constraint, or in one statement.")
+}
+
 /// Whether a constraint is checked at the commit.
-pub(super) fn is_deferred(source: &TableSource, table: &Table, name: &str, declared: Deferral) -> Result<bool> {
+fn is_deferred(source: &TableSource, table: &Table, name: &str, declared: Deferral) -> Result<bool> {
     if !declared.is_deferrable() {
         return Ok(false);
     }

@@ -1,6 +1,7 @@
 //! The cells of a row as inputs of the writer: columns become fields, embedded values and references again.
 
 use super::Cells;
+use super::deferred::undeferred;
 use super::target::Target;
 use super::violation::dangling;
 use crate::scan::{TableScan, document_id};
@@ -140,7 +141,10 @@ impl Target<'_> {
                             None if !key.iter().any(Value::is_null) => self.defer(foreign_key, &key)?,
                             found => found,
                         };
-                        let id = id.ok_or_else(|| dangling(self.table, foreign_key, &key))?;
+                        let id = id.ok_or_else(|| {
+                            let error = dangling(self.table, foreign_key, &key);
+                            undeferred(self.source, self.table, (&foreign_key.name, foreign_key.deferral), error)
+                        })?;
                         match path.len() {
                             1 => object("connect", key_input(foreign_key.target, id)),
                             _ => id_input(foreign_key.target, id),

@@ -1,8 +1,8 @@
 //! The error for an existing row that violates a constraint which DDL adds, in PostgreSQL's words.
 
-use super::violation::{dangling, key_text, named};
+use super::violation::{dangling, key_text, named, read};
 use crate::scan::TableSource;
-use crate::tables::{Table, Tables};
+use crate::tables::{Index, Table, Tables};
 use vivarium_schema::database::interactive::Violation;
 use vivarium_schema::{Catalog, GlobalId, sdl};
 use vivarium_sql_engine::{Error, Row, SqlState};
@@ -21,13 +21,18 @@ pub(crate) fn of_new_constraint(
     let record = GlobalId::parse(sentence.split(' ').nth(1)?)?;
     let (before, after) = (Tables::of(&previous), Tables::of(&next));
     let (old, new) = (before.of_collection(record.collection)?, after.of_collection(record.collection)?);
-    let found = source.wait(async |open| open.get(record.collection, &[record.document]).await).ok()?.pop()??;
-    let row = source.rows(old, &Vec::from_iter(0..old.columns.len()), &[found]).ok()?.pop()?;
+    let found = read(source, old, record.document)?;
     match violation {
-        Violation::Unique => duplicate(&next, (old, new), &row, sentence),
+        Violation::Unique => {
+            let index = duplicated(&next, new, sentence)?;
+            let message = format!("could not create unique index \"{}\"", index.name);
+            let values = key_text(source, old, index, &found);
+            let detail = values.map(|values| format!("Key ({})=({values}) is duplicated.", index.element_list()));
+            Some(named(Error { detail, ..Error::new(SqlState::UNIQUE_VIOLATION, message) }, new, &index.name))
+        }
         Violation::Reference => {
             let key = new.foreign_keys.iter().find(|key| old.foreign_keys.iter().all(|each| each.name != key.name))?;
-            let values = key.columns.iter().map(|at| Some(row[old.position(&new.columns[*at].sql.name)?].clone()));
+            let values = key.columns.iter().map(|at| Some(found.1[old.position(&new.columns[*at].sql.name)?].clone()));
             Some(dangling(new, key, &values.collect::<Option<Row>>()?))
         }
         Violation::Check => {
@@ -42,12 +47,9 @@ pub(crate) fn of_new_constraint(
     }
 }
 
-fn duplicate(catalog: &Catalog, (old, new): (&Table, &Table), row: &Row, sentence: &str) -> Option<Error> {
-    let stored = &catalog.collection(new.collection)?.indexes;
-    let stored =
-        stored.iter().find(|index| index.unique && sentence.contains(&format!(" the same {},", index.name)))?;
-    let index = new.indexes.iter().find(|index| index.is_unique() && index.id == Some(stored.id))?;
-    let error = Error::new(SqlState::UNIQUE_VIOLATION, format!("could not create unique index \"{}\"", index.name));
-    let detail = key_text(old, index, row).map(|key| format!("{key} is duplicated."));
-    Some(named(Error { detail, ..error }, new, &index.name))
+/// The unique index that a migration's message names.
+fn duplicated<'t>(catalog: &Catalog, table: &'t Table, sentence: &str) -> Option<&'t Index> {
+    let stored = &catalog.collection(table.collection)?.indexes;
+    let stored = stored.iter().find(|index| index.unique && sentence.contains(&format!(" the same {},", index.name)))?;
+    table.indexes.iter().find(|index| index.is_unique() && index.id == Some(stored.id))
 }

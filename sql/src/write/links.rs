@@ -4,7 +4,7 @@ use super::Cells;
 use super::input::{key_input, key_of, object};
 use super::insert::OnConflict;
 use super::target::Target;
-use super::violation::{dangling, duplicate_key};
+use super::violation::{dangling, duplicate_key, list};
 use crate::tables::{Links, Start};
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Input;
@@ -41,7 +41,7 @@ impl Target<'_> {
             } else if conflict.is_none() {
                 let key = self.table.primary_key().expect("a link table has a primary key");
                 let row = Row::from_iter(cells.into_iter().map(Option::unwrap_or_default));
-                return Err(duplicate_key(self.table, key, Some(&row)));
+                return Err(duplicate_key(self.table, key, Some(list(self.table, &key.columns, &row))));
             }
         }
         let changed = self.change(links, "connect", &new)?;

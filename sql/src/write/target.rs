@@ -92,6 +92,7 @@ impl Target<'_> {
                 let message =
                     format!("null value in column \"{column}\" of relation \"{table}\" violates not-null constraint");
                 return Err(Error::new(SqlState::NOT_NULL_VIOLATION, message)
+                    .with_name(Object::Schema, &self.table.schema)
                     .with_name(Object::Table, table)
                     .with_name(Object::Column, column));
             }

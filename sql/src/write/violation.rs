@@ -2,16 +2,21 @@
 //!
 //! Invariant: names come from the caller's tables, and values from its own statement or from rows that it can read.
 
-use super::deferred::is_deferred;
+use super::deferred::undeferred;
 use crate::scan::TableSource;
 use crate::session::sqlstate::of_failure;
-use crate::tables::{Check, ForeignKey, Index, IndexKind, Start, Table};
+use crate::tables::{Check, ForeignKey, Index, IndexElement, IndexKind, ReferentialAction, Start, Table};
 use vivarium_schema::catalog::Collection;
+use vivarium_schema::view::Record;
 use vivarium_schema::{ApiError, Code, GlobalId};
 use vivarium_sql_engine::{Error, Object, Row, SqlState, Utc, Value};
+use vivarium_storage::{DocumentId, ValueRef};
 
 /// PostgreSQL shortens each value of a failing row to this.
 const VALUE_BYTES_MAX: usize = 64;
+
+/// A record with its row.
+type Found = (Record, Row);
 
 /// The error for a write to `table` that the writer has refused.
 pub(super) fn of_write(source: &TableSource, table: &Table, failure: ApiError) -> Error {
@@ -19,10 +24,10 @@ pub(super) fn of_write(source: &TableSource, table: &Table, failure: ApiError) -
     // A cascade can violate the constraints of another table.
     let other =
         record.filter(|_| table.links.is_none()).and_then(|it| source.schema.tables.of_collection(it.collection));
-    let (about, row) = (other.unwrap_or(table), || read(source, record?));
+    let (about, found) = (other.unwrap_or(table), || read(source, other?, record?.document));
     match failure.code {
-        Code::UniqueViolation => duplicate(source, about, &failure, row),
-        Code::CheckViolation => broken_check(about, failure, row),
+        Code::UniqueViolation => duplicate(source, about, &failure, found),
+        Code::CheckViolation => broken_check(about, failure, found),
         Code::ReferenceViolation => match restricting(source, &failure) {
             Some((from, key)) => restricted(source, from, key, record),
             None => {
@@ -35,7 +40,9 @@ pub(super) fn of_write(source: &TableSource, table: &Table, failure: ApiError) -
             let mut keys = table.foreign_keys.iter().filter(|key| table.columns[key.columns[0]].steps.is_empty());
             let field = extra(&failure, "fields").and_then(|fields| fields[0].as_str());
             let key = keys.find(|key| Some(table.columns[key.columns[0]].filter_path[0].as_str()) == field);
-            key.zip(id).map_or(error, |(key, id)| dangling(table, key, &[Value::text(id)]))
+            key.zip(id).map_or(error, |(key, id)| {
+                undeferred(source, table, (&key.name, key.deferral), dangling(table, key, &[Value::text(id)]))
+            })
         }
         _ => of_failure(failure),
     }
@@ -70,34 +77,46 @@ pub(super) fn still_referenced(from: &Table, key: &ForeignKey, values: Option<&[
     named(Error::new(SqlState::FOREIGN_KEY_VIOLATION, message).with_detail(detail), from, name)
 }
 
-/// A row has the key of another.
-pub(super) fn duplicate_key(table: &Table, index: &Index, row: Option<&[Value]>) -> Error {
+/// A row has the key of another, which `key` shows.
+pub(super) fn duplicate_key(table: &Table, index: &Index, key: Option<String>) -> Error {
     let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
-    let detail = row.and_then(|row| key_text(table, index, row)).map(|key| format!("{key} already exists."));
+    let detail = key.map(|values| format!("Key ({})=({values}) already exists.", index.element_list()));
     named(Error { detail, ..Error::new(SqlState::UNIQUE_VIOLATION, message) }, table, &index.name)
 }
 
-/// `Key (a, b)=(1, 2)`; `None` for an index over expressions.
-pub(super) fn key_text(table: &Table, index: &Index, row: &[Value]) -> Option<String> {
-    let columns = index.elements.iter().map(|element| table.position(element.column.as_ref()?));
-    let columns: Vec<usize> = columns.collect::<Option<_>>()?;
-    let values = Row::from_iter(columns.iter().map(|at| row[*at].clone()));
-    Some(format!("Key ({})=({})", index.element_list(), list(table, &columns, &values)))
+/// A row's values of the elements of a unique index; `None` if some are not there to be read.
+pub(super) fn key_text(source: &TableSource, table: &Table, index: &Index, (record, row): &Found) -> Option<String> {
+    let collection = source.schema.catalog.collection(table.collection)?;
+    let stored = index.id.and_then(|id| collection.index(id)).into_iter().flat_map(|stored| &stored.elements);
+    // The hidden fields of its expressions are stored in their order.
+    let mut computed = stored.filter_map(|element| collection.field(element.path[0])).filter(|field| field.hidden);
+    let text = |element: &IndexElement| match &element.column {
+        Some(name) => table.position(name).map(|at| list(table, &[at], &row[at..=at])),
+        None => match record.document().field(computed.next()?.id) {
+            ValueRef::String(text) => Some(text.to_owned()),
+            ValueRef::Int(number) => Some(number.to_string()),
+            ValueRef::Decimal(number) => Some(number.to_string()),
+            ValueRef::Bool(value) => Some(if value { "t" } else { "f" }.to_owned()),
+            _ => None,
+        },
+    };
+    Some(index.elements.iter().map(text).collect::<Option<Vec<_>>>()?.join(", "))
 }
 
 /// Adds the fields that name a constraint.
 pub(super) fn named(error: Error, table: &Table, constraint: &str) -> Error {
-    error.with_name(Object::Table, &table.name).with_name(Object::Constraint, constraint)
+    let error = error.with_name(Object::Schema, &table.schema).with_name(Object::Table, &table.name);
+    error.with_name(Object::Constraint, constraint)
 }
 
-/// The row of a record, if the caller can read it.
-fn read(source: &TableSource, record: GlobalId) -> Option<Row> {
-    let table = source.schema.tables.of_collection(record.collection)?;
-    let found = source.wait(async |open| open.get(record.collection, &[record.document]).await).ok()?.pop()??;
-    source.rows(table, &Vec::from_iter(0..table.columns.len()), &[found]).ok()?.pop()
+/// A record of a table, if the caller can read it.
+pub(super) fn read(source: &TableSource, table: &Table, id: DocumentId) -> Option<Found> {
+    let record = source.wait(async |open| open.get(table.collection, &[id]).await).ok()?.pop()??;
+    let row = source.rows(table, &Vec::from_iter(0..table.columns.len()), std::slice::from_ref(&record)).ok()?.pop()?;
+    Some((record, row))
 }
 
-fn duplicate(source: &TableSource, table: &Table, failure: &ApiError, row: impl FnOnce() -> Option<Row>) -> Error {
+fn duplicate(source: &TableSource, table: &Table, failure: &ApiError, found: impl FnOnce() -> Option<Found>) -> Error {
     let index = constraint(source, failure).and_then(|(collection, name)| {
         let stored = collection.indexes.iter().filter(|index| index.unique && index.name == name);
         let ids = Vec::from_iter(stored.map(|index| index.id));
@@ -115,15 +134,11 @@ fn duplicate(source: &TableSource, table: &Table, failure: &ApiError, row: impl 
         return Error::new(SqlState::UNIQUE_VIOLATION, "duplicate key value violates unique constraint")
             .with_name(Object::Table, &table.name);
     };
-    let error = duplicate_key(table, index, row().as_deref());
-    if is_deferred(source, table, &index.name, index.deferral).unwrap_or(false) {
-        let hint = "Rows can swap their keys within one statement.";
-        return Error { hint: Some(hint.to_owned()), ..error };
-    }
-    error
+    let key = found().and_then(|found| key_text(source, table, index, &found));
+    undeferred(source, table, (&index.name, index.deferral), duplicate_key(table, index, key))
 }
 
-fn broken_check(table: &Table, failure: ApiError, row: impl FnOnce() -> Option<Row>) -> Error {
+fn broken_check(table: &Table, failure: ApiError, found: impl FnOnce() -> Option<Found>) -> Error {
     let failures = failure.clone().all();
     let of_record = failures.iter().filter(|each| text(each, "record") == text(&failure, "record"));
     let positions = Vec::from_iter(of_record.filter_map(|each| usize::try_from(extra(each, "check")?.as_u64()?).ok()));
@@ -136,7 +151,7 @@ fn broken_check(table: &Table, failure: ApiError, row: impl FnOnce() -> Option<R
             .with_name(Object::Table, &table.name);
     };
     let message = format!("new row for relation \"{}\" violates check constraint \"{}\"", table.name, check.name);
-    let detail = row().map(|row| failing_row(table, &row));
+    let detail = found().map(|(_, row)| failing_row(table, &row));
     named(Error { detail, ..Error::new(SqlState::CHECK_VIOLATION, message) }, table, &check.name)
 }
 
@@ -172,10 +187,12 @@ fn restricting<'s>(source: &'s TableSource, failure: &ApiError) -> Option<(&'s T
 
 fn restricted(source: &TableSource, from: &Table, key: &ForeignKey, record: Option<GlobalId>) -> Error {
     let values = source.schema.tables.of_collection(key.target).and_then(|target| {
-        let row = read(source, record?)?;
+        let (_, row) = read(source, target, record?.document)?;
         key.target_columns.iter().map(|name| Some(row[target.position(name)?].clone())).collect::<Option<Row>>()
     });
-    still_referenced(from, key, values.as_deref())
+    let error = still_referenced(from, key, values.as_deref());
+    let restricts = [key.on_delete, key.on_update].contains(&ReferentialAction::Restrict);
+    if restricts { error } else { undeferred(source, from, (&key.name, key.deferral), error) }
 }
 
 /// The collection and the rest of the writer's `Type.name`.
@@ -184,7 +201,7 @@ fn constraint<'s, 'f>(source: &'s TableSource, failure: &'f ApiError) -> Option<
     Some((source.schema.catalog.collection_named(owner)?, name))
 }
 
-fn list(table: &Table, columns: &[usize], values: &[Value]) -> String {
+pub(super) fn list(table: &Table, columns: &[usize], values: &[Value]) -> String {
     let text = |(at, value): (&usize, &Value)| match value {
         Value::Null => "null".to_owned(),
         value => value.to_text(table.columns[*at].sql.ty, &Utc).unwrap_or_default(),

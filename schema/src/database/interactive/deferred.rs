@@ -43,7 +43,9 @@ pub struct ConstraintModes {
 pub struct DeferredReferences {
     /// The current modes.
     pub modes: ConstraintModes,
-    /// Those at each savepoint.
+    /// The transaction goes on after the running statement, so a later one could mend a violation.
+    pub is_in_block: bool,
+    /// The modes at each savepoint.
     earlier_modes: Vec<ConstraintModes>,
     /// Never shrinks, because a rollback to a savepoint can bring references back.
     placeholders: BTreeMap<(CollectionId, DocumentId), Placeholder>,
