@@ -265,9 +265,11 @@ fn admin(transaction: &Interactive) -> Result<String> {
 
 /// `NOT VALID` exempts the existing rows, and a schema has no such constraints.
 fn unless_not_valid(statement: &ast::Statement, error: Error) -> Error {
-    let is_exempt = |it: &ast::AlterTableOperation| matches!(it, ast::AlterTableOperation::AddConstraint { not_valid: true, .. });
+    let is_exempt =
+        |it: &ast::AlterTableOperation| matches!(it, ast::AlterTableOperation::AddConstraint { not_valid: true, .. });
     let is_violation = [SqlState::FOREIGN_KEY_VIOLATION, SqlState::CHECK_VIOLATION].contains(&error.code);
-    if is_violation && matches!(statement, ast::Statement::AlterTable(alter) if alter.operations.iter().any(is_exempt)) {
+    if is_violation && matches!(statement, ast::Statement::AlterTable(alter) if alter.operations.iter().any(is_exempt))
+    {
         return Error::unsupported("NOT VALID over rows that violate the constraint")
             .with_detail(error.detail.unwrap_or(error.message))
             .with_hint("Correct those rows first.");

@@ -82,7 +82,12 @@ pub(crate) fn refuse_pending_references(source: &TableSource) -> Result<()> {
 }
 
 /// The error for a violation that cannot wait for the commit: 0A000 where PostgreSQL would let it wait.
-pub(super) fn undeferred(source: &TableSource, table: &Table, (name, declared): (&str, Deferral), error: Error) -> Error {
+pub(super) fn undeferred(
+    source: &TableSource,
+    table: &Table,
+    (name, declared): (&str, Deferral),
+    error: Error,
+) -> Error {
     let is_in_block = source.with(|open| Ok(open.references().is_in_block));
     if !(is_in_block.unwrap_or(false) && is_deferred(source, table, name, declared).unwrap_or(false)) {
         return error;

@@ -50,6 +50,7 @@ pub(crate) fn of_new_constraint(
 /// The unique index that a migration's message names.
 fn duplicated<'t>(catalog: &Catalog, table: &'t Table, sentence: &str) -> Option<&'t Index> {
     let stored = &catalog.collection(table.collection)?.indexes;
-    let stored = stored.iter().find(|index| index.unique && sentence.contains(&format!(" the same {},", index.name)))?;
+    let stored =
+        stored.iter().find(|index| index.unique && sentence.contains(&format!(" the same {},", index.name)))?;
     table.indexes.iter().find(|index| index.is_unique() && index.id == Some(stored.id))
 }
