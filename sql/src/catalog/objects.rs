@@ -226,7 +226,7 @@ impl Objects {
         let of_id = (column.filled == Filled::Id && !column.sql.hidden).then(|| ID_DEFAULT.to_owned());
         let text = column.generated.clone().or_else(|| column.default.clone()).or(of_id);
         Attribute {
-            not_null: !column.nullable,
+            not_null: column.is_required,
             default: text.map(|text| AttributeDefault { oid: self.take_oid(), text }),
             is_generated: column.generated.is_some(),
             identity: column.sequence.clone().filter(|sequence| sequence.kind != SequenceKind::Serial),

@@ -3,8 +3,10 @@
 use super::default::{Constant, DEPTH_MAX, call, constant};
 use super::schema::{CheckEntry, Schema, Slot, texts};
 use crate::tables::condition::{COMPARISONS, length_pattern};
+use crate::tables::deparse::parse_expression;
 use crate::tables::names;
 use sqlparser::ast::{BinaryOperator as Operator, Expr, UnaryOperator, Value, ValueWithSpan};
+use std::cmp::Ordering;
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
 use vivarium_sql_engine::{Error, Result, SqlState, Type, identifier};
@@ -44,7 +46,7 @@ impl Schema {
         let has_message = !is_derived || limits_length || has_formula;
         directive.set("message", has_message.then(|| Input::String(names::check_message(&name))));
         directive.set("condition", (!is_plain).then(|| Input::String(expr.to_string())));
-        let mut check = CheckEntry { name, columns, field, filter, twins: 0 };
+        let mut check = CheckEntry { name, columns, field, filter, condition: expr.to_string(), twins: 0 };
         let directives = self.check_directives(table, &check);
         check.twins = directives.iter().filter(|each| check.has_filter(each)).count();
         directives.push(directive);
@@ -64,6 +66,32 @@ impl Schema {
         if check.field.is_none() && removed.argument("condition").is_some() {
             self.remove_formulas(table, &tested_fields(&check.filter));
         }
+    }
+
+    /// Drops the checks that read one of these columns and that SQL can declare again, and returns their names and
+    /// conditions. Their directives fit the columns' fields, which are about to change.
+    pub(super) fn take_checks(&mut self, table: &str, columns: &[String]) -> Vec<(String, Expr)> {
+        let mut taken = Vec::new();
+        for name in Vec::from_iter(self.tables[table].checks.iter().map(|check| check.name.clone())) {
+            let check = self.tables[table].checks.iter().find(|check| check.name == name).cloned();
+            let Some(check) = check.filter(|check| check.columns.iter().any(|it| columns.contains(it))) else {
+                continue;
+            };
+            let directives = self.check_directives(table, &check);
+            let directive = &directives[check.position(directives)];
+            let has_message = texts(directive.argument("message")).iter().any(|it| names::check_name(it).is_none());
+            let source = texts(directive.argument("condition")).pop().unwrap_or(check.condition);
+            if let Some(expr) = parse_expression(&source).filter(|_| !has_message) {
+                self.drop_check(table, &name);
+                taken.push((name, expr));
+            }
+        }
+        taken
+    }
+
+    /// Declares again what [`Schema::take_checks`] returned.
+    pub(super) fn restore_checks(&mut self, table: &str, checks: Vec<(String, Expr)>) -> Result<()> {
+        checks.into_iter().try_for_each(|(name, expr)| self.add_check(table, &expr, Some(name)))
     }
 
     /// Renames a check that is known to exist.
@@ -227,14 +255,20 @@ impl Translator<'_> {
         Ok(if symbol.starts_with('!') { object("not", matches) } else { matches })
     }
 
-    fn compare(&mut self, column: &Expr, operator: &str, operand: &Expr) -> Result<Input> {
-        let operand = constant(operand).filter(|operand| *operand != Constant::Null).ok_or_else(unsupported)?;
+    fn compare(&mut self, column: &Expr, operator: &str, written: &Expr) -> Result<Input> {
+        let operand = constant(written).filter(|operand| *operand != Constant::Null).ok_or_else(unsupported)?;
         let slot = self.column(column)?;
         // A filter on an integer takes no fraction.
         let is_fraction = matches!(&operand, Constant::Text(text) if text.contains('.') && text.parse::<f64>().is_ok());
         if is_fraction && slot.sql.ty.is_integer() {
             return Err(unsupported());
         }
+        let is_real = slot.sql.ty == Type::Float4
+            && self
+                .schema
+                .deparse(self.table, written)
+                .is_some_and(|it| it.ty().category() == 'N' && it.ty() != Type::Float4);
+        let operator = if is_real { for_nearest_real(operator, &operand)? } else { operator };
         let operand = self.schema.operand(self.table, (&slot.path[0], slot.sql.ty), &operand)?;
         self.test(column, operator, operand)
     }
@@ -346,6 +380,20 @@ fn all(parts: Vec<Input>) -> Input {
         Some(field) => object(field, Input::Object(operators)),
         None => object("and", Input::List(parts)),
     }
+}
+
+/// SQL compares a `real` with a number exactly. This operator has the same result for the `real` nearest to the number.
+fn for_nearest_real<'o>(operator: &'o str, number: &Constant) -> Result<&'o str> {
+    let Constant::Text(digits) = number else { return Err(unsupported()) };
+    let (Ok(nearest), Ok(exact)) = (digits.parse::<f32>(), digits.parse::<f64>()) else { return Err(unsupported()) };
+    Ok(match (f64::from(nearest).total_cmp(&exact), operator) {
+        (Ordering::Equal, _) => operator,
+        (Ordering::Greater, "gt" | "gte") => "gte",
+        (Ordering::Greater, "lt" | "lte") => "lt",
+        (Ordering::Less, "gt" | "gte") => "gt",
+        (Ordering::Less, "lt" | "lte") => "lte",
+        _ => return Err(unsupported()),
+    })
 }
 
 fn length_of(expr: &Expr) -> Option<&Expr> {

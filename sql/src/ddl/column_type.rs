@@ -40,17 +40,18 @@ impl Schema {
     }
 
     fn element_type(&mut self, (table, column): (&str, &str), data_type: &DataType) -> Result<FieldType> {
-        let of_enum = |name| FieldType { ty: Type::Text, modifier: NO_MODIFIER, name, is_serial: false, is_enum: true };
         if let DataType::Enum(members, _) = data_type {
             let labels =
                 members.iter().map(|(ast::EnumMember::Name(label) | ast::EnumMember::NamedValue(label, _))| label);
-            return self.inline_enum(&format!("{table}_{column}"), &Vec::from_iter(labels.cloned())).map(of_enum);
+            return self
+                .inline_enum(&format!("{table}_{column}"), &Vec::from_iter(labels.cloned()))
+                .map(FieldType::of_enum);
         }
         if let DataType::Custom(name, _) = data_type
             && let Ok(name) = self.type_key(name)
         {
             if let Some(type_name) = self.enums.get(&name) {
-                return Ok(of_enum(type_name.clone()));
+                return Ok(FieldType::of_enum(type_name.clone()));
             }
             if let Some(ty) = serial(split(&name).1) {
                 return FieldType::of(ty, NO_MODIFIER).map(|found| FieldType { is_serial: true, ..found });
@@ -78,6 +79,11 @@ impl FieldType {
         let scalar = scalar.or_else(|| usual.find(|it| scalar_type(*it, None) == element));
         let scalar = scalar.ok_or_else(|| Error::unsupported(format_args!("a column of type {ty}")))?;
         Ok(FieldType { ty, modifier, name: scalar.name().to_owned(), is_serial: false, is_enum: false })
+    }
+
+    /// The type of a column of the enum with this name in the SDL.
+    pub(super) fn of_enum(name: String) -> FieldType {
+        FieldType { ty: Type::Text, modifier: NO_MODIFIER, name, is_serial: false, is_enum: true }
     }
 
     /// Sets a field's type and the related directives. A required field stays required.

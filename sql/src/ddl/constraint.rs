@@ -93,10 +93,7 @@ impl Schema {
 
     pub(super) fn rename_constraint(&mut self, table: &str, old: &str, new: &str) -> Result<()> {
         let entry = self.records(table)?;
-        if !constraint_names(entry).any(|name| name == old) {
-            let message = format!("constraint \"{old}\" for table \"{table}\" does not exist");
-            return Err(Error::new(SqlState::UNDEFINED_OBJECT, message));
-        }
+        self.find_constraint(table, old)?;
         if entry.index(old).is_some_and(|index| index.is_constraint) {
             return self.rename_own_index(table, old, new);
         }
@@ -106,6 +103,17 @@ impl Schema {
             return Ok(());
         }
         self.name_foreign_key(table, old, new)
+    }
+
+    /// Fails unless a table has a constraint of the name.
+    pub(super) fn find_constraint(&self, table: &str, name: &str) -> Result<()> {
+        if constraint_names(self.table(table)?).any(|each| each == name) {
+            return Ok(());
+        }
+        Err(Error::new(
+            SqlState::UNDEFINED_OBJECT,
+            format!("constraint \"{name}\" for table \"{table}\" does not exist"),
+        ))
     }
 
     /// Spells out the names that follow from those of a table, or of one of its columns, before that changes.

@@ -15,6 +15,8 @@ impl Schema {
     pub(super) fn add_foreign_key(&mut self, table: &str, constraint: &ForeignKeyConstraint) -> Result<()> {
         let key = self.reference(table, constraint)?;
         self.refuse_constraint(table, &key.name)?;
+        let has_values = self.begin_replacement(table, &key.columns)?;
+        let checks = self.take_checks(table, &key.columns);
         let fields = self.replaced_fields(table, &key)?;
         let [type_name, target_type] = [table, &key.target].map(|table| self.tables[table].type_name.clone());
         let required = Vec::from_iter(fields.iter().map(|field| is_required(self.member(table, field))));
@@ -31,7 +33,6 @@ impl Schema {
 
         self.free_name(&format!("{type_name}.{field}"))?;
         self.free_name(&format!("{target_type}.{inverse}"))?;
-        let has_values = self.begin_replacement(table, &key.columns)?;
         let default = self.declared_default(table, &key.columns[0]);
         self.join_fields(table, &key, &fields, member);
         let mut other_side = Item::member(&inverse, &format!("[{type_name}!]!"));
@@ -41,6 +42,7 @@ impl Schema {
         self.entry(table).foreign_keys.push(key);
         self.name_columns(table, &field);
         default.map_or(Ok(()), |default| self.set_default(table, &column, &default))?;
+        self.restore_checks(table, checks)?;
         if has_values {
             self.note_refusable(table);
             self.carry_values(table, &fields, &[field])?;
@@ -59,7 +61,9 @@ impl Schema {
         }
         let has_values = self.begin_replacement(table, &key.columns)?;
         let default = self.declared_default(table, &key.columns[0]);
+        let checks = self.take_checks(table, &key.columns);
         let fields = self.split_reference(table, &key, &field)?;
+        self.restore_checks(table, checks)?;
         default.map_or(Ok(()), |default| self.set_default(table, &key.columns[0], &default))?;
         if has_values { self.carry_values(table, &[field], &fields) } else { Ok(()) }
     }
@@ -134,6 +138,10 @@ impl Schema {
         directive.set("onUpdate", on_update.map(|name| Input::Enum(name.to_owned())));
         directive.set("deferrable", deferral_argument(deferral(constraint.characteristics.as_ref())?));
         directive.set("matchFull", is_full.then_some(Input::Bool(true)));
+        let position =
+            |column| key.columns.iter().zip(1..).find(|(each, _)| **each == identifier(column)).map(|(_, at)| at);
+        let order: Vec<i64> = constraint.columns.iter().filter_map(position).collect();
+        directive.set("order", (!order.is_sorted()).then(|| Input::List(order.into_iter().map(Input::Int).collect())));
         directive.set("types", self.own_types(table, key)?);
         Ok((directive != following() || constraint.on_delete == Some(ReferentialAction::Restrict)).then_some(directive))
     }

@@ -30,13 +30,15 @@ pub(super) struct Formula {
     pub(super) text: String,
     /// The fields that it reads.
     fields: Vec<String>,
+    /// Those of them that are references.
+    pub(super) references: Vec<String>,
 }
 
 impl Schema {
     pub(super) fn formula(&self, table: &str, expr: &Expr) -> Result<Formula> {
-        let mut translator = Translator { schema: self, table, fields: Vec::new() };
+        let mut translator = Translator { schema: self, table, fields: Vec::new(), references: Vec::new() };
         let text = translator.term(expr, DEPTH_MAX)?;
-        Ok(Formula { text, fields: translator.fields })
+        Ok(Formula { text, fields: translator.fields, references: translator.references })
     }
 
     /// Declares a field for a formula of the constraint `owner`, and returns the field's name.
@@ -52,7 +54,11 @@ impl Schema {
         let mut member = Item::member(&field, scalar);
         let computed = Directive::new("computed").with("expr", Input::String(formula.text));
         member.directives.extend([Directive::new("hidden"), computed.with("stored", Input::Bool(true))]);
-        let probed = self.probe(table, &formula.fields, |item| item.push(member.clone()));
+        let probed = self.probe(table, &formula.fields, |item| {
+            let references = item.members.iter_mut().filter(|each| formula.references.contains(&each.name));
+            references.for_each(|each| "UUID".clone_into(&mut each.field_type));
+            item.push(member.clone());
+        });
         probed.map_err(|detail| unsupported().with_detail(detail))?;
         self.item(table).push(member);
         Ok(field)
@@ -63,6 +69,7 @@ struct Translator<'a> {
     schema: &'a Schema,
     table: &'a str,
     fields: Vec<String>,
+    references: Vec<String>,
 }
 
 impl Translator<'_> {
@@ -87,8 +94,12 @@ impl Translator<'_> {
             Expr::UnaryOp { op: UnaryOperator::Minus, expr } => format!("(-{})", self.term(expr, depth)?),
             Expr::UnaryOp { op: UnaryOperator::Not, expr } => negated(self.term(expr, depth)?, true),
             test @ (Expr::IsNull(operand) | Expr::IsNotNull(operand)) => {
-                let is_set = format!("coalesce({}, false)", self.binary(operand, &Operator::Eq, operand, depth)?);
-                negated(is_set, matches!(test, Expr::IsNull(_)))
+                negated(self.is_set(operand, depth)?, matches!(test, Expr::IsNull(_)))
+            }
+            test @ (Expr::IsDistinctFrom(left, right) | Expr::IsNotDistinctFrom(left, right)) => {
+                let (one, other) = (self.is_set(left, depth)?, self.is_set(right, depth)?);
+                let same = format!("coalesce({}, {one} == {other})", self.binary(left, &Operator::Eq, right, depth)?);
+                negated(same, matches!(test, Expr::IsDistinctFrom(..)))
             }
             Expr::IsTrue(operand) => format!("coalesce({}, false)", self.term(operand, depth)?),
             Expr::IsFalse(operand) => negated(format!("coalesce({}, true)", self.term(operand, depth)?), true),
@@ -103,12 +114,21 @@ impl Translator<'_> {
             }
             function @ Expr::Function(_) => {
                 let (name, arguments) = call(function).ok_or_else(unsupported)?;
+                if name == "num_nonnulls" {
+                    let counts = arguments.into_iter().map(|it| Ok(format!("if({}, 1, 0)", self.is_set(it, depth)?)));
+                    return Ok(format!("({})", counts.collect::<Result<Vec<_>>>()?.join(" + ")));
+                }
                 let (_, name) = FUNCTIONS.iter().find(|(each, _)| *each == name).ok_or_else(unsupported)?;
                 let arguments = arguments.into_iter().map(|argument| self.term(argument, depth));
                 format!("{name}({})", arguments.collect::<Result<Vec<_>>>()?.join(", "))
             }
             _ => return Err(unsupported()),
         })
+    }
+
+    /// `IS NOT NULL`: only null does not equal itself.
+    fn is_set(&mut self, operand: &Expr, depth: usize) -> Result<String> {
+        Ok(format!("coalesce({}, false)", self.binary(operand, &Operator::Eq, operand, depth)?))
     }
 
     fn binary(&mut self, left: &Expr, operator: &Operator, right: &Expr, depth: usize) -> Result<String> {
@@ -127,6 +147,11 @@ impl Translator<'_> {
             _ => return Err(unsupported()),
         };
         let (left, right) = match (unnested(left), unnested(right)) {
+            (Expr::Identifier(left), Expr::Identifier(right))
+                if matches!(operator, Operator::Eq | Operator::NotEq) && self.refer_alike(left, right) =>
+            {
+                (self.reference(left)?, self.reference(right)?)
+            }
             // Two columns of one type compare as their stored forms do.
             (Expr::Identifier(left), Expr::Identifier(right))
                 if one == other && !["+", "-", "*"].contains(&&*symbol) =>
@@ -152,6 +177,23 @@ impl Translator<'_> {
         Ok(field)
     }
 
+    /// Whether two columns are foreign keys that are equal exactly if they lead to the same record.
+    fn refer_alike(&self, one: &ast::Ident, other: &ast::Ident) -> bool {
+        let (entry, names) = (&self.schema.tables[self.table], [one, other].map(identifier));
+        let (Some(one), Some(other)) = (entry.foreign_key(&names[0]), entry.foreign_key(&names[1])) else {
+            return false;
+        };
+        names[0] == names[1]
+            || one.columns.len() == 1 && (&one.target, &one.target_columns) == (&other.target, &other.target_columns)
+    }
+
+    fn reference(&mut self, column: &ast::Ident) -> Result<String> {
+        let field = self.schema.own_field(self.table, &identifier(column))?;
+        self.fields.push(field.clone());
+        self.references.push(field.clone());
+        Ok(field)
+    }
+
     fn type_of(&self, expr: &Expr) -> Option<Type> {
         self.schema.deparse(self.table, expr).map(|shown| shown.ty())
     }
@@ -171,6 +213,7 @@ impl Translator<'_> {
 fn unsupported() -> Error {
     Error::unsupported("this expression").with_hint(
         "It may use comparisons, AND, OR, NOT, IS NULL, +, -, *, ||, lower, upper, length, abs and coalesce, over \
-         columns that are not foreign keys, enums, arrays, JSON or generated.",
+         columns that are not enums, arrays, JSON or generated. A check can test a foreign key for null, or for being \
+         equal to another.",
     )
 }

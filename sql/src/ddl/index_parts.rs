@@ -3,6 +3,7 @@
 //! A unique index stores each expression in a hidden computed field, and its predicate in one that is null where the
 //! predicate does not hold: nulls never collide. Another index stores its leading columns for all rows.
 
+use super::formula::Formula;
 use super::index::{ELEMENTS_MAX, NewIndex, column_names};
 use super::schema::Schema;
 use crate::tables::deparse::{self, Deparsed, SqlText};
@@ -102,11 +103,11 @@ impl Schema {
             _ => error,
         };
         for (expr, ty) in parts.elements.iter().filter(|(expr, _)| column_of(expr).is_none()) {
-            let formula = self.formula(table, expr).map_err(refusal)?;
+            let formula = self.index_formula(table, expr).map_err(refusal)?;
             paths.push(self.add_formula(table, name, *ty, formula).map_err(refusal)?);
         }
         if let Some(predicate) = &parts.predicate {
-            let mut formula = self.formula(table, predicate).map_err(refusal)?;
+            let mut formula = self.index_formula(table, predicate).map_err(refusal)?;
             formula.text = format!("if({}, true, null)", formula.text);
             paths.push(self.add_formula(table, name, Type::Bool, formula).map_err(refusal)?);
         }
@@ -114,6 +115,15 @@ impl Schema {
             return Err(Error::new(SqlState::TOO_MANY_COLUMNS, format!("a key has at most {ELEMENTS_MAX} columns")));
         }
         Ok(paths)
+    }
+
+    /// An index is not declared again when a foreign key is dropped, so its formulas read no reference.
+    fn index_formula(&self, table: &str, expr: &Expr) -> Result<Formula> {
+        let formula = self.formula(table, expr)?;
+        if formula.references.is_empty() {
+            return Ok(formula);
+        }
+        Err(Error::unsupported("this expression").with_detail("It reads a foreign key."))
     }
 
     fn index_expression(&self, table: &str, expr: &Expr, role: &str) -> Result<(Expr, Deparsed)> {

@@ -82,7 +82,7 @@ fn column_definition(tables: &Tables, column: &Column) -> String {
         }
         _ => {}
     }
-    if column.nullable { text } else { text + " NOT NULL" }
+    if column.is_required { text + " NOT NULL" } else { text }
 }
 
 /// Whether the columns that a foreign key refers to are printed.

@@ -76,11 +76,10 @@ impl Schema {
         let mut fields = Vec::new();
         for (offset, (column, target_column)) in key.columns.iter().zip(&key.target_columns).enumerate() {
             let (sql, new) = (self.column(table, column)?.sql.clone(), self.column_field(table, column)?);
-            let enum_name = self.enum_of_key(&key.target, target_column);
-            let required = if is_required(&old) { "!" } else { "" };
-            let mut member = Item::member(&new, &format!("{}{required}", enum_name.as_deref().unwrap_or("Int")));
-            if enum_name.is_none() {
-                FieldType::of(sql.ty, sql.modifier)?.apply(&mut member);
+            let mut member = Item::member(&new, if is_required(&old) { "Int!" } else { "Int" });
+            match self.enum_of_key(&key.target, target_column) {
+                Some(name) => FieldType::of_enum(name).apply(&mut member),
+                None => FieldType::of(sql.ty, sql.modifier)?.apply(&mut member),
             }
             self.item(table).insert(at + offset, member);
             self.slot(table, column).path = vec![new.clone()];

@@ -50,6 +50,9 @@ impl Schema {
                 self.note_refusable(table);
             }
         }
+        // A filter takes only constants of its field's type.
+        let is_other_number = from != new.ty && [from, new.ty].iter().all(|ty| ty.category() == 'N');
+        let checks = if is_other_number { self.take_checks(table, &[column.to_owned()]) } else { Vec::new() };
         let default = self.declared_default(table, column);
         let (member, implied) = (self.member(table, field), type_check(from, old.sql.modifier));
         let is_implied = |it: &Directive| {
@@ -62,6 +65,7 @@ impl Schema {
         let sql = &mut self.slot(table, column).sql;
         (sql.ty, sql.modifier) = (new.ty, new.modifier);
         self.refit_indexes(table, column)?;
+        self.restore_checks(table, checks)?;
         default.map_or(Ok(()), |default| self.set_default(table, column, &default))
     }
 

@@ -96,6 +96,8 @@ pub(super) struct CheckEntry {
     pub(super) field: Option<String>,
     /// The directive's `expr`.
     pub(super) filter: Input,
+    /// Its condition in SQL, unless the directive has it.
+    pub(super) condition: String,
     /// How many directives with the same `expr` come before it there.
     pub(super) twins: usize,
 }
@@ -271,7 +273,14 @@ impl Entry {
             let earlier = &collection.checks[..check.declared?];
             let twins = earlier.iter().filter(|it| (it.field, &it.predicate) == (declared.field, &declared.predicate));
             let (name, columns) = (check.name.clone(), names(&check.columns));
-            Some(CheckEntry { name, columns, field, filter: filter.clone(), twins: twins.count() })
+            Some(CheckEntry {
+                name,
+                columns,
+                field,
+                filter: filter.clone(),
+                condition: check.pretty.clone(),
+                twins: twins.count(),
+            })
         };
         let index = |each: &tables::Index| IndexEntry {
             name: each.name.clone(),
@@ -280,14 +289,18 @@ impl Entry {
             is_constraint: each.is_constraint,
             include: each.include.clone(),
         };
+        // The draft lists the columns of a key in the order of their table.
+        let in_order = |key: &tables::ForeignKey| -> (Vec<usize>, Vec<String>) {
+            BTreeMap::from_iter(key.columns.iter().copied().zip(key.target_columns.iter().cloned())).into_iter().unzip()
+        };
         let reference = |key: &tables::ForeignKey| ReferenceEntry {
             name: key.name.clone(),
-            columns: names(&key.columns),
+            columns: names(&in_order(key).0),
             target: names::key(
                 catalog.collection(key.target).and_then(|it| it.table_schema()).unwrap_or(tables::SCHEMA),
                 &key.target_table,
             ),
-            target_columns: key.target_columns.clone(),
+            target_columns: in_order(key).1,
         };
         Entry {
             type_name: collection.name.clone(),

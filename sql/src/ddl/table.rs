@@ -161,6 +161,8 @@ impl Schema {
                     return Ok(());
                 }
                 self.add_column(table, column_def, Numbering::default())?;
+                // A foreign key converts the values that the rows have by then.
+                self.fill_rows(table, &name)?;
                 self.add_constraints(table, std::slice::from_ref(column_def), &[])?;
                 let is_harmless = |option: &ColumnOption| match option {
                     ColumnOption::NotNull => self.column(table, &name).is_ok_and(|slot| !slot.is_empty),
@@ -190,7 +192,7 @@ impl Schema {
                 self.rename_constraint(table, &identifier(old_name), &identifier(new_name))
             }
             // Every constraint is validated when it is added.
-            Operation::ValidateConstraint { .. } => Ok(()),
+            Operation::ValidateConstraint { name } => self.find_constraint(table, &identifier(name)),
             Operation::OwnerTo { .. } => {
                 self.notices.push("tables have no owners: rights are @access rules in the SDL".to_owned());
                 Ok(())

@@ -7,7 +7,7 @@ use super::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::Catalog;
-use vivarium_schema::catalog::{Collection, Field, FieldKind, OnDelete, Operations, snake_case};
+use vivarium_schema::catalog::{Collection, Field, FieldKind, ForeignKeyMapping, OnDelete, Operations, snake_case};
 use vivarium_sql_engine as engine;
 use vivarium_storage::{CollectionId, FieldId};
 
@@ -180,6 +180,7 @@ fn column(start: Start, KeyPart { steps, content, filter_path, .. }: KeyPart) ->
     Column {
         sql: engine::Column { modifier, ..engine::Column::new("", ty) },
         nullable: false,
+        is_required: true,
         description: None,
         start,
         steps,
@@ -279,16 +280,17 @@ fn name_foreign_keys(catalog: &Catalog, tables: &mut [Table]) {
             let (table, target) = (&tables[at], &tables[positions[&key.target]]);
             let shown = key.columns.iter().map(|column| shown_column(&table.columns[*column], target));
             let shown: Vec<engine::Column> = shown.map(|column| column.sql.clone()).collect();
-            let own = own_types(catalog, table, key);
+            let declared = mapping_of(catalog, table, key);
             key.name = name;
             key.target_table.clone_from(&target.name);
             for (place, (column, shown)) in key.columns.iter().zip(shown).enumerate() {
                 let sql = &mut tables[at].columns[*column].sql;
-                let own = own.get(place).and_then(|name| engine::parse_type(name).ok());
+                let own = declared.and_then(|it| engine::parse_type(it.types.get(place)?).ok());
                 let own = own.filter(|(ty, _)| can_refer(*ty, shown.ty));
                 (sql.ty, sql.modifier) = own.unwrap_or((shown.ty, shown.modifier));
                 key.target_columns.push(shown.name);
             }
+            reorder(key, declared.map_or(&[], |it| &it.order));
         }
         tables[at].foreign_keys = keys;
     }
@@ -299,11 +301,17 @@ pub(crate) fn can_refer(own: engine::Type, key: engine::Type) -> bool {
     own == key || own.is_integer() && key.is_integer() || own.category() == 'S' && key.category() == 'S'
 }
 
-/// `types` of a key's `@foreignKey`.
-fn own_types<'c>(catalog: &'c Catalog, table: &Table, key: &ForeignKey) -> &'c [String] {
-    let Start::Field(path) = &table.columns[key.columns[0]].start else { return &[] };
-    let field = catalog.collection(table.collection).and_then(|collection| collection.field_at(catalog, path));
-    field.and_then(Field::foreign_key).map_or(&[], |key| &key.types)
+/// A key's `@foreignKey`.
+fn mapping_of<'c>(catalog: &'c Catalog, table: &Table, key: &ForeignKey) -> Option<&'c ForeignKeyMapping> {
+    let Start::Field(path) = &table.columns[key.columns[0]].start else { return None };
+    catalog.collection(table.collection)?.field_at(catalog, path)?.foreign_key()
+}
+
+/// Puts the columns of a key into the order of its definition,.
+fn reorder(key: &mut ForeignKey, order: &[i64]) {
+    let mut pairs = Vec::from_iter(key.columns.iter().copied().zip(key.target_columns.iter().cloned()).zip(1..));
+    pairs.sort_by_key(|(_, position)| order.iter().position(|each| each == position));
+    (key.columns, key.target_columns) = pairs.into_iter().map(|(pair, _)| pair).unzip();
 }
 
 /// The column of `target` that a column of a foreign key shows.
@@ -333,6 +341,9 @@ fn restricted(visible: &Catalog, mut table: Table) -> Option<Table> {
         positions.push(fields.as_ref().map(|_| table.columns.len()));
         let Some(fields) = fields else { continue };
         column.nullable |= fields.iter().any(|field| !field.is_non_null());
+        let (own, looked_up) = fields.split_at(fields.len() - column.steps.len());
+        column.is_required =
+            own.iter().all(|field| field.is_non_null()) && looked_up.iter().all(|field| !field.restrictions.nullable);
         column.is_queryable &= fields.iter().all(|field| field.is_queryable());
         column.is_ordered &= column.is_queryable;
         table.columns.push(column);

@@ -86,6 +86,8 @@ pub struct Column {
     pub sql: engine::Column,
     /// Whether it can read as null.
     pub nullable: bool,
+    /// Whether it is `NOT NULL`. Such a foreign key still reads as null if another API led it to a record without a key.
+    pub is_required: bool,
     /// The SDL's description.
     pub description: Option<String>,
     /// Where a row holds its value, or the first id on the path to it.

@@ -102,7 +102,7 @@ fn objects_are_described() {
                 "CHECK (stock >= 0 OR discontinued = true)",
                 "CHECK (parcel_grams > 0)",
                 "PRIMARY KEY (id)",
-                "CHECK (price >= 0)",
+                "CHECK (price >= 0::numeric)",
                 "UNIQUE (sku)",
             ][..],
         ),

@@ -39,7 +39,7 @@ fn a_foreign_key_follows_keys_to_their_values() {
     let refunds = tables.table("refunds").unwrap();
     assert_eq!(refunds.columns[1].filter_path, ["line", "order", "no"]);
     assert_eq!(refunds.columns.iter().map(|column| column.steps.len()).collect::<Vec<_>>(), [0, 2, 1]);
-    let definition = "FOREIGN KEY (line_order_no, line_at) REFERENCES lines(order_id, at)";
+    let definition = "FOREIGN KEY (line_order_no, line_at) REFERENCES lines(order_id, at) ON UPDATE CASCADE";
     assert_eq!(refunds.foreign_keys[0].definition(refunds), definition);
 }
 

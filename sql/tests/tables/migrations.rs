@@ -84,7 +84,7 @@ fn what_the_sdl_cannot_say_is_refused_by_its_statement() {
         "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES b",
         "ALTER TABLE a ADD FOREIGN KEY (id) REFERENCES c",
         "ALTER TABLE c ADD FOREIGN KEY (id) REFERENCES a",
-        "ALTER TABLE c ALTER code TYPE real",
+        "ALTER TABLE c ALTER code TYPE jsonb",
     ] {
         assert_eq!(draft.apply(&parse(text).unwrap()[0]).unwrap_err().code.as_str(), "0A000", "{text}");
     }
@@ -92,11 +92,15 @@ fn what_the_sdl_cannot_say_is_refused_by_its_statement() {
 }
 
 #[test]
-fn a_foreign_key_stays_indexed_when_its_unique_key_is_dropped() {
+fn an_index_over_a_foreign_key_is_listed_and_shares_its_entries() {
     let mut draft = Draft::new(&declare("")).unwrap();
     let text = "CREATE TABLE t (id int PRIMARY KEY, up int UNIQUE REFERENCES t);
                 ALTER TABLE t DROP CONSTRAINT t_up_key; CREATE INDEX by_up ON t (up)";
-    let outcomes = Vec::from_iter(parse(text).unwrap().iter().map(|statement| draft.apply(statement).unwrap()));
-    assert_eq!(outcomes[2].notices, ["no index is added: \"t_up_idx\" has the same columns"]);
-    draft.finish().unwrap();
+    for statement in parse(text).unwrap() {
+        draft.apply(&statement).unwrap();
+    }
+    let catalog = declare(&draft.sdl());
+    let tables = vivarium_sql::tables::Tables::of(&catalog);
+    assert_eq!(Vec::from_iter(tables.tables[0].indexes.iter().map(|index| &*index.name)), ["t_pkey", "by_up"]);
+    assert_eq!(catalog.collections[0].indexes.len(), 2);
 }

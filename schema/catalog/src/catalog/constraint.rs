@@ -67,6 +67,9 @@ pub struct ForeignKeyMapping {
     pub deferral: Deferral,
     /// `MATCH FULL`.
     pub is_match_full: bool,
+    /// The positions of its columns from 1, in the order in which its definition lists them. Empty for their own.
+    #[serde(default)]
+    pub order: Vec<i64>,
     /// The SQL types of its columns, where they are not those of the key.
     pub types: Vec<String>,
 }

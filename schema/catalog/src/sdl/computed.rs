@@ -1,6 +1,7 @@
 //! Resolves the names in `@computed` expressions to field IDs.
 
 use super::ids::Ids;
+use super::relation::Relation;
 use super::report::Report;
 use super::shape::{FieldAt, ObjectAt, Shape, Shapes};
 use crate::catalog::{Computed, Scalar};
@@ -8,13 +9,30 @@ use crate::compute::{self, PathTarget, ResolvedPath};
 use std::collections::BTreeMap;
 
 /// Resolves the expression of every computed field. Invalid ones are reported and omitted.
-pub(super) fn resolve(shapes: &Shapes<'_>, numbers: &Ids, report: &mut Report<'_>) -> BTreeMap<FieldAt, Computed> {
+pub(super) fn resolve(
+    (shapes, relations): (&Shapes<'_>, &BTreeMap<FieldAt, Relation>),
+    numbers: &Ids,
+    report: &mut Report<'_>,
+) -> BTreeMap<FieldAt, Computed> {
     let mut found = BTreeMap::new();
     for at in shapes.places() {
         let field = shapes.field(at);
         let Some(each) = field.uses.one("computed") else { continue };
         let (Some(text), Shape::Scalar(scalar)) = (each.text("expr"), field.kind) else { continue };
-        let names = |path: &[String]| follow(shapes, numbers, at.0, path);
+        // A check may compare references through such a field, which shows no id.
+        let sees_references = scalar == Scalar::Boolean && field.uses.one("hidden").is_some();
+        let names = |path: &[String]| {
+            let reference = shapes.field_named(at.0, &path[0]).filter(|_| sees_references && path.len() == 1);
+            match reference.filter(|it| matches!(relations.get(it), Some(Relation::Reference { .. }))) {
+                Some(it) => Ok(ResolvedPath {
+                    path: vec![numbers.field(it)],
+                    holds: PathTarget::Scalar(Scalar::Uuid),
+                    nullable: !shapes.field(it).required,
+                    listed: false,
+                }),
+                None => follow(shapes, numbers, at.0, path),
+            }
+        };
         match compute::resolve(text, scalar, field.required, &names) {
             Ok(expression) => {
                 found.insert(at, Computed { expression, stored: each.is_true("stored") });

@@ -34,6 +34,7 @@ pub(super) fn resolve(catalog: &mut Catalog, shapes: &Shapes<'_>, ids: &Ids, rep
             restricts_deletes: uses.one("relation").and_then(|relation| relation.name("onDelete")) == Some("RESTRICT"),
             deferral: deferral(each),
             is_match_full: each.is_true("matchFull"),
+            order: each.numbers("order"),
             types: texts(each, "types"),
         });
     }

@@ -43,6 +43,7 @@ enum ArgumentType {
     Texts,
     Boolean,
     Number,
+    Numbers,
     /// One of these names.
     Name(&'static [&'static str]),
     /// A list of these names.
@@ -260,6 +261,7 @@ const RULES: &[Rule] = &[
             ("onUpdate", ArgumentType::Name(ON_UPDATE), false),
             ("deferrable", ArgumentType::Name(DEFERRALS), false),
             ("matchFull", ArgumentType::Boolean, false),
+            ("order", ArgumentType::Numbers, false),
             ("types", ArgumentType::Texts, false),
         ],
     ),
@@ -342,6 +344,11 @@ impl<'a> DirectiveUse<'a> {
     /// An integer.
     pub(super) fn number(&self, argument: &str) -> Option<i64> {
         self.value(argument).and_then(|value| as_number(value))
+    }
+    /// A list of integers; empty if it was not given.
+    pub(super) fn numbers(&self, argument: &str) -> Vec<i64> {
+        let elements = self.value(argument).map(|list| list.as_list().unwrap_or(std::slice::from_ref(list)));
+        elements.into_iter().flatten().filter_map(|element| as_number(element)).collect()
     }
     /// Whether a boolean was given as true.
     pub(super) fn is_true(&self, argument: &str) -> bool {
@@ -469,6 +476,7 @@ impl ArgumentType {
             ArgumentType::Texts => each(&|element| element.as_str().is_some()),
             ArgumentType::Boolean => value.to_bool().is_some(),
             ArgumentType::Number => as_number(value).is_some(),
+            ArgumentType::Numbers => each(&|element| as_number(element).is_some()),
             ArgumentType::Name(names) => one_of(value, names),
             ArgumentType::Names(names) => each(&|element| one_of(element, names)),
             ArgumentType::Predicate => value.as_object().is_some(),
@@ -482,6 +490,7 @@ impl ArgumentType {
             ArgumentType::Texts => "a list of strings".to_owned(),
             ArgumentType::Boolean => "true or false".to_owned(),
             ArgumentType::Number => "a whole number".to_owned(),
+            ArgumentType::Numbers => "a list of whole numbers".to_owned(),
             ArgumentType::Name(names) => format!("one of {}", names.join(", ")),
             ArgumentType::Names(names) => format!("a list of {}", names.join(", ")),
             ArgumentType::Predicate => "a filter like { gte: 0 }".to_owned(),

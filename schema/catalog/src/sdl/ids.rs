@@ -104,7 +104,7 @@ pub(super) fn assign(
         assign_fields(shapes, (relations, carry), at, previous, &mut numbers, report);
     }
     // Computed fields come last, because their expressions refer to the other fields' IDs.
-    numbers.computed = computed::resolve(shapes, &numbers, report);
+    numbers.computed = computed::resolve((shapes, relations), &numbers, report);
     for at in 0..shapes.objects.len() {
         assign_computed(shapes, at, previous, &mut numbers, report);
     }

@@ -125,7 +125,8 @@ pub(crate) fn columns_mut(expr: &mut Expr) -> Vec<&mut Expr> {
     columns
 }
 
-fn parse_expression(source: &str) -> Option<Expr> {
+/// The expression that a text of the schema holds.
+pub(crate) fn parse_expression(source: &str) -> Option<Expr> {
     let ast::Statement::Query(query) = parse(&format!("SELECT ({source})")).ok()?.pop()? else { return None };
     let SetExpr::Select(mut select) = *query.body else { return None };
     match select.projection.pop()? {
