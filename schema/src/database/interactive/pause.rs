@@ -5,9 +5,9 @@ use vivarium_consensus::ReadLimit;
 use vivarium_storage::runtime::Instant;
 
 impl Interactive {
-    /// The estimated memory of its writes, its undo log and its read set.
+    /// The estimated memory of its writes, its undo log, its read set and its uncommitted schemas.
     pub fn memory_bytes(&self) -> usize {
-        self.transaction.memory_bytes(self.checked)
+        self.transaction.memory_bytes(self.checked) + self.schema_bytes()
     }
 
     /// Frees the writes since the last savepoint. For a transaction that has failed, and can only go back there.

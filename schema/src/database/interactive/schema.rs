@@ -6,6 +6,9 @@ use crate::database::schema_change::BufferedChange;
 use std::sync::Arc;
 use vivarium_storage::runtime::BoxFuture;
 
+/// The estimated memory of a catalog, and of what a caller derives from it, for each byte of its SDL.
+const BYTES_PER_SDL_BYTE: usize = 30;
+
 impl Interactive {
     /// Changes the schema, and migrates the records that the transaction sees. Breaking changes are accepted, but none
     /// is forced. The commit conflicts with another schema change, and with writes to the collections that were migrated.
@@ -43,6 +46,14 @@ impl Interactive {
     /// Whether it has drawn from or set a sequence that it has created, whose position only its commit would store.
     pub fn has_moved_own_sequence(&self) -> bool {
         self.has_moved_own_sequence
+    }
+
+    /// The estimated memory of its own schema, and of those that its savepoints keep.
+    pub(super) fn schema_bytes(&self) -> usize {
+        let Some(current) = &self.change else { return 0 };
+        let mut kept = Vec::from_iter(self.savepoints.iter().filter_map(|(_, change)| change.as_ref()).chain([current]));
+        kept.dedup_by_key(|change| Arc::as_ptr(change));
+        kept.iter().map(|change| change.schema.catalog.sdl.len() * BYTES_PER_SDL_BYTE).sum()
     }
 
     pub(super) fn set_change(&mut self, change: Option<Arc<BufferedChange>>) {
