@@ -51,7 +51,8 @@ impl Interactive {
     /// The estimated memory of its own schema, and of those that its savepoints keep.
     pub(super) fn schema_bytes(&self) -> usize {
         let Some(current) = &self.change else { return 0 };
-        let mut kept = Vec::from_iter(self.savepoints.iter().filter_map(|(_, change)| change.as_ref()).chain([current]));
+        let mut kept =
+            Vec::from_iter(self.savepoints.iter().filter_map(|(_, change)| change.as_ref()).chain([current]));
         kept.dedup_by_key(|change| Arc::as_ptr(change));
         kept.iter().map(|change| change.schema.catalog.sdl.len() * BYTES_PER_SDL_BYTE).sum()
     }
