@@ -55,6 +55,17 @@ impl Session for Utc {
     }
 }
 
+/// The default session, in another zone.
+impl Session for TimeZone {
+    fn time_zone(&self) -> TimeZone {
+        self.clone()
+    }
+
+    fn now(&self) -> i64 {
+        0
+    }
+}
+
 /// The tables and functions that a statement sees.
 pub trait DataSource: Session + Send + Sync {
     /// Returns the table of this name, looking through the search path if there is no schema. Names are folded.

@@ -233,7 +233,7 @@ impl Schema {
         let is_now = member.argument("default", "now").is_some();
         let is_drawn = member.argument("column", "default").is_some() || member.directive("autoIncrement").is_some();
         // A schema change takes the local time in UTC.
-        if is_drawn || is_now && !self.is_zone_utc && self.slot(table, column).sql.ty != engine::Type::TimestampTz {
+        if is_drawn || is_now && self.zone.is_some() && self.slot(table, column).sql.ty != engine::Type::TimestampTz {
             let hint = "Add a plain column, fill it with UPDATE, and then set its default.";
             self.require_empty(table, "adding a column with this default", hint);
         }

@@ -28,7 +28,7 @@ impl Schema {
             member.expect("the probe has the field").directives.push(computed.clone());
         });
         probed.map_err(|detail| unsupported().with_detail(detail))?;
-        self.member(table, &field).directives.push(computed);
+        self.member(table, &field).directives.push(computed.with("sql", Input::String(expr.to_string())));
         self.slot(table, column).is_empty = false;
         Ok(())
     }

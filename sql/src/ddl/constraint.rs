@@ -139,7 +139,8 @@ impl Schema {
     /// Renames a column in the SQL that directives hold.
     pub(super) fn rename_in_expressions(&mut self, table: &str, old: &str, new: &str) {
         let rename = |directive: &mut Directive| {
-            for argument in ["condition", "predicate"] {
+            let generated = (directive.name == "computed").then_some("sql");
+            for argument in ["condition", "predicate"].into_iter().chain(generated) {
                 let renamed =
                     texts(directive.argument(argument)).pop().and_then(|it| with_column_renamed(&it, old, new));
                 renamed.into_iter().for_each(|text| directive.set(argument, Some(Input::String(text))));

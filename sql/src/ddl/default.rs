@@ -1,20 +1,18 @@
 //! Constants and defaults. What `@default` cannot express becomes `@column(default:)`, which only `INSERT` evaluates.
 
 use super::column::drop_default;
-use super::default_text::shown;
 use super::enum_type::label;
 use super::naming::is_name;
 use super::schema::{Schema, named_type, texts};
 use crate::tables::declaration::{no_label, usual_text};
+use crate::tables::deparse::{of_default as shown, parse_expression};
 use crate::tables::names::literal;
 use crate::tables::{input_json, value};
 use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
-use sqlparser::dialect::PostgreSqlDialect;
-use sqlparser::parser::Parser;
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
 use vivarium_schema::sdl::{escaped, unescaped};
-use vivarium_sql_engine::{Error, Result, SqlState, Type, Utc, Value, object_name};
+use vivarium_sql_engine::{Error, Result, SqlState, TimeZone, Type, Utc, Value, object_name};
 
 /// How deep the expression of a default, a check or a generated column nests. The SDL's parser allows little more.
 pub(super) const DEPTH_MAX: usize = 20;
@@ -95,16 +93,19 @@ impl Schema {
             Some(text) => text,
             None if member.argument("default", "now") == Some(&Input::Bool(true)) => "now()".to_owned(),
             None if member.argument("default", "uuid") == Some(&Input::Bool(true)) => "gen_random_uuid()".to_owned(),
-            None => usual_text(&parse(&self.default_text(table, column)?, ty).ok()?, ty)?,
+            None => {
+ let constant = self.default_constant(table, column)?;
+ usual_text(&self.parse(&constant, ty).ok()?, ty)?
+ },
         };
-        Parser::new(&PostgreSqlDialect {}).try_with_sql(&text).ok()?.parse_expr().ok()
+        parse_expression(&text)
     }
 
     /// `declared` is how PostgreSQL shows the constant.
     fn declare_constant(&mut self, place: (&str, &str), constant: &Constant, declared: Option<String>) -> Result<()> {
         let (table, column) = place;
         let (field, sql) = (self.own_field(table, column)?, self.column(table, column)?.sql.clone());
-        let written = parse(constant, sql.ty)?;
+        let written = self.parse(constant, sql.ty)?;
         let value =
             Some(written.clone().assign(sql.ty, &sql, &Utc)?).filter(|fitted| *fitted != written).unwrap_or(written);
         let input = self.input(table, &field, sql.ty, &value)?;
@@ -136,7 +137,9 @@ impl Schema {
         // The text for an enum is always derived, so that it follows the names of its type and of its values.
         let type_name = named_type(self.member(table, &field)).to_owned();
         let is_respelled = matches!(sql.ty.element().unwrap_or(sql.ty), Type::Json | Type::Interval | Type::Bpchar);
-        let is_needed = |text: &String| is_respelled || Some(text) != usual_text(&value, sql.ty).as_ref();
+        // The declared text of an instant may lack the session's zone.
+        let is_zoned = sql.ty.element().unwrap_or(sql.ty) == Type::TimestampTz && self.zone.is_some();
+        let is_needed = |text: &String| is_respelled || !is_zoned && Some(text) != usual_text(&value, sql.ty).as_ref();
         default.set(
             "sql",
             declared.filter(|text| self.definition(&type_name).is_none() && is_needed(text)).map(Input::String),
@@ -159,7 +162,7 @@ impl Schema {
     }
 
     /// The constant of a column's `@default(value:)`.
-    pub(super) fn default_text(&mut self, table: &str, column: &str) -> Option<Constant> {
+    fn default_constant(&mut self, table: &str, column: &str) -> Option<Constant> {
         let (field, ty) = (self.own_field(table, column).ok()?, self.column(table, column).ok()?.sql.ty);
         let member = self.member(table, &field).clone();
         if let Some(Input::String(json)) = member.argument("default", "json").filter(|_| ty.element().is_none()) {
@@ -181,7 +184,26 @@ impl Schema {
 
     /// A constant as an operand of a field's filter.
     pub(super) fn operand(&self, table: &str, (field, ty): (&str, Type), constant: &Constant) -> Result<Input> {
-        self.input(table, field, ty, &parse(constant, ty)?)
+        self.input(table, field, ty, &self.parse(constant, ty)?)
+    }
+
+    fn parse(&self, constant: &Constant, ty: Type) -> Result<Value> {
+        match (constant, ty.element()) {
+            (Constant::Null, _) => Ok(Value::Null),
+            // The engine would evaluate these at the session's time, which a draft does not know.
+            (Constant::Text(text), _)
+                if ty.category() == 'D' && text.trim().starts_with(['n', 'N', 't', 'T', 'y', 'Y']) =>
+            {
+                Err(Error::unsupported(format_args!("the time '{text}' in a schema")))
+            }
+            (Constant::Text(text), _) => Value::from_text(text, ty, &self.zone.clone().unwrap_or(TimeZone::UTC)),
+            (Constant::List(items), Some(element)) => {
+                items.iter().map(|item| self.parse(item, element)).collect::<Result<Vec<_>>>().map(Value::array)
+            }
+            (Constant::List(_), None) => {
+                Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("an array is not a valid value of type {ty}")))
+            }
+        }
     }
 
     fn input(&self, table: &str, field: &str, ty: Type, value: &Value) -> Result<Input> {
@@ -270,25 +292,6 @@ fn bare(mut expr: &Expr) -> &Expr {
         expr = inner;
     }
     expr
-}
-
-fn parse(constant: &Constant, ty: Type) -> Result<Value> {
-    match (constant, ty.element()) {
-        (Constant::Null, _) => Ok(Value::Null),
-        // The engine would evaluate these at the session's time, and a schema has no session.
-        (Constant::Text(text), _)
-            if ty.category() == 'D' && text.trim().starts_with(['n', 'N', 't', 'T', 'y', 'Y']) =>
-        {
-            Err(Error::unsupported(format_args!("the time '{text}' in a schema")))
-        }
-        (Constant::Text(text), _) => Value::from_text(text, ty, &Utc),
-        (Constant::List(items), Some(element)) => {
-            items.iter().map(|item| parse(item, element)).collect::<Result<Vec<_>>>().map(Value::array)
-        }
-        (Constant::List(_), None) => {
-            Err(Error::new(SqlState::DATATYPE_MISMATCH, format!("an array is not a valid value of type {ty}")))
-        }
-    }
 }
 
 /// Whether an input can be written as a GraphQL literal: its object keys must be valid GraphQL names.

@@ -9,7 +9,6 @@ mod column_type;
 mod computed;
 mod constraint;
 mod default;
-mod default_text;
 mod enum_type;
 mod foreign_key;
 mod formula;
@@ -97,7 +96,7 @@ impl Draft {
 
     /// Sets the time zone of the statements that follow.
     pub fn set_zone(&mut self, zone: &TimeZone) {
-        self.schema.is_zone_utc = zone.to_fixed_offset().is_ok_and(|offset| offset.is_zero());
+        self.schema.zone = Some(zone.clone()).filter(|zone| !zone.to_fixed_offset().is_ok_and(|it| it.is_zero()));
     }
 
     /// Sets the schemas in which the statements that follow look names up, and create objects.

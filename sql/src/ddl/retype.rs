@@ -42,7 +42,7 @@ impl Schema {
             // A schema change converts directly from the first type to the last, and would skip the intermediate
             // conversions.
             let is_first = self.converted.insert((self.tables[table].type_name.clone(), field.to_owned()));
-            if !(is_first && keeps_labels && converts_alike(from, (new.ty, new.modifier), self.is_zone_utc)) {
+            if !(is_first && keeps_labels && converts_alike(from, (new.ty, new.modifier), self.zone.is_none())) {
                 self.require_empty(table, &format!("this change of the type of \"{column}\""), BY_HAND);
             }
             // Every value can be converted to text.

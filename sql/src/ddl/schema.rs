@@ -33,8 +33,8 @@ pub(super) struct Schema {
     pub(super) fills: BTreeMap<(String, String), Fill>,
     /// The fields whose values get another type, by type and field.
     pub(super) converted: BTreeSet<(String, String)>,
-    /// Whether the session's time zone is UTC, in which the SDL converts times.
-    pub(super) is_zone_utc: bool,
+    /// The session's time zone, unless it is UTC, in which the SDL converts times.
+    pub(super) zone: Option<engine::TimeZone>,
     pub(super) search_path: SearchPath,
     pub(super) must_be_empty: Vec<Emptiness>,
     /// The notices of the current statement.
@@ -120,7 +120,6 @@ impl Schema {
             first_text: outline.to_string().into(),
             outline,
             tables: tables.iter().map(|it| (names::key(&it.schema, &it.name), Entry::of(catalog, it))).collect(),
-            is_zone_utc: true,
             enums: enums.iter().filter_map(enum_name).collect(),
             ..Schema::default()
         })

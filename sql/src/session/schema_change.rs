@@ -289,6 +289,10 @@ fn of_violation(violation: Violation, sentence: String) -> Error {
         Violation::Unconvertible => SqlState::INVALID_TEXT_REPRESENTATION,
         Violation::TooLong => SqlState::STRING_DATA_RIGHT_TRUNCATION,
         Violation::OutOfRange => SqlState::NUMERIC_VALUE_OUT_OF_RANGE,
+        Violation::Inexact => {
+            let error = Error::unsupported("a change of type that has to round numbers").with_detail(sentence);
+            return error.with_hint("Round them with UPDATE first.");
+        }
         other => return of_failure(ApiError::new(other.code(), sentence)),
     };
     Error::new(code, sentence)

@@ -1,7 +1,8 @@
 //! What a column declares beside its type, as PostgreSQL shows it: its default, its expression and its sequence.
 
 use super::names::{self, Scope, literal, quote};
-use super::{Column, Content, Enum, Filled, Start, Tables, value};
+use super::{Column, Content, Enum, Filled, Start, Tables, deparse, value};
+use sqlparser::ast::{self, Expr};
 use vivarium_schema::Catalog;
 pub use vivarium_schema::catalog::SequenceKind;
 use vivarium_schema::catalog::{Default, Field, SequenceMapping, TypeId};
@@ -119,35 +120,24 @@ pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
                 column.default = default(catalog, all, (&table.schema, column), field);
             }
         }
+        for at in 0..table.columns.len() {
+            let shown = table.columns[at].generated.as_ref().and_then(|text| deparse::of_table(text, catalog, table));
+            if let Some(shown) = shown {
+                table.columns[at].generated = Some(shown.text.full);
+            }
+        }
     }
     all.tables = tables;
 }
 
-/// A constant as PostgreSQL prints it: with its type, unless a literal has that type anyway.
-pub(crate) fn constant(value: &Value, ty: Type) -> Option<String> {
-    let text = value.to_text(ty, &Utc).ok()?;
-    Some(match (value, ty) {
-        (Value::Bool(value), _) => value.to_string(),
-        (_, Type::Int4) if !text.starts_with('-') => text,
-        (_, Type::Numeric) if !text.starts_with('-') && text.contains('.') => text,
-        (_, Type::Bpchar) => format!("{}::bpchar", literal(&text)),
-        (_, Type::Array(Type::Bpchar)) => format!("{}::bpchar[]", literal(&text)),
-        _ => format!("{}::{ty}", literal(&text)),
-    })
-}
-
-/// A number without quotes as PostgreSQL prints it.
-pub(crate) fn number(digits: &str) -> Option<(String, Type)> {
-    let read = |ty| Some((constant(&Value::from_text(digits, ty, &Utc).ok()?, ty)?, ty));
-    [Type::Int4, Type::Int8, Type::Numeric].into_iter().find_map(read)
-}
-
 /// How a default is shown unless `@default(sql:)` says otherwise.
 pub(crate) fn usual_text(value: &Value, ty: Type) -> Option<String> {
-    match value {
-        Value::Int(_) | Value::Float(_) | Value::Numeric(_) => Some(number(&value.to_text(ty, &Utc).ok()?)?.0),
-        _ => constant(value, ty),
-    }
+    let text = value.to_text(ty, &Utc).ok()?;
+    let written = match value {
+        Value::Int(_) | Value::Float(_) | Value::Numeric(_) => ast::Value::Number(text, false),
+        _ => ast::Value::SingleQuotedString(text),
+    };
+    Some(deparse::of_default(&Expr::value(written), ty))
 }
 
 fn sequence(field: &Field, ty: Type, derived: impl FnOnce() -> String) -> Option<Sequence> {

@@ -15,6 +15,8 @@ pub enum Violation {
     TooLong,
     /// A number is larger than its field allows.
     OutOfRange,
+    /// A number would have to be rounded to its field's scale.
+    Inexact,
     /// A `@check` fails.
     Check,
     /// Another record has the same unique key.
@@ -38,7 +40,11 @@ impl Violation {
 
     /// For a value that has the type of its field, and that the field refuses.
     pub(super) fn of_value(field: &Field, value: ValueRef<'_>) -> Violation {
+        let scale = field.precision.map(|it| it.scale).or_else(|| field.column_type()?.1.get(1).copied());
         match field.kind {
+            _ if matches!((value, scale), (ValueRef::Decimal(number), Some(scale)) if number.normalize().scale() > scale) => {
+                Violation::Inexact
+            }
             _ if value.is_null() => Violation::Missing,
             FieldKind::Scalar(Scalar::String) if field.column_type().is_some() => Violation::TooLong,
             FieldKind::Scalar(Scalar::Decimal) => Violation::OutOfRange,

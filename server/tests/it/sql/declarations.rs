@@ -51,6 +51,7 @@ fn graphql_obeys_the_types_and_gets_the_defaults() {
         assert_eq!(reply["errors"][0]["extensions"]["code"], "CHECK_VIOLATION", "{reply}");
     }
     session.fails("UPDATE notes SET price = 1e30 + 0.01", "0A000");
+    session.fails("ALTER TABLE notes ALTER price TYPE numeric(5,0)", "0A000");
 }
 
 #[test]

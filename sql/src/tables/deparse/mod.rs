@@ -100,6 +100,14 @@ pub(super) fn of_table(source: &str, catalog: &Catalog, table: &Table) -> Option
     deparse(&parse_expression(source)?, Names { columns: &columns, type_name: &type_name })
 }
 
+/// The default of a column of this type; as it was written if it cannot be printed exactly.
+pub(crate) fn of_default(expr: &Expr, ty: Type) -> String {
+    let Some(root) = resolve::Resolver::new(&[]).node(expr) else { return expr.to_string() };
+    // The cast to the column's type is not shown, but a literal takes that type.
+    let root = if root.ty == Type::Unknown { resolve::coerce(root, ty) } else { root };
+    node::Printer { type_name: &Type::with_modifier, is_pretty: false }.text(&root)
+}
+
 /// The text of an expression, with a column renamed; `None` if it does not read that column.
 pub(crate) fn with_column_renamed(source: &str, old: &str, new: &str) -> Option<String> {
     let mut expr = parse_expression(source)?;
@@ -151,6 +159,7 @@ fn operands_mut(expr: &mut Expr) -> Vec<&mut Expr> {
         Expr::BinaryOp { left, right, .. }
         | Expr::AnyOp { left, right, .. }
         | Expr::AllOp { left, right, .. }
+        | Expr::AtTimeZone { timestamp: left, time_zone: right }
         | Expr::IsDistinctFrom(left, right)
         | Expr::IsNotDistinctFrom(left, right)
         | Expr::Like { expr: left, pattern: right, .. }

@@ -65,6 +65,10 @@ impl<'a> Resolver<'a> {
                 let text = coerce(self.node(expr)?, Type::Text);
                 Some(Node::new(Form::Call("TRIM(BOTH FROM ".to_owned()), Type::Text, vec![text]))
             }
+            Expr::AtTimeZone { timestamp, time_zone } => {
+                let operands = vec![self.node(timestamp)?, coerce(self.node(time_zone)?, Type::Text)];
+                Some(Node::new(Form::Operator("AT TIME ZONE".to_owned()), in_zone(operands[0].ty)?, operands))
+            }
             Expr::Function(function) => self.function(function),
             _ => self.condition(expr),
         }
@@ -163,17 +167,21 @@ impl<'a> Resolver<'a> {
 
     fn function(&mut self, function: &ast::Function) -> Option<Node> {
         let name = object_name(&function.name).ok()?.pop().filter(|_| function.over.is_none())?;
-        let FunctionArguments::List(list) = &function.args else {
-            self.is_mutable = true;
-            let ty = match name.as_str() {
-                "current_timestamp" => Type::TimestampTz,
-                "localtimestamp" => Type::Timestamp,
-                "current_date" => Type::Date,
-                "localtime" => Type::Time,
-                _ => return None,
-            };
-            return Some(Node::new(Form::Keyword(name.to_uppercase()), ty, Vec::new()));
+        let keyword = match name.as_str() {
+            "current_timestamp" => Some(Type::TimestampTz),
+            "localtimestamp" => Some(Type::Timestamp),
+            "current_date" => Some(Type::Date),
+            "localtime" => Some(Type::Time),
+            "current_user" | "session_user" => Some(Type::Name),
+            _ => None,
         };
+        if let Some(ty) = keyword {
+            self.is_mutable = true;
+            // The arguments are the digits of a second. MySQL also writes empty parentheses.
+            let word = name.to_uppercase() + function.args.to_string().trim_end_matches("()");
+            return Some(Node::new(Form::Keyword(word), ty, Vec::new()));
+        }
+        let FunctionArguments::List(list) = &function.args else { return None };
         let arguments = list.args.iter().map(|argument| match argument {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => self.node(expr),
             _ => None,
@@ -194,7 +202,8 @@ fn signature(name: &str, arguments: &[Node]) -> Option<(Vec<Type>, Type)> {
     let texts = || given.iter().all(|ty| is_text(*ty)).then(|| vec![Text; given.len()]);
     Some(match (name, &given[..]) {
         ("now" | "transaction_timestamp" | "statement_timestamp" | "clock_timestamp", []) => (given, TimestampTz),
-        ("gen_random_uuid", []) => (given, Uuid),
+        ("gen_random_uuid" | "uuid_generate_v4", []) => (given, Uuid),
+        ("timezone", [zone, time]) if is_text(*zone) => (vec![Text, *time], in_zone(*time)?),
         ("random", []) => (given, Float8),
         ("lower" | "upper" | "md5" | "reverse", [_]) | ("btrim" | "ltrim" | "rtrim", [_] | [_, _]) => (texts()?, Text),
         ("replace", [_, _, _]) => (texts()?, Text),
@@ -212,6 +221,15 @@ fn signature(name: &str, arguments: &[Node]) -> Option<(Vec<Type>, Type)> {
         }
         _ => return None,
     })
+}
+
+/// The type of `AT TIME ZONE`.
+fn in_zone(ty: Type) -> Option<Type> {
+    match ty {
+        Type::Timestamp => Some(Type::TimestampTz),
+        Type::TimestampTz => Some(Type::Timestamp),
+        _ => None,
+    }
 }
 
 fn operator(left: Node, symbol: &str, right: Node) -> Option<Node> {
@@ -331,7 +349,7 @@ fn cast(node: Node, data_type: &ast::DataType) -> Option<Node> {
 }
 
 /// A literal takes the type; all else is cast to it.
-fn coerce(node: Node, ty: Type) -> Node {
+pub(super) fn coerce(node: Node, ty: Type) -> Node {
     match &node.form {
         _ if node.ty == ty => node,
         Form::Constant(text) if node.ty == Type::Unknown => {
