@@ -8,6 +8,7 @@ use crate::catalog::{Catalog, Collection, KeyForm};
 use crate::error::bad_input;
 use crate::query::RequiredStatistics;
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping, add_field_aggregate};
+use crate::query::order::ReorderedEnum;
 use crate::scalar::Bucket;
 use crate::{ApiError, Code, Input, PathItem};
 use std::borrow::Cow;
@@ -61,7 +62,9 @@ impl GroupBinder<'_> {
             return Err(bad_input(&format!("An offset is at most {OFFSET_MAX}."), &[name("offset")]));
         }
         let offset = usize::try_from(offset).unwrap_or(usize::MAX);
-        Ok((keys, Grouping { having, order, first, offset }))
+        let reordered = |key: &GroupKey| ReorderedEnum::of(self.catalog, self.collection.field(key.field)?.kind);
+        let reordered = keys.iter().map(reordered).collect();
+        Ok((keys, Grouping { having, order, reordered, first, offset }))
     }
 
     /// An argument whose variables all have values; `None` if it is absent or null.

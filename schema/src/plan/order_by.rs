@@ -2,7 +2,7 @@
 
 use crate::catalog::{Catalog, Collection, Field, FieldKind};
 use crate::query::Order;
-use crate::query::order::{OrderKey, OrderLeaf, OrderStep};
+use crate::query::order::{OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
 use crate::view::IndexRef;
 use crate::{ApiError, Code, Input, PathItem};
 use vivarium_storage::CollectionId;
@@ -71,7 +71,8 @@ impl<'a> Compiler<'a> {
         };
         match field.kind {
             FieldKind::Scalar(_) | FieldKind::Enum(_) => {
-                self.leaf(OrderLeaf::Field(field.id), field.is_non_null(), value)
+                let key = self.leaf(OrderLeaf::Field(field.id), field.is_non_null(), value)?;
+                Ok(OrderKey { reordered: ReorderedEnum::of(self.catalog, field.kind), ..key })
             }
             FieldKind::Embedded(type_id) => {
                 let embedded = self.catalog.embedded(type_id).expect("a catalog resolves its own types");
@@ -114,7 +115,7 @@ impl<'a> Compiler<'a> {
         };
         // Without nulls, every null placement equals the natural one, which indexes use.
         let natural_nulls = natural || (required && self.required);
-        Ok(OrderKey { steps: std::mem::take(&mut self.steps), leaf, direction, natural_nulls })
+        Ok(OrderKey { steps: std::mem::take(&mut self.steps), leaf, direction, natural_nulls, reordered: None })
     }
 
     fn target(&self, id: CollectionId) -> &'a Collection {

@@ -31,7 +31,8 @@ impl Aggregate {
     pub fn grouped_by(fields: &[&Field], limit: usize) -> Option<Aggregate> {
         let keys =
             fields.iter().map(|field| field.key_form().map(|_| GroupKey::of(field, None))).collect::<Option<_>>()?;
-        let groups = Some(Grouping { having: None, order: Vec::new(), first: limit, offset: 0 });
+        let reordered = vec![None; fields.len()];
+        let groups = Some(Grouping { having: None, order: Vec::new(), reordered, first: limit, offset: 0 });
         Some(Aggregate { aggregations: Vec::new(), keys, groups })
     }
 
@@ -113,6 +114,8 @@ pub(crate) struct GroupKey {
 pub(crate) struct Grouping {
     pub(crate) having: Option<Having>,
     pub(crate) order: Vec<GroupOrder>,
+    /// One for each of [`Aggregate::keys`].
+    pub(crate) reordered: Vec<Option<super::order::ReorderedEnum>>,
     pub(crate) first: usize,
     pub(crate) offset: usize,
 }

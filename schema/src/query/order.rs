@@ -2,7 +2,7 @@
 //!
 //! A record's sort key is the encoding of all its values and then its id, so that no two are equal.
 
-use crate::catalog::Collection;
+use crate::catalog::{Catalog, Collection, FieldKind};
 use crate::view::IndexRef;
 use sha2::{Digest, Sha256};
 use vivarium_storage::key::{self, Direction};
@@ -27,6 +27,25 @@ pub(crate) struct OrderKey {
     pub(crate) direction: Direction,
     /// Nulls sort as in the key encoding: first when ascending, last when descending.
     pub(crate) natural_nulls: bool,
+    pub(crate) reordered: Option<ReorderedEnum>,
+}
+
+/// The stored numbers of an enum in the order of its declaration, where that is not theirs. No index has this order.
+#[derive(Clone, Debug)]
+pub(crate) struct ReorderedEnum(Vec<i64>);
+
+impl ReorderedEnum {
+    pub(crate) fn of(catalog: &Catalog, kind: FieldKind) -> Option<ReorderedEnum> {
+        let FieldKind::Enum(id) = kind else { return None };
+        let numbers = Vec::from_iter(catalog.enum_type(id)?.values.iter().map(|value| value.number));
+        (!numbers.is_sorted()).then_some(ReorderedEnum(numbers))
+    }
+
+    /// What a value sorts by: its position if it is one of a reordered enum, and otherwise itself.
+    pub(crate) fn rank<'v>(reordered: Option<&ReorderedEnum>, value: ValueRef<'v>) -> ValueRef<'v> {
+        let (Some(ReorderedEnum(numbers)), ValueRef::Int(number)) = (reordered, value) else { return value };
+        ValueRef::Int((0..).zip(numbers).find(|(_, each)| **each == number).map_or(i64::MAX, |(position, _)| position))
+    }
 }
 
 /// A step towards the value that is sorted by.
@@ -47,13 +66,14 @@ pub(crate) enum OrderLeaf {
 }
 
 impl Order {
-    /// An order by scalar or enum fields of the collection itself. Null sorts before every value.
+    /// An order by the stored values of fields of the collection itself. Null sorts before every value.
     pub fn by_fields(collection: &Collection, fields: &[(FieldId, Direction)]) -> Order {
         let key = |&(field, direction)| OrderKey {
             steps: Vec::new(),
             leaf: OrderLeaf::Field(field),
             direction,
             natural_nulls: true,
+            reordered: None,
         };
         Order::new(collection, fields.iter().map(key).collect())
     }
@@ -106,9 +126,9 @@ impl Order {
 }
 
 impl OrderKey {
-    /// The field that is sorted by, if it is in the record's own document.
+    /// The field whose stored values are sorted by, if it is in the record's own document.
     pub(crate) fn own_path(&self) -> Option<Vec<FieldId>> {
-        let OrderLeaf::Field(leaf) = self.leaf else { return None };
+        let (OrderLeaf::Field(leaf), None) = (self.leaf, &self.reordered) else { return None };
         let embedded = |step: &OrderStep| match step {
             OrderStep::Embedded(field) => Some(*field),
             _ => None,
@@ -127,7 +147,7 @@ impl OrderKey {
                 return;
             }
         }
-        key::encode(value, self.direction, out);
+        key::encode(ReorderedEnum::rank(self.reordered.as_ref(), value), self.direction, out);
     }
 
     fn decode(&self, bytes: &mut &[u8]) -> Option<Value> {
@@ -168,6 +188,7 @@ fn hash(collection: &Collection, keys: &[OrderKey], ids: Direction) -> u64 {
             }
         }
         hasher.update([u8::from(key.direction == Direction::Descending), u8::from(key.natural_nulls)]);
+        key.reordered.iter().flat_map(|each| &each.0).for_each(|number| hasher.update(number.to_be_bytes()));
     }
     let digest = hasher.finalize();
     u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"))

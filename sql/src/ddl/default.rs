@@ -94,9 +94,9 @@ impl Schema {
             None if member.argument("default", "now") == Some(&Input::Bool(true)) => "now()".to_owned(),
             None if member.argument("default", "uuid") == Some(&Input::Bool(true)) => "gen_random_uuid()".to_owned(),
             None => {
- let constant = self.default_constant(table, column)?;
- usual_text(&self.parse(&constant, ty).ok()?, ty)?
- },
+                let constant = self.default_constant(table, column)?;
+                usual_text(&self.parse(&constant, ty).ok()?, ty)?
+            }
         };
         parse_expression(&text)
     }

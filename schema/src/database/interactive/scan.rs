@@ -7,7 +7,7 @@ use crate::filter::{Criterion, Operator};
 use crate::plan::bind::Binder;
 use crate::plan::explain::SelectExplainer;
 use crate::plan::variables::Variables;
-use crate::query::order::{OrderKey, OrderLeaf, OrderStep};
+use crate::query::order::{OrderKey, OrderLeaf, OrderStep, ReorderedEnum};
 use crate::query::read::batches::Batches;
 use crate::query::{Order, Reader, Select, SelectPlan, Window};
 use crate::view::{IndexRef, Record, Statistics};
@@ -251,6 +251,7 @@ impl ScanPlanner<'_> {
             leaf: OrderLeaf::Field(field.id),
             direction: key.direction,
             natural_nulls: is_never_null || key.nulls_first == (key.direction == Direction::Ascending),
+            reordered: ReorderedEnum::of(catalog, field.kind),
         })
     }
 }

@@ -5,6 +5,7 @@ use crate::TransactionError;
 use crate::filter::Truth;
 use crate::query::aggregate::{FieldAggregate, GroupKey, GroupOrder, GroupSortKey, Grouping};
 use crate::query::having::{GroupValues, Statistic};
+use crate::query::order::ReorderedEnum;
 use crate::query::planner::access_path::Access;
 use crate::query::planner::aggregate::{AggregatePlan, Column};
 use std::cmp::Ordering;
@@ -325,9 +326,15 @@ fn row(bound: &AggregatePlan, group: Group) -> Result<AggregateRow, TransactionE
 /// The requested page of groups, in order.
 fn page(groups: &Grouping, mut rows: Vec<AggregateRow>) -> Vec<AggregateRow> {
     let wanted = groups.offset.saturating_add(groups.first);
+    let is_reordered = groups.reordered.iter().any(Option::is_some);
     let compare = |one: &AggregateRow, other: &AggregateRow| {
-        let by_order = groups.order.iter().map(|order| compared(order, one, other)).find(|order| order.is_ne());
-        by_order.unwrap_or_else(|| one.encoded.cmp(&other.encoded))
+        let by_order = groups.order.iter().map(|order| compared(groups, order, one, other)).find(|order| order.is_ne());
+        let by_key = |key| {
+            let order = GroupOrder { by: GroupSortKey::Key(key), direction: Direction::Ascending, nulls_first: true };
+            compared(groups, &order, one, other)
+        };
+        let by_keys = || (0..one.keys.len()).filter(|_| is_reordered).map(by_key).find(|order| order.is_ne());
+        by_order.or_else(by_keys).unwrap_or_else(|| one.encoded.cmp(&other.encoded))
     };
     if wanted == 0 {
         return Vec::new();
@@ -342,7 +349,7 @@ fn page(groups: &Grouping, mut rows: Vec<AggregateRow>) -> Vec<AggregateRow> {
     rows
 }
 
-fn compared(order: &GroupOrder, one: &AggregateRow, other: &AggregateRow) -> Ordering {
+fn compared(groups: &Grouping, order: &GroupOrder, one: &AggregateRow, other: &AggregateRow) -> Ordering {
     fn value<'r>(order: &GroupOrder, row: &'r AggregateRow) -> ValueRef<'r> {
         match order.by {
             GroupSortKey::Count => ValueRef::Int(row.count()),
@@ -354,7 +361,12 @@ fn compared(order: &GroupOrder, one: &AggregateRow, other: &AggregateRow) -> Ord
         GroupSortKey::Sum(aggregation) => {
             one.aggregations[aggregation].sum.compare(&other.aggregations[aggregation].sum)
         }
-        GroupSortKey::Count | GroupSortKey::Key(_) => value(order, one).compare(&value(order, other)),
+        GroupSortKey::Key(key) => {
+            let reordered = groups.reordered[key].as_ref();
+            ReorderedEnum::rank(reordered, value(order, one))
+                .compare(&ReorderedEnum::rank(reordered, value(order, other)))
+        }
+        GroupSortKey::Count => value(order, one).compare(&value(order, other)),
     };
     let nulls = if order.nulls_first { Ordering::Less } else { Ordering::Greater };
     match (value(order, one).is_null(), value(order, other).is_null()) {

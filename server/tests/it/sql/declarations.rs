@@ -55,6 +55,21 @@ fn graphql_obeys_the_types_and_gets_the_defaults() {
 }
 
 #[test]
+fn graphql_sorts_an_enum_as_declared_after_a_value_is_inserted() {
+    let server = SqlServer::start();
+    let _session = server.session(
+        "CREATE TYPE size AS ENUM ('S', 'L'); CREATE TABLE shirts (size size); CREATE INDEX ON shirts (size);
+        ALTER TYPE size ADD VALUE 'M' BEFORE 'L'; INSERT INTO shirts VALUES ('L'), ('M'), ('S')",
+    );
+    let pages = "query($after: String) { shirts(orderBy: { size: ASC }, first: 2, after: $after) {
+        nodes { size } pageInfo { endCursor } } }";
+    let first = server.data(pages, json!({}))["shirts"].take();
+    assert_eq!(first["nodes"], json!([{"size": "S"}, {"size": "M"}]));
+    let rest = server.data(pages, json!({"after": first["pageInfo"]["endCursor"]}));
+    assert_eq!(rest["shirts"]["nodes"], json!([{"size": "L"}]));
+}
+
+#[test]
 fn an_enum_of_the_sdl_stays_text_and_has_its_order() {
     let sdl = "enum Level { LOW MEDIUM HIGH } type Task @collection { id: ID! level: Level @index }";
     let server = SqlServer::with(sdl, "");
