@@ -26,6 +26,9 @@ impl Differ<'_> {
             let text = "Changes @table(schema:): SQL that names the table has to change.";
             self.add(&collection.name, Safety::Breaking, text);
         }
+        if known.index_mappings != collection.index_mappings {
+            self.add(&collection.name, Safety::Safe, "Changes how SQL lists its keys and indexes.");
+        }
         let key = |each: &Collection| {
             let names = each.table_key()?.iter().filter_map(|id| each.field(*id));
             Some(Vec::from_iter(names.map(|field| field.name.clone())))
@@ -44,6 +47,11 @@ impl Differ<'_> {
         } else if after.column_type.is_some_and(|ty| ty.narrows(&after.modifiers, old)) {
             let text = "Narrows its SQL type: times are rounded; refused if another value does not fit.";
             self.add(coordinate, Safety::NeedsBackfill, text);
+        } else if old.on_update() != field.on_update() {
+            let text = format!("Changes what a new key of its target does: ON UPDATE {}.", field.on_update().words());
+            self.add(coordinate, Safety::Breaking, text);
+        } else if before.foreign_key != after.foreign_key {
+            self.add(coordinate, Safety::Safe, "Changes @foreignKey. Stored values stay.");
         } else if before != after {
             self.add(coordinate, Safety::Safe, "Changes @column. Stored values stay.");
         }
