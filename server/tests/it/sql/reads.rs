@@ -131,7 +131,9 @@ fn the_limits_of_operations_hold() {
     }
     assert_eq!(session.rows("SELECT number FROM notes WHERE number = 7"), "7");
     assert!(session.fails("SELECT * FROM notes WHERE text = 'a'", "54000").contains("index"));
-    assert!(session.fails("SELECT count(*) FROM notes", "54000").contains("limits.rows_read_max"));
+    for query in ["SELECT count(*) FROM notes", "SELECT max(text) FROM notes"] {
+        assert!(session.fails(query, "54000").contains("limits.rows_read_max"));
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::{Env, Pushdown, Reservation, Stream, sort::compare_rows};
+use super::{Env, Pushdown, Reservation, Stream, optional, sort::compare_rows};
 use crate::{
     Filter, Order, Result, Row, Value,
     function::{Accumulator, Body, Fold},
@@ -80,7 +80,10 @@ impl Env {
         let mut rows = Stream::new(std::iter::empty());
         for pushdown in ends {
             let slot = pushdown.order[0].column;
-            let found = self.open(input, seed, pushdown)?;
+            // A source may refuse an order for which it has no index.
+            let Some(found) = optional(self.open(input, seed, pushdown))? else {
+                return self.open(input, seed, Pushdown::default());
+            };
             let count = if found.ordered { 1 } else { usize::MAX };
             let values = found.filter(move |row| !row.as_ref().is_ok_and(|row| row[slot].is_null()));
             rows = Stream::new(rows.chain(values.take(count)));

@@ -17,7 +17,7 @@ use super::{
     pushdown::{one_of, probe_filters},
 };
 use crate::{
-    Comparison, Filter, Result, Row, Value,
+    Comparison, Filter, Result, Row, SqlState, Value,
     plan::{Expr, FETCH_COST, KEY_COST, Node, Plan, Probe, Search, Term},
     value::row_size,
 };
@@ -48,8 +48,8 @@ pub(super) struct Searches {
 struct Kept {
     copy: Option<Arc<Sorted>>,
     /// Whether a copy of the whole relation has failed, and whether one of a batch has.
-    is_whole_too_large: bool,
-    is_batch_too_large: bool,
+    has_whole_failed: bool,
+    has_batch_failed: bool,
 }
 
 /// Rows of the relation, in the order of each probe's keys.
@@ -139,7 +139,7 @@ impl Env {
     fn prefetch(&self, search: &Arc<Search>, captured: &[Expr], rows: &VecDeque<Result<Row>>) -> Result<()> {
         let (searches, Some((_, term))) = (self.searches(search), batch_term(search)) else { return Ok(()) };
         let kept = lock(&searches.kept).clone();
-        if kept.is_batch_too_large || kept.copy.is_some_and(|copy| copy.batch.is_none()) {
+        if kept.has_batch_failed || kept.copy.is_some_and(|copy| copy.batch.is_none()) {
             return Ok(());
         }
         let key = |row: &Row| self.with_outer(&self.evaluate_all(captured, row)?).evaluate(&term.value, &[]);
@@ -156,7 +156,7 @@ impl Env {
         let copy = copy?.flatten();
         searches.charge(cost.max(copy.as_ref().map_or(0, |copy| copy.indexes[0].rows.len() as u64 * FETCH_COST)));
         let mut kept = lock(&searches.kept);
-        (kept.is_batch_too_large, kept.copy) = (copy.is_none(), copy);
+        (kept.has_batch_failed, kept.copy) = (copy.is_none(), copy);
         Ok(())
     }
 
@@ -178,15 +178,16 @@ impl Env {
 
     /// Copies the whole relation if that is due, and returns whether it did.
     fn copy_whole(&self, searches: &Searches) -> Result<bool> {
-        let copy = if searches.needs_copy() {
-            self.copy(searches, None)?
-        } else if searches.cost.load(Relaxed) >= searches.cost_max() && !lock(&searches.kept).is_whole_too_large {
-            optional(self.copy(searches, None))?.flatten()
-        } else {
+        let is_due = searches.needs_copy() || searches.cost.load(Relaxed) >= searches.cost_max();
+        if !is_due || lock(&searches.kept).has_whole_failed {
             return Ok(false);
+        }
+        let copy = match self.copy(searches, None) {
+            Err(error) if searches.needs_copy() && error.code == SqlState::OUT_OF_MEMORY => return Err(error),
+            copy => optional(copy)?.flatten(),
         };
         let mut kept = lock(&searches.kept);
-        (kept.is_whole_too_large, kept.copy) = (copy.is_none(), copy);
+        (kept.has_whole_failed, kept.copy) = (copy.is_none(), copy);
         Ok(kept.copy.is_some())
     }
 

@@ -111,6 +111,7 @@ fn work_done_in_advance_raises_no_error_for_rows_that_are_not_reached() {
     let memory = memory(Pushdown::Honoured);
     for from in [
         "few a WHERE EXISTS (SELECT FROM n b WHERE b.x = a.id AND 1 / (b.x - 1000) = 0)",
+        "few a JOIN few b ON a.id * b.id = a.id AND 50 / (2 - b.id) >= a.id",
         "n WHERE CASE WHEN x > 0 THEN x <= 40 ELSE 1 / 0 = 1 END",
     ] {
         assert_eq!(run(&memory, &format!("SELECT count(*) FROM {from}")).0, 40.into(), "{from}");
