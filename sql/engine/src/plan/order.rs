@@ -22,6 +22,8 @@ const HASHED_ROWS_MAX: f64 = 500_000.0;
 const OVERFLOW_FACTOR: f64 = 10.0;
 /// The partial orders that are kept at each step, times the number of relations. Up to 8 relations, that is all.
 const BEAM_RELATIONS_MAX: usize = 560;
+/// The most bounds of one join among which a range is looked for.
+const BOUNDS_MAX: usize = 16;
 
 /// A set of parts, by their positions.
 type Mask = u128;
@@ -53,11 +55,12 @@ struct Link {
 }
 
 /// How a condition finds the rows of a part.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(PartialEq)]
 enum Reach {
     Equal,
-    Lower,
-    Upper,
+    /// A bound on this expression.
+    Lower(Expr),
+    Upper(Expr),
     None,
 }
 
@@ -155,16 +158,25 @@ impl<'a> Graph<'a> {
                 best = best.filter(|best| best.1 <= found).or(Some((*slot, found)));
             }
         }
-        let applied: Vec<Reach> =
-            self.links[next].iter().filter(|link| link.others & !joined == 0).map(|link| link.reach).collect();
-        let ends = [Reach::Lower, Reach::Upper].iter().filter(|end| applied.contains(end)).count();
-        if applied.contains(&Reach::Equal) {
+        let applied: Vec<&Reach> =
+            self.links[next].iter().filter(|link| link.others & !joined == 0).map(|link| &link.reach).collect();
+        let bounds = applied.iter().filter(|reach| matches!(reach, Reach::Lower(_) | Reach::Upper(_)));
+        let bounds: Vec<&Reach> = bounds.take(BOUNDS_MAX).copied().collect();
+        let is_range = |lower: &&Reach| {
+            bounds
+                .iter()
+                .any(|upper| matches!((lower, upper), (Reach::Lower(key), Reach::Upper(other)) if key == other))
+        };
+        let has_range = bounds.iter().any(is_range);
+        if applied.contains(&&Reach::Equal) {
             (values, is_direct) = (values * part.size, true);
-        } else if ends == 2 {
+        } else if has_range {
             (values, is_direct) = (values * part.size.sqrt(), true);
-        } else if ends == 1 {
+        } else if !bounds.is_empty() {
             values /= BOUND_SHARE;
         }
+        // An equality may have few values, so an order in which a search also serves the bounds is safer.
+        let tested = if has_range { 0.0 } else { last.rows * bounds.len() as f64 };
         let pairs = last.rows * part.plan.rows / values.min(part.size);
         let hashed = part.plan.rows * HASH_COST * if part.plan.rows > HASHED_ROWS_MAX { OVERFLOW_FACTOR } else { 1.0 };
         let read = if part.needs.is_empty() { part.cost + hashed } else { last.rows * part.cost };
@@ -172,8 +184,8 @@ impl<'a> Graph<'a> {
         let found = lookup.map_or(read, |lookup| lookup.1.min(read));
         Step {
             part: next,
-            rows: (pairs * if applied.contains(&Reach::None) { OTHER_SHARE } else { 1.0 }).clamp(1.0, super::ROWS_MAX),
-            cost: last.cost + found + (last.rows + pairs) * PASS_COST,
+            rows: (pairs * if applied.contains(&&Reach::None) { OTHER_SHARE } else { 1.0 }).clamp(1.0, super::ROWS_MAX),
+            cost: last.cost + found + (last.rows + pairs) * PASS_COST + tested,
             lookup: lookup.map(|(slot, cost)| (slot, cost < read)),
             linkage: if is_direct { 2 } else { u8::from(!applied.is_empty()) },
         }
@@ -223,8 +235,8 @@ impl Reach {
             return if !probes.is_empty() && probes.iter().all(Probe::is_narrow) { Reach::Equal } else { Reach::None };
         }
         match Term::of(condition, &part.slots) {
-            Some(term) if term.is_lower() => Reach::Lower,
-            Some(term) if term.is_upper() => Reach::Upper,
+            Some(term) if term.is_lower() => Reach::Lower(term.key),
+            Some(term) if term.is_upper() => Reach::Upper(term.key),
             Some(_) => Reach::Equal,
             None => Reach::None,
         }

@@ -39,6 +39,7 @@ fn work_is_linear_even_if_the_source_uses_no_index() {
         ("n a, LATERAL (SELECT max(id) FROM n b WHERE b.x = a.n_id) m WHERE max = n_id", ROWS),
         ("n a, n b WHERE (a.id = b.id AND a.x = 1) OR (a.id = b.id AND b.x = 2)", 2),
         ("n a JOIN n b ON b.id BETWEEN a.id AND a.id + 1", 2 * ROWS - 1),
+        ("n a JOIN n b ON a.x BETWEEN b.x AND b.x + 1", 2 * ROWS - 1),
         ("n a JOIN n b ON a.x BETWEEN b.x AND b.x + 3 AND a.g = b.g", 2 * ROWS - 3),
         ("n a LEFT JOIN n b ON b.id = a.x OR b.x = a.id + 1", 2 * ROWS - 1),
         ("n a JOIN n b ON b.x = ANY (ARRAY[a.x, a.x + 1, a.id, NULL])", 2 * ROWS - 1),
