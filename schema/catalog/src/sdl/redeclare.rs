@@ -215,7 +215,7 @@ impl<'c> Redeclaration<'c> {
             new.ty = new.ty.clone().nullable();
         }
         if matches!(form, Form::Closed) {
-            new.directives.0.retain(|each| each.name != "autoIncrement");
+            new.directives.0.retain(|each| each.name != "autoIncrement" && each.name != "sequence");
             // The rules of one side govern both, and the surviving side is in use.
             let has_rules = self.then.has_rules() || self.today.has_rules();
             if has_rules && survivor.is_none() && matches!(object.owner, Owner::Collection(_)) {
