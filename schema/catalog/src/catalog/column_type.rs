@@ -160,8 +160,10 @@ impl Field {
                 if number.scale() > *scale || length > 0 && length + scale > digits + number.scale() {
                     return refusal(&format!("at most {digits} digits, {scale} of them after the point"));
                 }
-                // As many zeros as a Decimal has room for.
-                number.rescale((*scale).min(DECIMAL_DIGITS_MAX));
+                // It gets as many zeros as a Decimal has room for. None shows a greater scale, so that one gets none.
+                if *scale <= DECIMAL_DIGITS_MAX {
+                    number.rescale(*scale);
+                }
                 Ok(Value::Decimal(number))
             }
             (value, _) => Ok(value),
