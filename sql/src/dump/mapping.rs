@@ -6,7 +6,7 @@ use super::column::Column;
 use super::decoding::Datum;
 use super::source::{self, SourceSchema};
 use super::tokens::Name;
-use super::value::{Zone, convert};
+use super::value::convert;
 use super::{excerpt, ids};
 use crate::tables::{self, Start, Tables};
 use serde_json::{Map, Value as Json};
@@ -24,7 +24,7 @@ pub struct Mapping {
     /// In the order in which they are written. Partitions are parts of their tables.
     pub tables: Vec<TableMapping>,
     places: BTreeMap<Name, usize>,
-    zone: Zone,
+    zone: TimeZone,
     catalog: Catalog,
 }
 
@@ -112,7 +112,7 @@ impl Mapping {
             builder.pairs.iter().map(|(at, table)| builder.table(*at, table)).collect::<Result<Vec<_>, _>>()?;
         let place = |(at, table): (usize, &source::Table)| Some((table.name.clone(), builder.place(source.root(at))?));
         let places = source.tables.iter().enumerate().filter_map(place).collect();
-        Ok(Mapping { tables, places, zone: Zone(zone), catalog: catalog.clone() })
+        Ok(Mapping { tables, places, zone, catalog: catalog.clone() })
     }
 
     /// The destination schema.
@@ -236,7 +236,7 @@ impl TableMapping {
 }
 
 impl ColumnMapping {
-    fn value(&self, text: &str, zone: &Zone) -> Result<Json, String> {
+    fn value(&self, text: &str, zone: &TimeZone) -> Result<Json, String> {
         let converted = || convert(text, self.ty, zone);
         let value = match &self.conversion {
             Conversion::Text => Some(text.into()),

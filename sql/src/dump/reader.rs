@@ -6,7 +6,7 @@ use super::copy::{self, Cells};
 use super::source::SourceSchema;
 use super::split::{Item, Splitter};
 use super::tokens::{Cursor, Name};
-use super::value::{Zone, convert, may_misfit};
+use super::value::{convert, may_misfit};
 use super::{Error, excerpt};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeSet, VecDeque};
@@ -39,7 +39,7 @@ enum Block {
 pub struct Reader<R> {
     splitter: Splitter<R>,
     source: SourceSchema,
-    zone: Zone,
+    zone: TimeZone,
     block: Block,
     /// The remaining rows of the last `INSERT`.
     inserted: VecDeque<Cells>,
@@ -52,7 +52,7 @@ impl<R: BufRead> Reader<R> {
         Reader {
             splitter: Splitter::new(input),
             source,
-            zone: Zone(zone),
+            zone,
             block: Block::Skipped(Name::default()),
             inserted: VecDeque::new(),
             skipped: BTreeSet::new(),

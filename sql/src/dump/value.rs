@@ -4,24 +4,11 @@ use crate::tables::{input_json, value::to_input};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::Scalar;
 use vivarium_schema::{Input, scalar};
-use vivarium_sql_engine::{Session, TimeZone, Type, Value};
+use vivarium_sql_engine::{TimeZone, Type, Value};
 
 /// The maximum depth that the scalar `JSON` accepts.
 const JSON_DEPTH_MAX: usize = 64;
 const JSON_VALUES_MAX: usize = 200_000;
-
-/// The zone of timestamps that have none.
-pub(super) struct Zone(pub(super) TimeZone);
-
-impl Session for Zone {
-    fn time_zone(&self) -> TimeZone {
-        self.0.clone()
-    }
-
-    fn now(&self) -> i64 {
-        0
-    }
-}
 
 /// Whether some values of the type cannot be represented in the scalar that it maps to.
 pub(super) fn may_misfit(ty: Type) -> bool {
@@ -30,7 +17,7 @@ pub(super) fn may_misfit(ty: Type) -> bool {
 }
 
 /// Returns `None` for a value that no scalar can represent, and for a text that is invalid for the type.
-pub(super) fn convert(text: &str, ty: Type, zone: &Zone) -> Option<Json> {
+pub(super) fn convert(text: &str, ty: Type, zone: &TimeZone) -> Option<Json> {
     match ty {
         Type::Text | Type::Varchar | Type::Bpchar | Type::Time => Some(text.into()),
         Type::Json | Type::Jsonb => {
@@ -84,7 +71,7 @@ mod tests {
     use vivarium_sql_engine::parse_type;
 
     fn converted(ty: &str, text: &str) -> Option<String> {
-        let zone = Zone(TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap());
+        let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
         convert(text, parse_type(ty).unwrap().0, &zone).map(|json| json.to_string())
     }
 
