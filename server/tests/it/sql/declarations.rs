@@ -31,10 +31,12 @@ fn graphql_obeys_the_types_and_gets_the_defaults() {
             code char(3), title varchar(2000), tags varchar(2)[] DEFAULT '{a}', price numeric(40,2), seen timestamptz(1),
             extra jsonb NOT NULL DEFAULT '{"a-b": 1}', team_id int NOT NULL DEFAULT 7 REFERENCES teams)"#,
     );
-    let create = |fields: &str| format!("mutation {{ createNote(data: {{ {fields} }}) {{ code price seen extra }} }}");
+    let create = |fields: &str| {
+        format!("mutation {{ createNote(data: {{ {fields} }}) {{ note {{ code price seen extra }} }} }}")
+    };
     let given = r#"code: "x  ", price: "1.5", seen: "2024-01-01T10:00:00.26Z""#;
     assert_eq!(
-        server.data(&create(given), json!({}))["createNote"],
+        server.data(&create(given), json!({}))["createNote"]["note"],
         json!({"code": "x", "price": "1.50", "seen": "2024-01-01T10:00:00.300000Z", "extra": {"a-b": 1}})
     );
     server.data(&create("extra: [123456789012345678901234567890]"), json!({}));

@@ -12,7 +12,7 @@ const TABLES: &str = "
     CREATE INDEX ON things (price);
     INSERT INTO owners SELECT n, nullif('o' || n, 'o3') FROM generate_series(1, 5) n;
     INSERT INTO things SELECT n, nullif(n * 7 % 11, 0), nullif(chr(97 + n % 3) || n % 5, 'a0'), nullif(n % 13, 4) / 4.0,
-        date '2024-01-01' + n % 9, (ARRAY['red', 'green', 'blue'])[n % 4], nullif(n % 6, 0) FROM generate_series(1, 330) n";
+        date '2024-01-01' + n % 9, ('{red,green,blue}'::colour[])[n % 4], nullif(n % 6, 0) FROM generate_series(1, 330) n";
 
 #[test]
 fn pushed_filters_orders_and_limits_change_no_result() {
@@ -32,8 +32,9 @@ fn pushed_filters_orders_and_limits_change_no_result() {
         "price = 0.50 OR price > 2.749",
         "price < 1.00000000000000000000000000000001",
         "made BETWEEN '2024-01-03' AND 'infinity'",
-        "colour > 'green' OR colour IN ('blue', 'none')",
+        "colour > 'green' OR colour IN ('blue', 'red')",
         "colour <> 'red'",
+        "colour <= 'green'",
         "owner_id = 2",
         "owner_id <> 2",
         "owner_id IS NULL OR owner_id > 4",
