@@ -5,7 +5,7 @@
 use super::copy::{self, Cells};
 use super::source::SourceSchema;
 use super::split::{Item, Splitter};
-use super::tokens::{Cursor, Name};
+use super::tokens::{Cursor, Name, with_needed_quotes};
 use super::value::{convert, may_misfit};
 use super::{Error, excerpt};
 use sha2::{Digest, Sha256};
@@ -111,7 +111,7 @@ impl<R: BufRead> Reader<R> {
         } else if statement.eat("INSERT INTO") {
             self.begin(&mut statement).and_then(|()| inserted(statement)).map(|rows| self.inserted = rows)
         } else {
-            self.source.declare(statement)
+            self.source.declare(Cursor::new(&with_needed_quotes(text)))
         };
         read.ok_or_else(|| self.invalid(format!("This statement cannot be imported: {}", excerpt(text))))
     }

@@ -3,6 +3,7 @@
 //! Dump readers pick out the clauses that they know. A full parser would reject a whole table because of one unknown
 //! clause.
 
+use crate::tables::names::quote;
 use vivarium_catalog::copy_escape::unescape;
 
 /// A name with its schema.
@@ -150,6 +151,20 @@ impl<'s> Cursor<'s> {
     }
 }
 
+/// A statement without the quotes that only `--quote-all-identifiers` writes.
+pub(super) fn with_needed_quotes(mut statement: &str) -> String {
+    let mut plain = String::with_capacity(statement.len());
+    while !statement.is_empty() {
+        let piece;
+        (piece, statement) = statement.split_at(atom(statement.as_bytes()));
+        match piece.starts_with('"').then(|| Cursor::new(piece).identifier()).flatten() {
+            Some(name) => plain += &quote(&name),
+            None => plain += piece,
+        }
+    }
+    plain
+}
+
 /// Whether a byte may occur in a keyword, an unquoted name or a number.
 pub(super) fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$' | 0x80..)
@@ -191,7 +206,7 @@ fn quoted(rest: &[u8], escape: Option<u8>) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tables::names::{literal, quote};
+    use crate::tables::names::literal;
     use proptest::prelude::*;
 
     #[test]
@@ -203,6 +218,12 @@ mod tests {
         let parts: Vec<&str> = cursor.list().unwrap().into_iter().map(Cursor::rest).collect();
         assert_eq!(parts, ["x int DEFAULT f(')', 1)", "y text[]"]);
         assert_eq!((cursor.text().as_deref(), cursor.token(), cursor.token()), (Some("'"), Some("$$ ) $$"), None));
+    }
+
+    #[test]
+    fn only_needed_quotes_stay() {
+        let quoted = r#"ON "public"."order" USING "btree" ("lower"("Name"), '"a"'::"text", "a""b")"#;
+        assert_eq!(with_needed_quotes(quoted), r#"ON public."order" USING btree (lower("Name"), '"a"'::text, "a""b")"#);
     }
 
     proptest! {
