@@ -15,7 +15,8 @@ impl Translator<'_> {
         let (table, name) = (self.table(place), quote(&self.tables[place].1));
         table.stored().for_each(|column| self.add_sequence(place, column));
         // A unique reference is one to one, so keys come before foreign keys. An expression would keep its columns plain.
-        let (plain, others): (Vec<&Index>, Vec<&Index>) = table.indexes.iter().partition(|index| index.columns.is_some());
+        let (plain, others): (Vec<&Index>, Vec<&Index>) =
+            table.indexes.iter().partition(|index| index.columns.is_some());
         plain.into_iter().for_each(|index| self.add_index(place, index));
         table.foreign_keys.iter().for_each(|key| self.add_foreign_key(place, key));
         others.into_iter().for_each(|index| self.add_index(place, index));

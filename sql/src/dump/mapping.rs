@@ -6,6 +6,7 @@ use super::column::Column;
 use super::decoding::Datum;
 use super::source::{self, SourceSchema};
 use super::tokens::Name;
+use super::translate::quote;
 use super::value::convert;
 use super::{excerpt, ids};
 use crate::tables::{self, Start, Tables};
@@ -40,6 +41,8 @@ pub struct TableMapping {
     pub collection_id: CollectionId,
     /// What its rows become.
     pub shape: Shape,
+    /// Its `@autoIncrement` fields, each with the quoted name of the sequence that fills it at the source.
+    pub sequences: Vec<(String, String)>,
     /// One for each cell of a row.
     pub(super) columns: Vec<ColumnMapping>,
     pub(super) generated: Vec<String>,
@@ -289,6 +292,12 @@ impl Builder<'_> {
         };
         let is_leaf = |own: usize| source.tables.iter().all(|other| other.parent != Some(own));
         let partitions = (0..source.tables.len()).filter(|own| *own != at && source.root(*own) == at && is_leaf(*own));
+        let sequence = |column: &Column| {
+            let name =
+                column.sequence.as_ref().filter(|name| source.sequences.get(*name).is_some_and(Option::is_some))?;
+            let field = field(collection, here, &column.name).filter(|field| field.auto_increment.is_some())?;
+            Some((field.name.clone(), format!("{}.{}", quote(&name.schema), quote(&name.name))))
+        };
         let generated = table.columns.iter().filter(|column| column.is_generated);
         Ok(TableMapping {
             name: table.name.clone(),
@@ -296,6 +305,7 @@ impl Builder<'_> {
             collection: collection.name.clone(),
             collection_id: collection.id,
             shape,
+            sequences: table.stored().filter_map(sequence).collect(),
             columns,
             generated: generated.map(|column| column.name.clone()).collect(),
             key: table.key.iter().filter_map(|name| table.cell(name)).collect(),

@@ -68,6 +68,8 @@ pub enum Action {
     /// Deletes the `first` records after `after`, but keeps those that another record refers to, or that have a value
     /// in a stored field besides `fields`.
     Sweep { fields: Vec<String>, after: Option<String>, first: usize },
+    /// Advances the sequence of an `@autoIncrement` field past a number.
+    Skip { field: String, number: i64 },
     /// Deletes these records, but keeps those that another record refers to.
     Release { ids: Vec<String> },
     /// Counts the `first` records after `after` or, with a many-to-many field, their links.

@@ -166,6 +166,7 @@ impl<'a> Replay<'a> {
                 let records = self.page(collection, after.as_deref(), *first).await?;
                 self.sweep(collection, fields, records).await
             }
+            Action::Skip { field, number } => self.skip(collection, field_named(collection, field)?, *number).await,
             Action::Release { ids } => {
                 let ids = ids.iter().map(|id| document(id)).collect::<Result<Vec<_>, _>>()?;
                 let ids = Vec::from_iter(self.existing(collection, &ids).await?);
@@ -218,6 +219,13 @@ impl<'a> Replay<'a> {
         let others = Vec::from_iter(self.existing(target, others).await?);
         let ids = Vec::from_iter(self.existing(collection, &[id]).await?);
         self.writer.update(collection, &ids, &relation_edit(field, "disconnect", &others)?).await
+    }
+
+    async fn skip(&mut self, collection: &Collection, field: &Field, number: i64) -> Result<(), TransactionError> {
+        if field.auto_increment.is_none() {
+            return Err(ApiError::new(Code::BadUserInput, format!("{} is not @autoIncrement.", field.name)).into());
+        }
+        self.writer.view.skip_number(self.writer.sequences, (collection.id, field), number).await
     }
 
     /// How many duplicates of an id exist. Their numbers have no gaps, so a galloping search finds the end.

@@ -5,7 +5,7 @@
 use super::follow::Follower;
 use super::history::{History, Mark, Overlap};
 use super::layout::Survey;
-use super::position::FollowState;
+use super::position::{self, FollowState};
 use super::psql::{Psql, unexpected};
 use super::recount::Schedule;
 use super::replication::{Stream, Transaction};
@@ -17,6 +17,7 @@ use base64::prelude::BASE64_STANDARD as BASE64;
 use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
+use vivarium_schema::database::bulk::{Action, ChangeBatch};
 use vivarium_sql::dump::{Lsn, Mapping, Message, Name, NetChanges, Plan, Selection};
 
 /// How long changes are collected before they are applied.
@@ -93,8 +94,24 @@ impl<'a> Replay<'a> {
                 "Warning: {name} was altered, and is too busy to compare. The next run does that."
             ));
         }
+        self.follow_sequences()?;
         self.report()?;
         self.stream.close()
+    }
+
+    /// Skips the numbers that the source has given out, also those that no row has kept. The WAL does not show them.
+    fn follow_sequences(&mut self) -> Result<(), CliError> {
+        for table in &self.mapping.tables {
+            for (field, sequence) in &table.sequences {
+                let [last] =
+                    self.follower.psql.row(&format!("SELECT last_value - (NOT is_called)::integer FROM {sequence}"))?;
+                let number = last.parse().map_err(|_| unexpected(&last))?;
+                let steps = vec![table.step(Action::Skip { field: field.clone(), number })];
+                position::send(self.follower.client, &ChangeBatch { position: None, steps })
+                    .map_err(position::failure)?;
+            }
+        }
+        Ok(())
     }
 
     /// Applies everything that has been committed so far.

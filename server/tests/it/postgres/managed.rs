@@ -51,7 +51,7 @@ fn chosen_tables_are_followed_whatever_the_settings_of_the_source() {
     ));
     follower.stop();
     postgres.run(
-        "DROP TABLE platform.messages_1; TRUNCATE sightings; INSERT INTO sightings VALUES (1, 2, 2);
+        "DROP TABLE platform.messages_1; SELECT setval('shared.numbers', 500); TRUNCATE sightings; INSERT INTO sightings VALUES (1, 2, 2);
          CREATE TABLE parts.events_3 (LIKE events INCLUDING ALL); INSERT INTO parts.events_3 VALUES (3, 3);
          ALTER TABLE events ATTACH PARTITION parts.events_3 FOR VALUES IN (3);",
     );
@@ -60,6 +60,7 @@ fn chosen_tables_are_followed_whatever_the_settings_of_the_source() {
     let rows = "SELECT id, day, amount, extract(epoch FROM span)::integer, level, name, user_id FROM items ORDER BY id;
         SELECT * FROM events ORDER BY id; SELECT * FROM sightings;";
     assert_eq!(target.sql(rows), postgres.run(rows));
+    assert_eq!(target.sql("INSERT INTO items DEFAULT VALUES RETURNING id;"), "501\n");
     let sdl = target.sdl();
     assert!(sdl.contains("enum Level") && sdl.contains("@autoIncrement") && !sdl.contains("type Log"), "{sdl}");
 }

@@ -191,7 +191,9 @@ impl Server {
                 own.for_each(|record| record.1[&field] = Value::Null);
             }
             Action::Clear { .. } => self.links.clear(),
-            Action::Sweep { .. } | Action::Release { .. } | Action::Count { .. } => unreachable!("no plan has them"),
+            Action::Skip { .. } | Action::Sweep { .. } | Action::Release { .. } | Action::Count { .. } => {
+                unreachable!("no plan has them")
+            }
         }
         self.records.retain(|_, record| record.2 > 0);
     }
