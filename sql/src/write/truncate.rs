@@ -3,9 +3,9 @@
 use super::Memory;
 use super::target::Target;
 use crate::scan::{TableScan, TableSource};
-use crate::tables::Table;
+use crate::tables::{ForeignKey, Table};
 use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
-use vivarium_sql_engine::{Error, Result, Scan, SqlState, object_name};
+use vivarium_sql_engine::{Error, Result, Row, Scan, SqlState, Value, object_name};
 
 pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()> {
     if statement.partitions.is_some() {
@@ -14,7 +14,7 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
     let named = statement.table_names.iter().map(|each| source.schema.table(&object_name(&each.name)?));
     let mut tables: Vec<&Table> = named.collect::<Result<_>>()?;
     let is_outside = |table: &&Table, tables: &[&Table]| {
-        tables.iter().all(|each| each.name != table.name) && tables.iter().any(|each| refers(table, each))
+        tables.iter().all(|each| each.path() != table.path()) && tables.iter().any(|each| keys(table, each).count() > 0)
     };
     while let Some(other) = source.schema.tables.tables.iter().find(|table| is_outside(table, &tables)) {
         if statement.cascade != Some(CascadeOption::Cascade) {
@@ -32,24 +32,64 @@ pub(crate) fn truncate(statement: &Truncate, source: &TableSource) -> Result<()>
     if statement.identity == Some(TruncateIdentityOption::Restart) {
         tables.iter().try_for_each(|table| source.restart_sequences(table))?;
     }
+    let mut detaches = false;
     while !tables.is_empty() {
+        let refers = |table: &Table, to: &Table| keys(table, to).any(|key| !detaches || !is_nullable(table, key));
         let unreferenced = tables.iter().position(|table| !tables.iter().any(|other| refers(other, table)));
-        let table = tables.remove(unreferenced.unwrap_or(0));
-        let scan = Scan { columns: (0..table.columns.len()).collect(), ..Scan::default() };
-        let (mut rows, mut memory) = (Vec::new(), Memory::new(Some(Box::new(source.context.work()))));
-        for batch in TableScan::new(source, table, &scan)? {
-            let batch = batch?;
-            batch.iter().try_for_each(|row| memory.add(row))?;
-            rows.extend(batch);
+        if unreferenced.is_none() && !detaches {
+            tables.iter().try_for_each(|table| detach(source, table, &tables)).map_err(refuse_cycle)?;
+            detaches = true;
+            continue;
         }
-        let (target, count) = (Target { source, table }, rows.len());
-        if target.delete(rows)?.len() < count {
+        let target = Target { source, table: tables.remove(unreferenced.unwrap_or(0)) };
+        let (rows, _memory) = all_rows(source, target.table)?;
+        if rows.len() > target.delete(rows).map_err(refuse_cycle)?.len() {
             return Err(target.denied());
         }
     }
     Ok(())
 }
 
-fn refers(table: &Table, to: &Table) -> bool {
-    table.name != to.name && table.foreign_keys.iter().any(|key| key.target_table == to.name)
+/// Breaks cycles: sets a table's nullable foreign keys to the other tables to null.
+fn detach(source: &TableSource, table: &Table, others: &[&Table]) -> Result<()> {
+    let mut nulls = vec![None; table.columns.len()];
+    for key in others.iter().flat_map(|to| keys(table, to)).filter(|key| is_nullable(table, key)) {
+        key.columns.iter().for_each(|at| nulls[*at] = Some(Value::Null));
+    }
+    if nulls.iter().all(Option::is_none) {
+        return Ok(());
+    }
+    let (rows, _memory) = all_rows(source, table)?;
+    Target { source, table }.update(&rows, &vec![nulls; rows.len()]).map(drop)
+}
+
+/// PostgreSQL checks no constraint among tables that it empties together.
+fn refuse_cycle(error: Error) -> Error {
+    if ![SqlState::FOREIGN_KEY_VIOLATION, SqlState::CHECK_VIOLATION].contains(&error.code) {
+        return error;
+    }
+    Error::unsupported("TRUNCATE of rows that cannot be deleted one table after another")
+        .with_detail(error.message)
+        .with_hint("Drop that constraint first, and add it again.")
+}
+
+fn all_rows(source: &TableSource, table: &Table) -> Result<(Vec<Row>, Memory)> {
+    let scan = Scan { columns: (0..table.columns.len()).collect(), ..Scan::default() };
+    let (mut rows, mut memory) = (Vec::new(), Memory::new(Some(Box::new(source.context.work()))));
+    for batch in TableScan::new(source, table, &scan)? {
+        let batch = batch?;
+        batch.iter().try_for_each(|row| memory.add(row))?;
+        rows.extend(batch);
+    }
+    Ok((rows, memory))
+}
+
+/// The foreign keys from a table to another one.
+fn keys<'t>(table: &'t Table, to: &'t Table) -> impl Iterator<Item = &'t ForeignKey> {
+    let is_other = table.path() != to.path() && to.links.is_none();
+    table.foreign_keys.iter().filter(move |key| is_other && key.target == to.collection)
+}
+
+fn is_nullable(table: &Table, key: &ForeignKey) -> bool {
+    key.columns.iter().all(|at| table.columns[*at].nullable)
 }

@@ -94,3 +94,18 @@ fn an_identity_that_is_always_generated_takes_a_value_only_when_told_to() {
     assert_eq!(session.copy("COPY t FROM STDIN", &["7\t3\n"]).code(), "");
     assert_eq!(session.rows("TABLE t ORDER BY n"), "1|1 5|2 7|3");
 }
+
+#[test]
+fn truncate_empties_tables_that_refer_to_each_other() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE teams (id int PRIMARY KEY, lead int);
+         CREATE TABLE people (id int PRIMARY KEY, team int NOT NULL REFERENCES teams);
+         CREATE SCHEMA old; CREATE TABLE old.teams (id int REFERENCES public.teams);
+         INSERT INTO teams VALUES (1, 1); INSERT INTO people VALUES (1, 1); INSERT INTO old.teams VALUES (1);
+         ALTER TABLE teams ADD FOREIGN KEY (lead) REFERENCES people",
+    );
+    session.fails("TRUNCATE teams, people", "0A000");
+    session.run("TRUNCATE people CASCADE");
+    assert_eq!(session.rows("SELECT id FROM teams UNION SELECT id FROM people UNION TABLE old.teams"), "");
+}
