@@ -37,6 +37,7 @@ export async function answersInGraphql(query, data) {
   await step("the tables answer in GraphQL", async () => {
     const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ query }) };
     const response = await fetch(process.env.GRAPHQL_URL, request);
-    assert.deepEqual(await response.json(), { data });
+    const answer = await response.json();
+    assert.deepEqual([answer.errors, answer.data], [undefined, data]);
   });
 }
