@@ -111,10 +111,10 @@ fn joins_read_by_index_and_know_the_size_of_each_table() {
     }
     // A scan of `large` would exceed the limit.
     for (query, answer) in [
-        ("SELECT count(*) FROM large JOIN small ON small.id = x", "150"),
+        ("SELECT count(x) FROM small LEFT JOIN large ON small.id = x", "150"),
         ("SELECT count(*) FROM small WHERE EXISTS (SELECT FROM large WHERE x = small.id + 1400)", "100"),
         ("SELECT count(*) FROM small JOIN large ON x BETWEEN small.id AND small.id + 1", "300"),
-        ("SELECT count(*) FROM small JOIN large ON x = small.id OR large.id = small.id + 1", "300"),
+        ("SELECT count(*) FROM small LEFT JOIN large ON x = small.id OR large.id = small.id + 1", "300"),
         ("SELECT max(id) + min(x) FROM large", "1501"),
         ("SELECT id FROM large WHERE (half, id) > (0, 998) ORDER BY half, id LIMIT 2", "999 1000"),
     ] {

@@ -18,12 +18,10 @@ use super::{
 };
 use crate::{
     Comparison, Filter, Result, Row, SqlState, Value,
-    plan::{Expr, FETCH_COST, KEY_COST, Node, Plan, Probe, Search, Term},
+    plan::{Expr, FETCH_COST, KEY_COST, Node, OPEN_COST, Plan, Probe, Search, Term},
     value::row_size,
 };
 
-/// The cost of planning and opening one scan, in scanned rows.
-const OPEN_COST: u64 = 20;
 /// A search for ordered rows that costs more is taken to have sorted them.
 const ORDERED_COST_MAX: u64 = 200;
 /// Without an index, this many searches scan the relation before it is copied.
@@ -31,7 +29,7 @@ const SCANS_MAX: u64 = 3;
 /// Fewer keys are searched one by one.
 const BATCH_KEYS_MIN: usize = 4;
 /// With more rows for each key, single searches are better than a batch, because they can stop early.
-const ROWS_PER_KEY_MAX: usize = 8;
+const ROWS_PER_KEY_MAX: usize = 16;
 /// An optional copy takes at most this part of the memory that is left, so that it does not starve a sort.
 const MEMORY_SHARE: usize = 2;
 

@@ -97,7 +97,7 @@ impl Accumulator {
         Ok(())
     }
 
-    /// Whether [`Accumulator::merged`] gives what adding the rows one by one does. Sums of floats depend on their order.
+    /// Whether [`Accumulator::merged`] equals adding the rows one by one. Sums of floats depend on their order.
     pub fn can_merge(callee: &Callee) -> bool {
         match fold(callee) {
             Ok(Fold::Count | Fold::Least | Fold::Greatest | Fold::Bits) => true,

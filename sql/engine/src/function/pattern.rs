@@ -154,7 +154,7 @@ fn like(call: &Call) -> Result<Value> {
     Ok((found != call.name().starts_with('!')).into())
 }
 
-/// At a mismatch, the last `%` takes one more character.
+/// At a mismatch, the last `%` takes more characters, up to one that the pattern can go on with.
 fn is_like(text: &str, pattern: &str, call: &Call) -> Result<bool> {
     let (mut text, mut pattern, mut retry) = (text.chars(), pattern.chars(), None);
     loop {
@@ -176,6 +176,11 @@ fn is_like(text: &str, pattern: &str, call: &Call) -> Result<bool> {
                 return Ok(false);
             };
             skipped.next();
+            if let Some(literal) = after.clone().next().filter(|next| !matches!(next, '%' | '_' | '\\')) {
+                let rest = skipped.as_str();
+                let Some(at) = rest.find(literal) else { return Ok(false) };
+                *skipped = rest[at..].chars();
+            }
             (text, pattern) = (skipped.clone(), after.clone());
         }
     }

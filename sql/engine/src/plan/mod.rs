@@ -17,7 +17,7 @@ use std::{
 
 pub(crate) use expr::{Constant, Expr, Op, Quantified, Subquery, SubqueryKind, Test};
 pub(crate) use joins::{From, Leaf, Planner};
-pub(crate) use order::{FETCH_COST, KEY_COST};
+pub(crate) use order::{FETCH_COST, KEY_COST, OPEN_COST};
 pub(crate) use search::{Probe, Search, Term};
 
 use crate::{Order, Table, deeper, function::Callee};

@@ -7,13 +7,15 @@ use super::{
     Expr, Op, Slots,
     condition::{BOUND_SHARE, OTHER_SHARE},
     part::Part,
-    search::{Probe, Term},
+    search::Probe,
 };
 use crate::Comparison;
 
 /// The cost of looking up one key in an index, and of fetching one row that it finds.
 pub(crate) const KEY_COST: u64 = 4;
 pub(crate) const FETCH_COST: u64 = 3;
+/// The cost of planning and opening one scan.
+pub(crate) const OPEN_COST: u64 = 50;
 /// The cost of putting a row into a hash table, and of passing one on.
 const HASH_COST: f64 = 1.5;
 const PASS_COST: f64 = 0.3;
@@ -52,6 +54,8 @@ struct Class {
 struct Link {
     others: Mask,
     reach: Reach,
+    /// Whether an index of the part serves it.
+    is_indexed: bool,
 }
 
 /// How a condition finds the rows of a part.
@@ -96,7 +100,7 @@ impl<'a> Graph<'a> {
             }
             let read = mask(&condition.slots());
             for at in (0..parts.len()).filter(|at| read & bit(*at) != 0 && read != bit(*at)) {
-                graph.links[at].push(Link { others: read & !bit(at), reach: Reach::of(condition, &parts[at]) });
+                graph.links[at].push(Link::new(condition, &parts[at], read & !bit(at)));
             }
         }
         for class in &mut graph.classes {
@@ -158,33 +162,30 @@ impl<'a> Graph<'a> {
                 best = best.filter(|best| best.1 <= found).or(Some((*slot, found)));
             }
         }
-        let applied: Vec<&Reach> =
-            self.links[next].iter().filter(|link| link.others & !joined == 0).map(|link| &link.reach).collect();
-        let bounds = applied.iter().filter(|reach| matches!(reach, Reach::Lower(_) | Reach::Upper(_)));
-        let bounds: Vec<&Reach> = bounds.take(BOUNDS_MAX).copied().collect();
-        let is_range = |lower: &&Reach| {
-            bounds
-                .iter()
-                .any(|upper| matches!((lower, upper), (Reach::Lower(key), Reach::Upper(other)) if key == other))
-        };
-        let has_range = bounds.iter().any(is_range);
-        if applied.contains(&&Reach::Equal) {
+        let applied: Vec<&Link> = self.links[next].iter().filter(|link| link.others & !joined == 0).collect();
+        let bounds = applied.iter().filter(|link| matches!(link.reach, Reach::Lower(_) | Reach::Upper(_)));
+        let bounds: Vec<&Link> = bounds.take(BOUNDS_MAX).copied().collect();
+        let range = bounds.iter().find(|lower| bounds.iter().any(|upper| lower.begins(upper)));
+        let equal = applied.iter().filter(|link| link.reach == Reach::Equal).max_by_key(|link| link.is_indexed);
+        if equal.is_some() {
             (values, is_direct) = (values * part.size, true);
-        } else if has_range {
+        } else if range.is_some() {
             (values, is_direct) = (values * part.size.sqrt(), true);
         } else if !bounds.is_empty() {
             values /= BOUND_SHARE;
         }
         // An equality may have few values, so an order in which a search also serves the bounds is safer.
-        let tested = if has_range { 0.0 } else { last.rows * bounds.len() as f64 };
+        let tested = if range.is_some() { 0.0 } else { last.rows * bounds.len() as f64 };
+        let searched = equal.or(range).filter(|link| link.is_indexed).map(|_| last.rows * OPEN_COST as f64);
+        let share = if applied.iter().any(|link| link.reach == Reach::None) { OTHER_SHARE } else { 1.0 };
         let pairs = last.rows * part.plan.rows / values.min(part.size);
         let hashed = part.plan.rows * HASH_COST * if part.plan.rows > HASHED_ROWS_MAX { OVERFLOW_FACTOR } else { 1.0 };
         let read = if part.needs.is_empty() { part.cost + hashed } else { last.rows * part.cost };
         let lookup = best.map(|(slot, found)| (slot, last.rows * (KEY_COST as f64 + found * FETCH_COST as f64)));
-        let found = lookup.map_or(read, |lookup| lookup.1.min(read));
+        let found = lookup.map(|lookup| lookup.1).into_iter().chain(searched).fold(read, f64::min);
         Step {
             part: next,
-            rows: (pairs * if applied.contains(&&Reach::None) { OTHER_SHARE } else { 1.0 }).clamp(1.0, super::ROWS_MAX),
+            rows: (pairs * share).clamp(1.0, super::ROWS_MAX),
             cost: last.cost + found + (last.rows + pairs) * PASS_COST + tested,
             lookup: lookup.map(|(slot, cost)| (slot, cost < read)),
             linkage: if is_direct { 2 } else { u8::from(!applied.is_empty()) },
@@ -228,18 +229,22 @@ impl<'a> Graph<'a> {
     }
 }
 
-impl Reach {
-    fn of(condition: &Expr, part: &Part) -> Reach {
-        if condition.op == Op::Or {
-            let probes = Probe::all(std::slice::from_ref(condition), &part.slots, &part.indexed);
-            return if !probes.is_empty() && probes.iter().all(Probe::is_narrow) { Reach::Equal } else { Reach::None };
-        }
-        match Term::of(condition, &part.slots) {
-            Some(term) if term.is_lower() => Reach::Lower(term.key),
-            Some(term) if term.is_upper() => Reach::Upper(term.key),
-            Some(_) => Reach::Equal,
-            None => Reach::None,
-        }
+impl Link {
+    fn new(condition: &Expr, part: &Part, others: Mask) -> Link {
+        let probes = Probe::all(std::slice::from_ref(condition), &part.slots, &part.indexed);
+        let reach = match &probes[..] {
+            [] => Reach::None,
+            _ if probes.iter().all(Probe::is_narrow) => Reach::Equal,
+            [probe] if probe.terms[0].is_lower() => Reach::Lower(probe.terms[0].key.clone()),
+            [probe] => Reach::Upper(probe.terms[0].key.clone()),
+            _ => Reach::None,
+        };
+        Link { others, reach, is_indexed: probes.iter().all(|probe| probe.indexed.is_some()) }
+    }
+
+    /// Whether it is the lower end of a range whose upper end is `other`.
+    fn begins(&self, other: &Link) -> bool {
+        matches!((&self.reach, &other.reach), (Reach::Lower(key), Reach::Upper(upper)) if key == upper)
     }
 }
 

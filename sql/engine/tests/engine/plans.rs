@@ -15,7 +15,8 @@ fn memory(pushdown: Pushdown) -> Arc<Memory> {
     let script = format!(
         "CREATE TABLE n (id int, x int, g int, n_id int);
         INSERT INTO n SELECT i, i, i % 3, (i + 1) / 2 FROM generate_series(1, {ROWS}) i;
-        CREATE TABLE few (id int, name text, n_id int); INSERT INTO few SELECT i, i, 7 * i FROM generate_series(1, 40) i"
+        CREATE TABLE few (id int, name text, n_id int);
+        INSERT INTO few SELECT i, i, 7 * i FROM generate_series(1, 40) i"
     );
     Memory::new(&script, pushdown)
 }
@@ -79,6 +80,8 @@ fn an_index_spares_the_rows_that_a_query_does_not_need() {
             5,
             6,
         ),
+        // One row of `few` is expected, so its alternatives are looked up.
+        ("SELECT count(*) FROM n JOIN few ON n.id = few.id + 1 OR n.n_id = few.n_id WHERE name = '12'", 3, 2, 4),
         // Each arm restricts `few`.
         (
             "SELECT count(*) FROM n, few
