@@ -166,10 +166,10 @@ impl DataSource for TableSource {
             Err(error) => return self.scan_sequence(self.sequence_in(&table.schema, &table.name).ok_or(error)?, scan),
         };
         self.check_row_security(table)?;
-        let scan = TableScan::new(self, table, scan)?;
+        let (mut scan, source) = (TableScan::new(self, table, scan)?, self.clone());
         // A cursor keeps the rest of its last batch while it waits.
         let (ordered, mut memory) = (scan.is_ordered, self.context.hold());
-        let counted = scan.map(move |batch| {
+        let counted = std::iter::from_fn(move || source.before_statement(|| scan.next())).map(move |batch| {
             let batch = batch?;
             memory.resize(batch.iter().flatten().map(Value::size).sum()).map(|()| batch)
         });

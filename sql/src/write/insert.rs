@@ -142,11 +142,12 @@ impl Upsert {
                 (cell, _) => cell.unwrap_or_default(),
             });
         }
-        let change = target.source.before_statement(|| match &self.condition {
-            Some(condition) if execution.evaluate(condition, &row)? != Value::Bool(true) => Ok(None),
-            _ => self.assignments.evaluate(target.table, execution, &row).map(Some),
-        })?;
-        let Some(change) = change else { return Ok(None) };
+        if let Some(condition) = &self.condition
+            && execution.evaluate(condition, &row)? != Value::Bool(true)
+        {
+            return Ok(None);
+        }
+        let change = self.assignments.evaluate(target.table, execution, &row)?;
         target.update(&[row], &[change])?.pop().map(Some).ok_or_else(|| target.denied())
     }
 }

@@ -92,9 +92,8 @@ impl Write {
         let target = Target { source, table: source.schema.table(&self.table)? };
         let (verb, count, rows) = match &self.action {
             Action::Insert(insert) => {
-                let rows = source.before_statement(|| insert.rows(target.table, execution))?;
-                let written = insert.write(&target, execution, rows)?;
-                ("INSERT 0", written.len(), self.returned(source, execution, || written.rows(&target))?)
+                let written = insert.write(&target, execution, insert.rows(target.table, execution)?)?;
+                ("INSERT 0", written.len(), self.returned(execution, || written.rows(&target))?)
             }
             Action::Update(query, assignments) => {
                 let (count, rows) =
@@ -103,7 +102,7 @@ impl Write {
             }
             Action::Delete(query) => {
                 let deleted = target.delete(target.matching(execution, query, place)?)?;
-                ("DELETE", deleted.len(), self.returned(source, execution, || Ok(deleted))?)
+                ("DELETE", deleted.len(), self.returned(execution, || Ok(deleted))?)
             }
         };
         Ok(Written { tag: format!("{verb} {count}"), rows })
@@ -121,9 +120,9 @@ impl Write {
             let cells = assignments.evaluate(target.table, execution, row)?;
             memory.add(cells.iter().flatten()).map(|()| cells)
         };
-        let changes: Vec<Cells> = target.source.before_statement(|| rows.iter().map(change).collect())?;
+        let changes: Vec<Cells> = rows.iter().map(change).collect::<Result<_>>()?;
         let ids = target.update(&rows, &changes)?;
-        let returned = self.returned(target.source, execution, || {
+        let returned = self.returned(execution, || {
             let updated = BTreeSet::from_iter(ids.iter().copied());
             rows.retain(|row| updated.contains(&target.id(row)));
             for (row, new) in rows.iter_mut().zip(target.read(&ids)?) {
@@ -134,12 +133,7 @@ impl Write {
         Ok((ids.len(), returned))
     }
 
-    fn returned(
-        &self,
-        source: &TableSource,
-        execution: &Execution,
-        rows: impl FnOnce() -> Result<Vec<Row>>,
-    ) -> Result<Vec<Row>> {
+    fn returned(&self, execution: &Execution, rows: impl FnOnce() -> Result<Vec<Row>>) -> Result<Vec<Row>> {
         let (Some(expressions), mut memory) = (&self.returning, Memory::new(execution.memory())) else {
             return Ok(Vec::new());
         };
@@ -147,8 +141,7 @@ impl Write {
             let returned: Row = expressions.iter().map(|each| execution.evaluate(each, &row)).collect::<Result<_>>()?;
             memory.add(&returned).map(|()| returned)
         };
-        let rows = rows()?;
-        source.before_statement(|| rows.into_iter().map(evaluate).collect())
+        rows()?.into_iter().map(evaluate).collect()
     }
 }
 
@@ -193,7 +186,7 @@ impl Memory {
 impl Target<'_> {
     /// The rows to update or delete. PostgreSQL does not say which of two writes of one row takes effect.
     fn matching(&self, execution: &Execution, query: &Query, place: Place) -> Result<Vec<Row>> {
-        let rows = self.source.before_statement(|| matching(self.table, execution, query))?;
+        let rows = matching(self.table, execution, query)?;
         if place == Place::First || rows.is_empty() {
             return Ok(rows);
         }

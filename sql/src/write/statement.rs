@@ -99,9 +99,10 @@ impl WriteStatement {
         {
             return self.run_parts(source, execution);
         }
-        source.change(Interactive::keep_earlier_writes)?;
+        source.change(Interactive::keep_earlier_writes);
         let written = self.run_parts(source, execution);
-        source.change(Interactive::drop_earlier_writes).and(written)
+        source.change(Interactive::drop_earlier_writes);
+        written
     }
 
     fn run_parts(&self, source: &TableSource, execution: &Execution) -> Result<Written> {
@@ -113,9 +114,8 @@ impl WriteStatement {
                     .map_err(|error| self.doubt(at, &source.schema, error))?,
                 Part::Query(query) => {
                     let mut memory = super::Memory::new(execution.memory());
-                    let rows: Vec<_> = source.before_statement(|| {
-                        execution.rows(query)?.map(|row| row.and_then(|row| memory.add(&row).map(|()| row))).collect()
-                    })?;
+                    let rows = execution.rows(query)?.map(|row| row.and_then(|row| memory.add(&row).map(|()| row)));
+                    let rows: Vec<_> = rows.collect::<Result<_>>()?;
                     Written { tag: format!("SELECT {}", rows.len()), rows }
                 }
             };
@@ -147,18 +147,20 @@ impl WriteStatement {
 }
 
 impl TableSource {
-    /// Computes something on the tables as they were when the statement began.
-    pub(super) fn before_statement<T>(&self, compute: impl FnOnce() -> Result<T>) -> Result<T> {
-        self.change(Interactive::swap_earlier_writes)?;
-        let computed = compute();
-        self.change(Interactive::swap_earlier_writes).and(computed)
+    /// Reads the tables as they were when the running statement began.
+    pub fn before_statement<T>(&self, read: impl FnOnce() -> T) -> T {
+        self.change(Interactive::swap_earlier_writes);
+        let result = read();
+        self.change(Interactive::swap_earlier_writes);
+        result
     }
 
-    fn change(&self, change: fn(&mut Interactive)) -> Result<()> {
-        self.with(|transaction| {
+    fn change(&self, change: fn(&mut Interactive)) {
+        // A transaction that has ended has no writes.
+        let _has_ended = self.with(|transaction| {
             change(transaction);
             Ok(())
-        })
+        });
     }
 }
 

@@ -42,6 +42,9 @@ fn writes_in_with_run_once_and_share_only_their_returned_rows() {
     assert_eq!(session.rows(counted), "3|2|2|3");
     assert_eq!(session.run("WITH poor AS (SELECT min(balance) AS least FROM accounts) DELETE FROM accounts USING poor WHERE balance = least"), "DELETE 1");
     session.run("INSERT INTO moves VALUES (1, 1)");
+    let numbered = "CREATE TABLE notes (id serial); WITH a AS (INSERT INTO notes DEFAULT VALUES RETURNING id)
+        SELECT setval('notes_id_seq', id + 50) FROM a; SELECT nextval('notes_id_seq')";
+    assert_eq!(session.rows(numbered), "51 52");
     for (text, code) in [
         ("WITH a AS (DELETE FROM moves) SELECT * FROM a", "0A000"),
         ("SELECT * FROM (WITH a AS (DELETE FROM moves RETURNING *) SELECT * FROM a) inner_query", "0A000"),
