@@ -24,6 +24,8 @@ pub(super) const DATABASE_OID: u32 = 5;
 const FIRST_OID: u32 = 16_384;
 /// Far above the OIDs derived from IDs, and within the `int` in which JDBC stores OIDs.
 const FIRST_COUNTED_OID: u32 = 1 << 30;
+/// The counted OIDs follow it.
+pub(super) const EXTENSION_OID: u32 = FIRST_COUNTED_OID;
 /// Shown as the default of a record's id, which the server generates. ORMs then omit the column, and PostgreSQL can
 /// load a dump.
 const ID_DEFAULT: &str = "(gen_random_uuid())::text";

@@ -3,7 +3,10 @@
 use super::SystemCatalog;
 use super::functions::Style;
 use super::layout::Rows;
-use super::objects::{DATABASE_OID, DATABASE_OWNER, Kind, Objects, PUBLIC_OID, Relation, Rule, Shape};
+use super::objects::{
+    DATABASE_OID, DATABASE_OWNER, EXTENSION_OID, Kind, Objects, PG_CATALOG_OID, PUBLIC_OID, Relation, Rule, Shape,
+    USER_OID,
+};
 use super::operator_class::{self, HEAP, method_oid};
 use super::pg_type::{self, DEFAULT_COLLATION, collation, is_by_value, procedures, storage};
 use super::{pg_depend, pg_index};
@@ -31,6 +34,7 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, rows: &mut Rows) {
         "pg_collation" => add_named("collname", &[(DEFAULT_COLLATION, "default"), (950, "C"), (951, "POSIX")]),
         "pg_proc" => procedures().for_each(|(oid, name)| add_named("proname", &[(oid, &name)])),
         "pg_namespace" => namespaces(objects, rows),
+        "pg_extension" => extensions(objects, rows),
         "pg_am" => operator_class::methods(rows),
         "pg_opclass" => operator_class::classes(rows),
         "pg_roles" => {
@@ -60,6 +64,15 @@ fn namespaces(objects: &Objects, rows: &mut Rows) {
             let rights = [format!("{owner}=UC/{owner}"), format!("=U/{owner}")];
             rows.set("nspowner", oid).set("nspacl", Value::array(rights.into_iter().map(Value::text)));
         }
+    }
+}
+
+/// `uuid_generate_v4` is built in here. PostgreSQL needs an extension for it, which `pg_dump` must therefore find.
+fn extensions(objects: &Objects, rows: &mut Rows) {
+    let mut defaults = objects.tables().flat_map(Relation::columns).filter_map(|attribute| attribute.default.as_ref());
+    if defaults.any(|default| default.text.contains("uuid_generate_v4()")) {
+        rows.add().set("oid", EXTENSION_OID).set("extname", "uuid-ossp").set("extversion", "1.1");
+        rows.set("extowner", USER_OID).set("extnamespace", PG_CATALOG_OID).set("extrelocatable", true);
     }
 }
 

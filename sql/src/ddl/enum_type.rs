@@ -83,7 +83,13 @@ impl Schema {
             for item in &self.outline.definitions {
                 if let Some(member) = item.members.iter().find(|member| named_type(member) == type_name) {
                     let dependent = format!("the field {}.{}", item.name, member.name);
-                    return Err(has_dependents(&format!("type {name}"), &dependent).with_hint("Drop its column first."));
+                    let error = if options.cascade {
+                        Error::unsupported(format_args!("dropping the columns of type {name} by CASCADE"))
+                            .with_detail(format!("It is the type of {dependent}."))
+                    } else {
+                        has_dependents(&format!("type {name}"), &dependent)
+                    };
+                    return Err(error.with_hint("Drop its column first."));
                 }
             }
             self.remove_definition(&type_name);

@@ -241,7 +241,9 @@ impl Schema {
             item.push(Item::member(&member.name, &member.field_type));
             let declared = self.definition(named_type(member)).filter(|declared| declared.keyword == "enum");
             if let Some(declared) = declared.filter(|each| outline.definitions.iter().all(|it| it.name != each.name)) {
-                outline.push(declared.clone());
+                let mut copy = declared.clone();
+                copy.set_argument("sql", "schema", None);
+                outline.push(copy);
             }
         }
         edit(&mut item);

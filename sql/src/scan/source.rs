@@ -13,6 +13,7 @@ use vivarium_sql_engine::{
     DataSource, EnumId, Error, Explained, MemoryAccount, Result, Row, Scan, Scanned, Session, Signature, SqlState,
     Table, TextStyle, TimeZone, Type, Value,
 };
+use vivarium_storage::runtime::mutant;
 
 /// A handle of an open transaction. Cheap to clone.
 #[derive(Clone)]
@@ -37,7 +38,8 @@ impl TableSource {
     pub fn refresh(&mut self) {
         let Some(open) = &*lock(&self.transaction) else { return };
         let search_path = self.context.search_path().existing(&open.whole_catalog().sql_schemas);
-        if !Arc::ptr_eq(open.catalog(), &self.schema.catalog) || search_path != self.schema.search_path {
+        let has_new_path = search_path != self.schema.search_path && !mutant("transaction-keeps-its-search-path");
+        if has_new_path || !Arc::ptr_eq(open.catalog(), &self.schema.catalog) {
             self.schema = self.context.port.schemas.of(open, search_path);
         }
     }

@@ -24,7 +24,9 @@ impl Session<'_> {
     pub(super) fn drop_database(&mut self, name: &str, if_exists: bool) -> Result<()> {
         let databases = self.databases("DROP DATABASE")?;
         if name == self.context.database_name {
-            return Err(Error::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database"));
+            return Err(Error::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database").with_hint(
+                "Connect to another. Tools such as Django's test runner use one named postgres: create it.",
+            ));
         }
         let missing = format!("database \"{name}\" does not exist");
         let dropped = self.context.port.handle.block_on(databases.drop_database(&self.credential, name));

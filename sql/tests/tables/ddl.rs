@@ -81,6 +81,28 @@ fn printed_schemas_give_the_same_tables_again() {
 }
 
 #[test]
+fn schemas_and_sequences_are_printed_as_they_were_declared() {
+    let mut draft = Draft::for_dump();
+    let statements = "CREATE SCHEMA old; CREATE TYPE old.mood AS ENUM ('glad');
+        CREATE TABLE notes (id serial PRIMARY KEY, n bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME n MAXVALUE 9));
+        CREATE TABLE old.notes (id serial PRIMARY KEY, mood old.mood, note int REFERENCES notes);
+        ALTER SEQUENCE old.notes_id_seq RENAME TO counter";
+    parse(statements).unwrap().iter().for_each(|statement| drop(draft.apply(statement).unwrap()));
+    let catalog = declare(&draft.sdl());
+    let printed = ddl::print(&catalog);
+    for expected in [
+        "CREATE SCHEMA old;",
+        "id serial NOT NULL",
+        "n bigint GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME n MAXVALUE 9) NOT NULL",
+        "CREATE SEQUENCE old.counter AS integer OWNED BY old.notes.id;",
+        "ALTER TABLE old.notes ADD FOREIGN KEY (note) REFERENCES notes(id);",
+    ] {
+        assert!(printed.contains(expected), "{expected}\n{printed}");
+    }
+    assert_round_trip(&catalog);
+}
+
+#[test]
 fn texts_stay_texts() {
     let odd = "\") } type Evil @collection { id: ID! } # ''\\ \"\"\"\n\u{1}é";
     let (name, text) = (format!("\"{}\"", odd.replace('"', "\"\"")), format!("'{}'", odd.replace('\'', "''")));

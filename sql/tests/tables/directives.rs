@@ -34,6 +34,10 @@ fn mistakes_are_explained() {
         (user("", r#"a: Int boss: User @column(references: "a")"#), "add @unique to User.a."),
         (user("", r#"boss: User staff: [User!]! @relation(field: "boss") @column(name: "x")"#), "has no column"),
         (r#"type Size @table(name: "s") { a: Int }"#.to_owned(), "an embedded value, which has no table"),
+        (user(r#"@table(schema: "old")"#, "a: Int"), r#"add `extend schema @sqlSchema(name: "old")`"#),
+        (r#"extend schema @sqlSchema(name: "pg_mine")"#.to_owned(), "is reserved for system schemas"),
+        (r#"extend schema @sqlSchema(name: "a") @sqlSchema(name: "a")"#.to_owned(), "exists already"),
+        (r#"enum Mood { A @sql(name: "a", schema: "public") }"#.to_owned(), "A value has no schema"),
         (r#"enum Mood { A B @sql(name: "A") }"#.to_owned(), r#"Another label is called "A""#),
     ];
     for (text, expected) in cases {

@@ -14,6 +14,7 @@ mod migrations;
 mod protocol;
 mod reads;
 mod schema_transactions;
+mod schemas;
 mod sessions;
 mod settings;
 mod sign_in;
@@ -55,6 +56,7 @@ fn planted_bugs_are_detected() {
             "subquery-reads-writes-of-its-statement",
             "sql::write_statements::subqueries_read_the_tables_as_they_were_before_their_statement",
         ),
+        ("transaction-keeps-its-search-path", "sql::schemas::tables_of_one_name_stay_apart_in_sql_and_in_graphql"),
         ("sql-retry-repeats-output", "sql::transactions::statements_outside_a_block_are_retried_and_answered_once"),
         ("memory-budget-never-refuses", "sql::sessions::what_sessions_hold_counts_in_one_budget"),
         ("slow-reader-keeps-its-slots", "sql::sessions::a_client_that_does_not_read_holds_no_slot_and_loses_no_row"),

@@ -1,10 +1,11 @@
 """Django with its contributed apps: migrations, the ORM, the admin site, fixtures and the test runner."""
 
+import os
 import shutil
 import sys
 from pathlib import Path
 
-from steps import GRAPHQL_URL, fail, graphql, project, rows, same, succeed
+from steps import DATABASE_URL, GRAPHQL_URL, fail, graphql, project, rows, same, succeed
 
 MANAGE = (sys.executable, "manage.py")
 BOOKS = "SELECT title, pages, summary, publisher_id FROM library_book ORDER BY id"
@@ -68,6 +69,9 @@ def main() -> None:
         failing_migration()
         third_run()
         fixtures()
+        if GRAPHQL_URL:
+            # The runner creates and drops its database from this one, which PostgreSQL has from the start.
+            succeed(f"{os.environ['POSTGRES_BIN']}/createdb", f"--maintenance-db={DATABASE_URL}", "postgres")
         assert "Found 3 test(s)" in succeed(*MANAGE, "test", "--noinput")
     if GRAPHQL_URL:
         data = graphql('{ libraryBooks(where: { title: { eq: "Emma" } }) { nodes { pages author { name } } } }')

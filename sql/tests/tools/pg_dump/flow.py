@@ -67,6 +67,13 @@ def tables_of_sql(postgres: Server) -> None:
     same(rows("INSERT INTO products (name, price) VALUES ('Cocoa', 1) RETURNING id", restored), [(4,)])
 
 
+def default_of_an_extension(postgres: Server) -> None:
+    source = new_database(DATABASE_URL, "tokens")
+    load(source, 'CREATE EXTENSION "uuid-ossp"; CREATE TABLE tokens (token uuid DEFAULT uuid_generate_v4())')
+    for copy in copies(source, postgres, "tokens"):
+        same(rows("INSERT INTO tokens DEFAULT VALUES RETURNING length(token::text)", copy), [(36,)])
+
+
 def collections_of_sdl(postgres: Server, vivarium: Server) -> None:
     binary, url = os.environ["SERVER_BINARY"], f"--url=http://127.0.0.1:{vivarium.http_port}"
     succeed(binary, "schema", "apply", url, str(SHOP / "schema.graphql"))
@@ -86,6 +93,7 @@ def collections_of_sdl(postgres: Server, vivarium: Server) -> None:
 def main() -> None:
     with servers.postgres() as postgres:
         tables_of_sql(postgres)
+        default_of_an_extension(postgres)
         if GRAPHQL_URL:
             with servers.vivarium() as vivarium:
                 collections_of_sdl(postgres, vivarium)

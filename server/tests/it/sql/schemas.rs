@@ -1,0 +1,29 @@
+//! SQL schemas in the SDL and in GraphQL. `sql/tests/clients/test_schemas.py` compares them with PostgreSQL's.
+
+use super::fixture::SqlServer;
+use crate::app::query;
+
+#[test]
+fn tables_of_one_name_stay_apart_in_sql_and_in_graphql() {
+    let server = SqlServer::with(
+        r#"extend schema @sqlSchema(name: "archive")
+           type OldNote @collection @table(name: "notes", schema: "archive") { id: ID! body: String }"#,
+        "",
+    );
+    let mut session = server.session("CREATE TABLE notes (body text); INSERT INTO notes VALUES ('new')");
+    session.run("INSERT INTO archive.notes (body) VALUES ('old')");
+    let both = query("{ notes { nodes { body } } oldNotes { nodes { body } } }");
+    let expected = r#"{"data":{"notes":{"nodes":[{"body":"new"}]},"oldNotes":{"nodes":[{"body":"old"}]}}"#;
+    let answer = server.post("/graphql", None, &both);
+    assert!(answer.text().starts_with(expected), "{}", answer.text());
+
+    session.run("PREPARE bodies AS SELECT body FROM notes; BEGIN");
+    assert_eq!(session.rows("EXECUTE bodies"), "new");
+    session.run("SET LOCAL search_path = archive, public");
+    assert_eq!(session.rows("EXECUTE bodies"), "old");
+    session.run("DROP SCHEMA archive CASCADE");
+    assert_eq!(session.rows("EXECUTE bodies"), "new");
+    session.run("ROLLBACK");
+    assert_eq!(session.rows("SELECT body FROM archive.notes"), "old");
+    session.fails("DROP SCHEMA public CASCADE", "0A000");
+}
