@@ -137,8 +137,9 @@ def test_names_are_found_and_created_through_the_search_path(both: list[Server])
     compare(both, STEPS.strip().splitlines())
 
 
-def test_pg_dump_writes_what_it_writes_for_postgres(both: list[Server]) -> None:
-    ours, theirs = (run([str(POSTGRES_BIN / "pg_dump"), "-N", "public", server.url()]).splitlines() for server in both)
+@pytest.mark.parametrize("options", [["--exclude-schema=public"], ["--table=north.teams", "--inserts"]])
+def test_pg_dump_writes_what_it_writes_for_postgres(both: list[Server], options: list[str]) -> None:
+    ours, theirs = (run([str(POSTGRES_BIN / "pg_dump"), *options, server.url()]).splitlines() for server in both)
     varying = ("-- Dumped", "\\restrict", "\\unrestrict")
     assert "SELECT pg_catalog.setval('north.teams_id_seq', 2, true);" in ours
     assert [it for it in ours if not it.startswith(varying)] == [it for it in theirs if not it.startswith(varying)]

@@ -122,10 +122,11 @@ fn start(service: &HttpService, script: Script, guard: SqlGuard) -> Result<onesh
 }
 
 fn describe(service: &HttpService, catalog: &Catalog) -> Value {
+    let all = Tables::of(catalog);
     let column = |column: &Column| {
         json!({
             "name": column.sql.name,
-            "type": column.sql.ty.with_modifier(column.sql.modifier),
+            "type": all.type_name(&column.sql),
             "nullable": column.nullable,
             "hidden": column.sql.hidden,
             "path": column.filter_path,
@@ -137,8 +138,14 @@ fn describe(service: &HttpService, catalog: &Catalog) -> Value {
         let collection = catalog.collection(table.collection).expect("the tables are those of this catalog");
         let link_field = table.links.and_then(|links| collection.field(links.field)).map(|field| &field.name);
         let columns = Vec::from_iter(table.columns.iter().map(column));
-        json!({ "name": table.name, "collection": collection.name, "linkField": link_field, "columns": columns })
+        json!({
+            "schema": table.schema,
+            "name": table.name,
+            "collection": collection.name,
+            "linkField": link_field,
+            "columns": columns,
+        })
     };
-    let tables = Vec::from_iter(Tables::of(catalog).tables.iter().map(table));
+    let tables = Vec::from_iter(all.tables.iter().map(table));
     json!({ "address": service.sql_console().address.get().map(SocketAddr::to_string), "tables": tables })
 }

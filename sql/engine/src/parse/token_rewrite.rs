@@ -60,6 +60,9 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             out.insert(insert + 1, TokenWithSpan::new(word("OVERWRITE"), token.span));
             rest.nth(1);
             Vec::new()
+        } else if let Some(operator) = quantified_operator(&token, rest.as_slice()) {
+            rest.nth(4);
+            vec![operator]
         } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
             vec![word("IS"), word("NULL")]
         } else if (is(this, "only") && is(previous, "from join update"))
@@ -84,6 +87,16 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         out.extend(replacement.into_iter().map(|new| TokenWithSpan::new(new, token.span)));
     }
     out
+}
+
+/// The operator of `OPERATOR(pg_catalog.=) ANY`. The parser takes only plain operators before a quantifier.
+fn quantified_operator(token: &TokenWithSpan, rest: &[TokenWithSpan]) -> Option<Token> {
+    let [open, schema, period, operator, close, quantifier, ..] = rest else { return None };
+    let fits = is(Some(token), "operator")
+        && [&open.token, &period.token, &close.token] == [&Token::LParen, &Token::Period, &Token::RParen]
+        && is(Some(schema), "pg_catalog")
+        && is(Some(quantifier), "any some all");
+    fits.then(|| operator.token.clone())
 }
 
 /// Whether `TABLE` begins a query after these tokens of its statement.
