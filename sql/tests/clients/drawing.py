@@ -1,6 +1,5 @@
 """Draws DDL and writes for the tables that PostgreSQL has. Names and values are few, so that they collide."""
 
-import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
@@ -29,6 +28,7 @@ VALUES = {
 NUMBERS = list(VALUES)[:7]
 TYPES = [*VALUES, *ENUMS, *["integer"] * 5, *["text"] * 3]
 ON_DELETE = ["NO ACTION", "RESTRICT", "CASCADE", "CASCADE", "SET NULL", "SET NULL"]
+ON_UPDATE = ["NO ACTION", "RESTRICT", "CASCADE", "CASCADE"]
 
 COLUMNS_QUERY = """
     SELECT relname, attname, format_type(atttypid, atttypmod), attnotnull
@@ -84,8 +84,6 @@ class Drawing:
             self.tables.setdefault(row[0], []).append(Column(*row))
         self.constraints = [Constraint(*row) for row in self.postgres.execute(CONSTRAINTS_QUERY)]
         self.values: dict[str, list[str]] = VALUES | dict(self.postgres.execute(LABELS_QUERY).fetchall())
-        # Those that have been drawn since, and that PostgreSQL's catalog does not show yet.
-        self.indexed: list[tuple[str, set[str]]] = []
 
     def chance(self, share: float) -> bool:
         return self.random.random() < share
@@ -161,8 +159,7 @@ class Drawing:
         return [column.type for name in names for column in self.tables[table] if column.name == name]
 
     def references(self, key: Constraint) -> str:
-        # Every foreign key of Vivarium follows the updates of its key.
-        actions = f"ON DELETE {self.random.choice(ON_DELETE)} ON UPDATE CASCADE"
+        actions = f"ON DELETE {self.random.choice(ON_DELETE)} ON UPDATE {self.random.choice(ON_UPDATE)}"
         return f" REFERENCES {key.table} ({', '.join(key.columns)}) {actions}"
 
     def alter(self, column: Column, count: int) -> list[str]:
@@ -200,42 +197,39 @@ class Drawing:
         first = f"ALTER {column.name} DROP DEFAULT, " if column.type == "numeric(4,1)" else ""
         return f"{first}ALTER {column.name} TYPE {new}{using}"
 
-    def unindexed(self, column: Column) -> str:
-        """Columns without an index: Vivarium skips a second one, or lets it replace the first."""
+    def indexed(self, column: Column) -> str:
         names = {column.name, self.column(column.table).name} if self.chance(0.3) else {column.name}
-        taken = [(each.table, set(each.columns)) for each in self.constraints if each.kind in "pui"]
-        if (column.table, names) in taken + self.indexed:
-            return ""
-        self.indexed.append((column.table, names))
         return ", ".join(sorted(names))
 
+    def constraint(self) -> str:
+        return f"CONSTRAINT {self.name()} " if self.chance(0.6) else ""
+
     def add_key(self, column: Column) -> str:
-        kind, names = "UNIQUE" if self.chance(0.75) else "PRIMARY KEY", self.unindexed(column)
-        return names and f"ADD CONSTRAINT {self.name()} {kind} ({names})"
+        return f"ADD {self.constraint()}{'UNIQUE' if self.chance(0.75) else 'PRIMARY KEY'} ({self.indexed(column)})"
 
     def add_check(self, column: Column) -> str:
         condition = self.condition(column)
         if self.chance(0.3):
             condition = f"{condition} {self.random.choice(['OR', 'AND'])} {self.condition(self.column(column.table))}"
-        return f"ADD CONSTRAINT {self.name()} CHECK ({condition})"
+        return f"ADD {self.constraint()}CHECK ({condition})"
 
     def add_foreign_key(self, column: Column) -> str:
         columns = self.tables[column.table]
         runs = [columns[at : at + size] for size in (1, 2) for at in range(len(columns))]
         fitting = [
-            f"ADD FOREIGN KEY ({', '.join(each.name for each in run)}){self.references(key)}"
+            f"FOREIGN KEY ({', '.join(each.name for each in run)}){self.references(key)}"
             for run in runs
             for key in self.keys()
             if [each.type for each in run] == self.types(key.table, key.columns)
         ]
-        return self.random.choice(fitting or [""])
+        return f"ADD {self.constraint()}{self.random.choice(fitting)}" if fitting else ""
 
     def drop_constraint(self, column: Column) -> str:
         owned = [each for each in self.constraints if each.table == column.table and each.kind != "i"]
         if not owned:
             return ""
         dropped = self.random.choice(owned)
-        return f"DROP CONSTRAINT {vivarium_name(dropped)}{' CASCADE' if self.chance(0.2) else ''}"
+        return f"DROP CONSTRAINT {dropped.name}{' CASCADE' if self.chance(0.2) else ''}"
 
     def rename_column(self, column: Column) -> list[str]:
         other = self.column(column.table).name
@@ -266,8 +260,8 @@ class Drawing:
         indexes = [each.name for each in self.constraints if each.kind == "i"]
         if indexes and self.chance(0.4):
             return [f"DROP INDEX IF EXISTS {self.random.choice(indexes)}"]
-        kind, names = "UNIQUE INDEX" if self.chance(0.3) else "INDEX", self.unindexed(column)
-        return [f"CREATE {kind} {self.name()} ON {column.table} ({names})"] if names else []
+        kind, name = "UNIQUE INDEX" if self.chance(0.3) else "INDEX", self.name() if self.chance(0.7) else ""
+        return [f"CREATE {kind} {name} ON {column.table} ({self.indexed(column)})"]
 
     def alter_enum(self, column: Column) -> list[str]:
         enum = column.type if column.type in ENUMS else self.random.choice(ENUMS)
@@ -294,8 +288,7 @@ class Drawing:
     def condition(self, column: Column) -> str:
         one, other = self.literal(column.type), self.literal(column.type)
         tests = [f"= {one}", f"<> {one}", f"IN ({one}, {other})", f"NOT IN ({one})", "IS NULL", "IS NOT NULL"]
-        # Vivarium sorts the values of an enum as text.
-        tests += [] if column.type in ENUMS else [f">= {one}", f"< {one}"]
+        tests += [f">= {one}", f"< {one}"]
         return f"{column.name} {self.random.choice(tests)}"
 
     def where(self, table: str) -> str:
@@ -330,13 +323,3 @@ class Drawing:
 
     def truncate(self, table: str) -> str:
         return f"TRUNCATE {table}{' CASCADE' if self.chance(0.7) else ''}"
-
-    def for_postgres(self, statement: str) -> str:
-        """PostgreSQL keeps the name of a foreign key when its table or its columns get others."""
-        for key in self.constraints:
-            statement = re.sub(rf"DROP CONSTRAINT {vivarium_name(key)}\b", f'DROP CONSTRAINT "{key.name}"', statement)
-        return statement
-
-
-def vivarium_name(constraint: Constraint) -> str:
-    return "_".join([constraint.table, *constraint.columns, "fkey"]) if constraint.kind == "f" else constraint.name

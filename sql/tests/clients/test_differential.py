@@ -1,15 +1,17 @@
-"""Drawn DDL and writes go to both servers, and must leave the same tables and rows.
+"""Drawn DDL and writes go to both servers, and must leave the same catalogs and rows, also inside a transaction.
 
 What Vivarium accepts, PostgreSQL accepts. What Vivarium refuses changes nothing, and PostgreSQL refuses it too, unless
 it is 0A000 or a documented difference. `SEEDS=500` runs more seeds, and `SEED=7 SEEDS=1` repeats one.
 """
 
+import json
 import os
 import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
+from urllib.request import Request, urlopen
 
 import psycopg
 import pytest
@@ -19,7 +21,7 @@ import servers
 from drawing import ENUMS, TABLES, Drawing
 
 FIRST_SEED = int(os.environ.get("SEED", "0"))
-SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("SEEDS", "10")))
+SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("SEEDS", "6")))
 TRANSACTIONS = 30
 
 # The differences that docs/reference/sql.md and docs/reference/sql-tables.md list, as patterns of the statements and
@@ -27,17 +29,15 @@ TRANSACTIONS = 30
 # Only Vivarium refuses these, besides what is 0A000.
 STRICTER = [
     # A new type never rounds or cuts a value or a default.
-    (r" TYPE ", r"22P02|22001|22003|23000 .*(holds a value in|does not fit in|breaks a @check)"),
+    (r" TYPE ", r"22P02|22001|22003|23514"),
     # A key that is referred to cannot become null.
     (r"UPDATE", r"23503 update on table"),
     # The foreign keys of a row are checked before its conflicts.
     (r"ON CONFLICT", r"23503 insert"),
-    # A constraint without a given name gets its new one only when a rename is applied.
-    (r"DROP CONSTRAINT \w+_fkey", r"42704"),
     # A foreign key has the type of its key.
     (r" TYPE .* REFERENCES ", r"42804 foreign key"),
 ]
-# Only PostgreSQL may refuse these. They are not sent to Vivarium, which could not take them back.
+# Only PostgreSQL may refuse these. They are not sent to Vivarium.
 LAXER = [
     # Unique keys are checked at the end of an UPDATE.
     (r"^UPDATE .*SET (\w+ = [^,]+, )?\w+ = [a-z]", r"23505"),
@@ -49,13 +49,21 @@ LAXER = [
     (r"", r"55P04"),
 ]
 
-COLUMNS_QUERY = """
-    SELECT table_name, column_name, data_type, is_nullable, character_maximum_length FROM information_schema.columns
-    WHERE table_schema = 'public' AND column_name <> '_id' ORDER BY table_name, ordinal_position"""
-# Vivarium shows an enum as text, and a foreign key in the type of its key.
-SHOWN_TYPES = {"USER-DEFINED": "text", "bigint": "integer"}
+# What tools compare with their declarations. Each row begins with the name of a table or a type.
+CATALOG_QUERIES = {
+    "columns": """
+        SELECT relname, attname, format_type(atttypid, atttypmod), attnotnull, pg_get_expr(adbin, adrelid)
+        FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
+        LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+        WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 0 AND NOT attisdropped
+        ORDER BY relname, attnum""",
+    "constraints": """
+        SELECT relname, conname, pg_get_constraintdef(k.oid) FROM pg_constraint k JOIN pg_class c ON c.oid = conrelid
+        WHERE relnamespace = 'public'::regnamespace ORDER BY 1, 2""",
+    "indexes": "SELECT tablename, indexname, indexdef FROM pg_indexes WHERE schemaname = 'public' ORDER BY 1, 2",
+    "labels": "SELECT typname, enumlabel FROM pg_enum JOIN pg_type t ON t.oid = enumtypid ORDER BY 1, enumsortorder",
+}
 
-Contents = dict[str, tuple[list[tuple[Any, ...]], list[str]]]
 Connections = tuple[Connection[Any], Connection[Any]]
 
 
@@ -76,24 +84,12 @@ def send(connection: Connection[Any], statement: str) -> Answer:
         return Answer(f"{error.sqlstate} {error.diag.message_primary}: {error.diag.message_detail}")
 
 
-def contents(connection: Connection[Any], drawing: Drawing) -> Contents:
-    """The columns and the rows of each table."""
-    tables: Contents = {}
-    for table, name, type_name, is_nullable, length in connection.execute(COLUMNS_QUERY):
-        # A foreign key is shown as nullable if its key is.
-        shown = None if drawing.foreign_keys(table, name) else is_nullable
-        tables.setdefault(table, ([], []))[0].append((name, SHOWN_TYPES.get(type_name, type_name), shown, length))
-    for table, (_, rows) in tables.items():
-        rows += sorted(map(repr, connection.execute(f"SELECT * FROM {table}")))
-    return tables
-
-
 def is_listed(differences: list[tuple[str, str]], statements: str, error: str) -> bool:
     return any(re.search(text, statements) and re.match(code, error) for text, code in differences)
 
 
 class Comparison:
-    """One seed. PostgreSQL goes first and commits last, because only it can undo everything."""
+    """One seed. PostgreSQL goes first and commits last, so that it can undo what only Vivarium refuses."""
 
     def __init__(self, seed: int, connections: Connections, counts: Counter[str]) -> None:
         self.vivarium, self.postgres = connections
@@ -110,32 +106,45 @@ class Comparison:
             drawing.refresh()
         for table in [*drawing.tables] * 4:
             self.alone(drawing.insert(table, 1))
-        kinds = [self.define, self.define_in_block, self.write, self.write_in_block]
+        kinds = [self.define, self.write, self.block, self.text]
         for _ in range(TRANSACTIONS):
-            drawing.random.choices(kinds, [3, 4, 4, 2])[0]()
+            drawing.random.choices(kinds, [2, 3, 6, 1])[0]()
+            self.compare()
 
     def define(self) -> None:
         for statement in self.drawing.definition(self.drawing.column(self.drawing.table())):
             self.alone(statement)
-            self.compare()
 
     def write(self) -> None:
         self.alone(self.drawing.write())
-        self.compare()
 
-    def define_in_block(self) -> None:
-        focus = self.drawing.column(self.drawing.table())
+    def migration(self) -> Iterator[str]:
+        """DDL and writes, each drawn for the tables that the earlier ones have left."""
+        drawing = self.drawing
+        focus, share = drawing.column(drawing.table()), drawing.random.choice([0.2, 0.6, 0.6, 1])
+        for _ in range(drawing.random.randint(2, 6)):
+            drawing.refresh()
+            if drawing.tables:
+                yield from drawing.definition(focus) if drawing.chance(share) else [drawing.write()]
 
-        def statements() -> Iterator[str]:
-            for _ in range(self.drawing.random.randint(2, 5)):
-                self.drawing.refresh()
-                if self.drawing.tables:
-                    yield from self.drawing.definition(focus)
-
-        self.block(statements())
-
-    def write_in_block(self) -> None:
-        self.block(self.drawing.write() for _ in range(self.drawing.random.randint(2, 6)))
+    def text(self) -> None:
+        """Several statements in one message, which ends with the first that PostgreSQL refuses."""
+        self.postgres.execute("BEGIN")
+        statements, expected = list[str](), Answer()
+        for statement in self.migration():
+            self.postgres.execute("SAVEPOINT attempt")
+            if (answer := self.expect(statement)) is None:
+                self.postgres.execute("ROLLBACK TO attempt")
+                continue
+            statements.append(statement)
+            # A client reports the count of the first statement.
+            expected = Answer(answer.error, answer.rows if len(statements) == 1 else expected.rows)
+            if answer.error:
+                break
+        text = "; ".join(statements)
+        is_accepted = self.judge(text, self.send(text), expected)
+        self.postgres.execute("COMMIT" if is_accepted else "ROLLBACK")
+        self.count(statements if is_accepted else [])
 
     def alone(self, statement: str) -> None:
         self.postgres.execute("BEGIN")
@@ -144,41 +153,40 @@ class Comparison:
         self.postgres.execute("COMMIT" if is_accepted else "ROLLBACK")
         self.count([statement] if is_accepted else [])
 
-    def block(self, statements: Iterator[str]) -> None:
+    def block(self) -> None:
         self.both("BEGIN")
         accepted: list[str] = []
-        marked, at_commit = None, Answer()
-        for statement in statements:
-            if marked is None and self.drawing.chance(0.15):
+        marked = None
+        for statement in self.migration():
+            if marked is None and self.drawing.chance(0.2):
                 self.both("SAVEPOINT mark")
                 marked = len(accepted)
             self.both("SAVEPOINT attempt")
             expected = self.expect(statement)
-            answer = Answer() if expected is None else self.send(statement)
-            if expected and expected.error and not answer.error and kind(statement) == "DDL":
-                # Rows refuse DDL only when it is applied.
-                accepted.append(statement)
-                at_commit = expected
-                break
-            if expected and self.judge(statement, answer, expected):
+            if expected and self.judge(statement, self.send(statement), expected):
                 accepted.append(statement)
             else:
                 self.both("ROLLBACK TO attempt")
+            if self.drawing.chance(0.5):
+                self.both("RELEASE attempt")
             if marked is not None and self.drawing.chance(0.3):
                 self.both("ROLLBACK TO mark")
+                self.counts["DDL rolled back to a savepoint"] += "DDL" in map(kind, accepted[marked:])
                 del accepted[marked:]
-        if not at_commit.error and self.drawing.chance(0.1):
+            if self.drawing.chance(0.1):
+                self.compare()
+        if self.drawing.chance(0.15):
             self.both("ROLLBACK")
+            self.counts["DDL rolled back"] += "DDL" in map(kind, accepted)
         else:
-            is_accepted = self.judge("; ".join(accepted), self.send("COMMIT"), at_commit)
-            self.postgres.execute("COMMIT" if is_accepted else "ROLLBACK")
-            self.count(accepted if is_accepted else [])
-        self.compare()
+            self.both("COMMIT")
+            self.counts["DDL committed with writes"] += len(set(map(kind, accepted))) == 2
+            self.count(accepted)
 
     def expect(self, statement: str) -> Answer | None:
         """PostgreSQL's answer, unless Vivarium is known to be laxer."""
         self.counts[f"drawn {kind(statement)}"] += 1
-        expected = send(self.postgres, self.drawing.for_postgres(statement))
+        expected = send(self.postgres, statement)
         # A row that the same DELETE removes by a cascade does not restrict it.
         restricting = re.match(r'23503 .* referenced from table "(\w+)"', expected.error)
         if restricting and statement.startswith("DELETE") and self.drawing.has_cascade(restricting[1]):
@@ -196,11 +204,13 @@ class Comparison:
 
     def compare(self) -> None:
         self.drawing.refresh()
-        found, expected = contents(self.vivarium, self.drawing), contents(self.postgres, self.drawing)
-        assert found.keys() == expected.keys()
-        for table, (columns, rows) in expected.items():
-            assert found[table][0] == columns, f"the columns of {table} differ"
-            assert found[table][1] == rows, f"the rows of {table} differ"
+        for part, query in CATALOG_QUERIES.items():
+            found, expected = self.vivarium.execute(query).fetchall(), self.postgres.execute(query).fetchall()
+            assert found == expected, f"the {part} differ: {difference(found, expected)}"
+        for table in self.drawing.tables:
+            query = f"SELECT * FROM {table}"
+            rows, wanted = (sorted(map(repr, each.execute(query))) for each in (self.vivarium, self.postgres))
+            assert rows == wanted, f"the rows of {table} differ: {difference(rows, wanted)}"
             self.counts["compared tables"] += 1
             self.counts["compared tables with rows"] += bool(rows)
 
@@ -218,6 +228,10 @@ class Comparison:
         assert self.send(statement) == Answer()
 
 
+def difference(found: list[Any], expected: list[Any]) -> str:
+    return f"{[row for row in found if row not in expected]}, not {[row for row in expected if row not in found]}"
+
+
 def kind(statement: str) -> str:
     return "DDL" if statement.startswith(("CREATE", "ALTER", "DROP")) else "writes"
 
@@ -227,11 +241,22 @@ def clear(connection: Connection[Any]) -> None:
     connection.execute(f"DROP TABLE IF EXISTS {', '.join(TABLES)}, spare; DROP TYPE IF EXISTS {', '.join(ENUMS)}")
 
 
+def graphql(server: servers.Server, path: str, query: str) -> Any:
+    body, headers = json.dumps({"query": query}).encode(), {"Content-Type": "application/json"}
+    with urlopen(Request(f"http://127.0.0.1:{server.http_port}{path}", body, headers)) as response:
+        return json.load(response)["data"]
+
+
 @pytest.fixture
-def connections() -> Iterator[Connections]:
-    """To servers without the tables of the other tests, which would slow every schema change."""
+def vivarium() -> Iterator[servers.Server]:
+    """Without the tables of the other tests, which would slow every schema change."""
+    with servers.vivarium() as server:
+        yield server
+
+
+@pytest.fixture
+def connections(vivarium: servers.Server) -> Iterator[Connections]:
     with (
-        servers.vivarium() as vivarium,
         servers.postgres() as postgres,
         psycopg.connect(vivarium.url(), autocommit=True, prepare_threshold=None) as first,
         psycopg.connect(postgres.url(), autocommit=True, prepare_threshold=None) as second,
@@ -239,13 +264,15 @@ def connections() -> Iterator[Connections]:
         yield first, second
 
 
-def test_drawn_statements_leave_the_same_tables_and_rows(connections: Connections) -> None:
+def test_drawn_statements_leave_the_same_catalogs_and_rows(vivarium: servers.Server, connections: Connections) -> None:
     counts: Counter[str] = Counter()
     failed = []
     for seed in SEEDS:
         comparison = Comparison(seed, connections, counts)
         try:
             comparison.run()
+            assert graphql(vivarium, "/graphql", "{ __typename }") == {"__typename": "Query"}
+            assert graphql(vivarium, "/admin/graphql", "{ verify { problems } }") == {"verify": {"problems": []}}
         except AssertionError as error:
             print(f"-- SEED={seed}", *comparison.script, f"-- {error}", sep="\n")
             failed.append(seed)
@@ -256,3 +283,5 @@ def test_drawn_statements_leave_the_same_tables_and_rows(connections: Connection
     assert counts["accepted DDL"] > counts["drawn DDL"] / 3
     assert counts["accepted writes"] > counts["drawn writes"] / 3
     assert counts["compared tables with rows"] > counts["compared tables"] / 2
+    assert counts["DDL committed with writes"] > 0
+    assert counts["DDL rolled back"] + counts["DDL rolled back to a savepoint"] > 0
