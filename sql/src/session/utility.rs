@@ -211,7 +211,9 @@ impl Session<'_> {
     fn reset(&mut self, reset: &ast::Reset) -> Result<()> {
         match reset {
             ast::Reset::ALL => self.context.settings().reset_all(),
+            // No statement changes the role.
             ast::Reset::SessionAuthorization => {}
+            ast::Reset::ConfigurationParameter(name) if object_name(name)? == ["role"] => {}
             ast::Reset::ConfigurationParameter(name) => {
                 self.context.settings().set(&object_name(name)?.join("."), None, Scope::Session)?;
             }

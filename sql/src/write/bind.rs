@@ -21,7 +21,7 @@ impl Write {
                 (table, Action::Insert(bind_insert(insert, table, &scope, binder)?), vec![scope], &insert.returning)
             }
             Statement::Update(update) => {
-                let table = target(schema, &update.table)?;
+                let (table, from) = target(schema, &update.table)?;
                 let others = match &update.from {
                     _ if update.or.is_some() || update.limit.is_some() || update.output.is_some() => {
                         return Err(other_dialect());
@@ -31,7 +31,7 @@ impl Write {
                     }
                     None => &[],
                 };
-                let (query, scope) = binder.matching(&update.table, others, update.selection.as_ref())?;
+                let (query, scope) = binder.matching(&from, others, update.selection.as_ref())?;
                 let assignments = assignments(&update.assignments, table, &scope, binder)?;
                 (table, Action::Update(query, assignments), scope, &update.returning)
             }
@@ -40,9 +40,9 @@ impl Write {
                 let ([from], [], None, None) = (&from[..], &delete.tables[..], &delete.limit, &delete.output) else {
                     return Err(other_dialect());
                 };
-                let table = target(schema, from)?;
+                let (table, from) = target(schema, from)?;
                 let others = delete.using.as_deref().unwrap_or_default();
-                let (query, scope) = binder.matching(from, others, delete.selection.as_ref())?;
+                let (query, scope) = binder.matching(&from, others, delete.selection.as_ref())?;
                 (table, Action::Delete(query), scope, &delete.returning)
             }
             _ => return Err(other_dialect()),
@@ -236,15 +236,20 @@ fn bind_text(text: &str, column: &Column, binder: &mut Binder<'_>) -> Result<Exp
     }
 }
 
-fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins) -> Result<&'s Table> {
-    match &from.relation {
-        ast::TableFactor::Table { name, args: None, alias, .. }
-            if from.joins.is_empty() && alias.as_ref().is_none_or(|alias| alias.columns.is_empty()) =>
-        {
-            schema.table(&object_name(name)?)
-        }
-        _ => Err(other_dialect()),
+/// The table to change, and its name with its schema, which no `WITH` query can hide.
+fn target<'s>(schema: &'s Schema, from: &ast::TableWithJoins) -> Result<(&'s Table, ast::TableWithJoins)> {
+    let ast::TableFactor::Table { name, args: None, alias, sample: None, with_hints, .. } = &from.relation else {
+        return Err(other_dialect());
+    };
+    if !from.joins.is_empty() || !with_hints.is_empty() || alias.as_ref().is_some_and(|alias| !alias.columns.is_empty())
+    {
+        return Err(other_dialect());
     }
+    let (table, mut from) = (schema.table(&object_name(name)?)?, from.clone());
+    if let ast::TableFactor::Table { name, .. } = &mut from.relation {
+        *name = ast::ObjectName::from(Vec::from(table.path().map(|part| Ident::with_quote('"', part))));
+    }
+    Ok((table, from))
 }
 
 fn relation(alias: Option<String>, table: &Table) -> Relation {

@@ -41,7 +41,9 @@ fn writes_in_with_run_once_and_share_only_their_returned_rows() {
         SELECT (SELECT sum(key) FROM gone), (SELECT count(*) FROM gone), (SELECT count(*) FROM moves), max(id) FROM accounts";
     assert_eq!(session.rows(counted), "3|2|2|3");
     assert_eq!(session.run("WITH poor AS (SELECT min(balance) AS least FROM accounts) DELETE FROM accounts USING poor WHERE balance = least"), "DELETE 1");
-    session.run("INSERT INTO moves VALUES (1, 1)");
+    session.run("INSERT INTO moves VALUES (1, 1), (2, 2)");
+    let hidden = "WITH moves AS (SELECT 2 AS n) DELETE FROM moves WHERE amount IN (SELECT n FROM moves) RETURNING *";
+    assert_eq!(session.rows(hidden), "2|2");
     let numbered = "CREATE TABLE notes (id serial); WITH a AS (INSERT INTO notes DEFAULT VALUES RETURNING id)
         SELECT setval('notes_id_seq', id + 50) FROM a; SELECT nextval('notes_id_seq')";
     assert_eq!(session.rows(numbered), "51 52");
