@@ -58,6 +58,11 @@ pub struct Expression {
 }
 
 impl Expression {
+    /// Whether it reads the value at this position of its row.
+    pub fn reads(&self, position: usize) -> bool {
+        self.expr.ops().any(|op| matches!(op, Op::Slot(slot) if *slot == position))
+    }
+
     /// Whether it may read tables.
     pub fn has_subquery(&self) -> bool {
         self.expr.ops().any(|op| matches!(op, Op::Subquery(_)))

@@ -63,9 +63,7 @@ impl Insert {
     }
 
     pub(super) fn upserts_with_subquery(&self) -> bool {
-        let Some(OnConflict::Update(_, upsert)) = &self.conflict else { return false };
-        let assigned = upsert.assignments.0.iter().filter_map(|(_, value)| value.as_ref());
-        assigned.chain(&upsert.condition).any(Expression::has_subquery)
+        matches!(&self.conflict, Some(OnConflict::Update(_, upsert)) if upsert.expressions().any(Expression::has_subquery))
     }
 
     /// Computes the statement's rows.
@@ -128,6 +126,10 @@ impl Insert {
 }
 
 impl Upsert {
+    fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        self.assignments.0.iter().filter_map(|(_, value)| value.as_ref()).chain(&self.condition)
+    }
+
     fn apply(
         &self,
         target: &Target<'_>,
@@ -136,9 +138,15 @@ impl Upsert {
         cells: Cells,
     ) -> Result<Option<DocumentId>> {
         let mut row = target.read(&[id])?.concat();
-        for (cell, default) in cells.into_iter().zip(&self.defaults) {
+        for ((cell, default), column) in cells.into_iter().zip(&self.defaults).zip(&target.table.columns) {
+            let position = row.len();
             row.push(match (cell, default) {
                 (None, Some(default)) => execution.evaluate(default, &[])?,
+                // The writer would have filled it, had it written the row.
+                (None, None) if column.filled != Filled::Not && self.expressions().any(|each| each.reads(position)) => {
+                    let name = &column.sql.name;
+                    return Err(Error::unsupported(format_args!("excluded.{name}, which the server generates,")));
+                }
                 (cell, _) => cell.unwrap_or_default(),
             });
         }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: its queries and subqueries read the tables as they were when it began. Its writes see each other.
 
+use super::insert::{Insert, OnConflict};
 use super::{Action, Write, Written};
 use crate::scan::{Schema, TableSource};
 use crate::tables::Table;
@@ -73,6 +74,19 @@ impl WriteStatement {
             inner.into_iter().partition(|(_, supplied)| supplied.as_ref().is_some_and(Supplied::is_read));
         parts.push((main, None));
         parts.extend(unread.into_iter().rev());
+        let mut written = Vec::new();
+        for (part, _) in &parts {
+            let Part::Write(write) = part else { continue };
+            // PostgreSQL fails if it meets a row that the statement has written.
+            let upserts =
+                matches!(&write.action, Action::Insert(Insert { conflict: Some(OnConflict::Update(..)), .. }));
+            if upserts && written.contains(&&write.table) {
+                return Err(Error::unsupported(
+                    "ON CONFLICT DO UPDATE after another write of its table in the statement",
+                ));
+            }
+            written.push(&write.table);
+        }
         Ok(WriteStatement { parts })
     }
 

@@ -53,6 +53,11 @@ fn writes_in_with_run_once_and_share_only_their_returned_rows() {
         ("WITH a AS (UPDATE accounts SET balance = 1) UPDATE accounts SET balance = 2", "0A000"),
         ("WITH a AS (DELETE FROM accounts RETURNING id) DELETE FROM moves WHERE account IN (TABLE a)", "0A000"),
         ("WITH a AS (INSERT INTO accounts VALUES (7, 0) RETURNING id) INSERT INTO moves SELECT id + 1 FROM a", "23503"),
+        (
+            "WITH a AS (INSERT INTO accounts VALUES (7, 0) RETURNING *)
+             INSERT INTO accounts TABLE a ON CONFLICT (id) DO UPDATE SET balance = 1",
+            "0A000",
+        ),
         // A write whose rows nothing reads runs last.
         ("WITH a AS (DELETE FROM accounts WHERE id = 3) INSERT INTO accounts VALUES (3, 0)", "23505"),
         ("BEGIN READ ONLY; WITH a AS (DELETE FROM moves) SELECT 1", "25006"),
@@ -89,7 +94,7 @@ fn binary_copy_reads_what_it_writes_and_refuses_damaged_data() {
 #[test]
 fn an_identity_that_is_always_generated_takes_a_value_only_when_told_to() {
     let server = SqlServer::start();
-    let mut session = server.session("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int)");
+    let mut session = server.session("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, n int UNIQUE)");
     for text in
         ["INSERT INTO t VALUES (DEFAULT, 1), (5, 1)", "INSERT INTO t (n, id) SELECT 1, 5", "UPDATE t SET id = 5"]
     {
@@ -98,6 +103,7 @@ fn an_identity_that_is_always_generated_takes_a_value_only_when_told_to() {
     session.run("INSERT INTO t VALUES (DEFAULT, 1); INSERT INTO t OVERRIDING SYSTEM VALUE VALUES (5, 2)");
     assert_eq!(session.copy("COPY t FROM STDIN", &["7\t3\n"]).code(), "");
     assert_eq!(session.rows("TABLE t ORDER BY n"), "1|1 5|2 7|3");
+    session.fails("INSERT INTO t (n) VALUES (1) ON CONFLICT (n) DO UPDATE SET n = excluded.id", "0A000");
 }
 
 #[test]
