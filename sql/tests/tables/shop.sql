@@ -10,7 +10,6 @@ CREATE TABLE categories (
     PRIMARY KEY (id),
     UNIQUE (slug)
 );
-CREATE INDEX categories_parent_id_idx ON categories (parent_id);
 COMMENT ON TABLE categories IS 'A shelf of the shop. Shelves may stand on shelves.';
 
 CREATE TABLE customers (
@@ -25,7 +24,7 @@ CREATE TABLE customers (
     address_country text,
     tags text[] DEFAULT '{}' NOT NULL,
     status customer_status DEFAULT 'ACTIVE' NOT NULL,
-    loyalty_points integer DEFAULT 0 NOT NULL,
+    loyalty_points integer DEFAULT '0' NOT NULL,
     birthday date,
     preferences jsonb,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
@@ -35,9 +34,9 @@ CREATE TABLE customers (
     UNIQUE (email),
     CONSTRAINT customers_loyalty_points_check CHECK (loyalty_points >= 0)
 );
-CREATE INDEX customers_name_idx ON customers (name);
-CREATE INDEX customers_country_created_at_idx ON customers (country, created_at);
-CREATE INDEX customers_tags_idx ON customers (tags);
+CREATE INDEX customers_name_idx ON customers USING btree (name);
+CREATE INDEX customers_country_created_at_idx ON customers USING btree (country, created_at);
+CREATE INDEX customers_tags_idx ON customers USING btree (tags);
 COMMENT ON TABLE customers IS 'Somebody who buys, or has looked around and may.';
 COMMENT ON COLUMN customers.tags IS 'What we should know before we write to them.';
 
@@ -46,15 +45,13 @@ CREATE TABLE order_lines (
     "position" integer NOT NULL,
     order_id text NOT NULL,
     product_id text NOT NULL,
-    quantity integer DEFAULT 1 NOT NULL,
+    quantity integer DEFAULT '1' NOT NULL,
     unit_price numeric(10,2) NOT NULL,
     PRIMARY KEY (id),
     UNIQUE (order_id, "position"),
     CONSTRAINT order_lines_position_check CHECK ("position" >= 1),
     CONSTRAINT order_lines_quantity_check CHECK (quantity > 0)
 );
-CREATE INDEX order_lines_order_id_idx ON order_lines (order_id);
-CREATE INDEX order_lines_product_id_idx ON order_lines (product_id);
 COMMENT ON COLUMN order_lines."position" IS 'Counts the lines of an order from 1.';
 COMMENT ON COLUMN order_lines.unit_price IS 'The price of one on the day of the order.';
 
@@ -72,10 +69,9 @@ CREATE TABLE orders (
     PRIMARY KEY (id),
     UNIQUE (number)
 );
-CREATE INDEX orders_customer_id_placed_at_idx ON orders (customer_id, placed_at);
-CREATE INDEX orders_status_placed_at_idx ON orders (status, placed_at);
-CREATE INDEX orders_placed_at_idx ON orders (placed_at);
-CREATE INDEX orders_customer_id_idx ON orders (customer_id);
+CREATE INDEX orders_customer_id_placed_at_idx ON orders USING btree (customer_id, placed_at);
+CREATE INDEX orders_status_placed_at_idx ON orders USING btree (status, placed_at);
+CREATE INDEX orders_placed_at_idx ON orders USING btree (placed_at);
 COMMENT ON COLUMN orders.total IS 'What the customer paid, lines and postage.';
 
 CREATE TABLE products (
@@ -84,20 +80,20 @@ CREATE TABLE products (
     title text NOT NULL,
     description text,
     price numeric(10,2) NOT NULL,
-    stock integer DEFAULT 0 NOT NULL,
-    discontinued boolean DEFAULT false NOT NULL,
+    stock integer DEFAULT '0' NOT NULL,
+    discontinued boolean DEFAULT 'f' NOT NULL,
     parcel_grams integer NOT NULL,
-    parcel_alive boolean DEFAULT false NOT NULL,
+    parcel_alive boolean DEFAULT 'f' NOT NULL,
     tags text[] DEFAULT '{}' NOT NULL,
     PRIMARY KEY (id),
     UNIQUE (sku),
-    CONSTRAINT products_check CHECK ((stock >= 0) OR (discontinued = true)),
+    CONSTRAINT products_check CHECK (stock >= 0 OR discontinued = true),
     CONSTRAINT products_parcel_grams_check CHECK (parcel_grams > 0),
-    CONSTRAINT products_price_check CHECK (price >= 0)
+    CONSTRAINT products_price_check CHECK (price >= 0::numeric)
 );
-CREATE INDEX products_title_idx ON products (title);
-CREATE INDEX products_price_idx ON products (price);
-CREATE INDEX products_tags_idx ON products (tags);
+CREATE INDEX products_title_idx ON products USING btree (title);
+CREATE INDEX products_price_idx ON products USING btree (price);
+CREATE INDEX products_tags_idx ON products USING btree (tags);
 COMMENT ON TABLE products IS 'Something that can be bought.';
 COMMENT ON COLUMN products.parcel_alive IS 'Living things travel by express.';
 
@@ -111,24 +107,21 @@ CREATE TABLE reviews (
     written_at timestamp with time zone DEFAULT now() NOT NULL,
     PRIMARY KEY (id),
     UNIQUE (customer_id, product_id),
-    CONSTRAINT reviews_stars_check CHECK ((stars >= 1) AND (stars <= 5))
+    CONSTRAINT reviews_stars_check CHECK (stars >= 1 AND stars <= 5)
 );
-CREATE INDEX reviews_stars_idx ON reviews (stars);
-CREATE INDEX reviews_customer_id_idx ON reviews (customer_id);
-CREATE INDEX reviews_product_id_idx ON reviews (product_id);
+CREATE INDEX reviews_stars_idx ON reviews USING btree (stars);
 
-ALTER TABLE categories ADD FOREIGN KEY (parent_id) REFERENCES categories(id);
-ALTER TABLE order_lines ADD FOREIGN KEY (order_id) REFERENCES orders(id) ON DELETE CASCADE;
-ALTER TABLE order_lines ADD FOREIGN KEY (product_id) REFERENCES products(id);
-ALTER TABLE orders ADD FOREIGN KEY (customer_id) REFERENCES customers(id);
-ALTER TABLE reviews ADD FOREIGN KEY (customer_id) REFERENCES customers(id) ON DELETE CASCADE;
-ALTER TABLE reviews ADD FOREIGN KEY (product_id) REFERENCES products(id) ON DELETE CASCADE;
+ALTER TABLE categories ADD FOREIGN KEY (parent_id) REFERENCES categories(id) ON UPDATE CASCADE;
+ALTER TABLE order_lines ADD FOREIGN KEY (order_id) REFERENCES orders(id) ON UPDATE CASCADE ON DELETE CASCADE;
+ALTER TABLE order_lines ADD FOREIGN KEY (product_id) REFERENCES products(id) ON UPDATE CASCADE;
+ALTER TABLE orders ADD FOREIGN KEY (customer_id) REFERENCES customers(id) ON UPDATE CASCADE;
+ALTER TABLE reviews ADD FOREIGN KEY (customer_id) REFERENCES customers(id) ON UPDATE CASCADE ON DELETE CASCADE;
+ALTER TABLE reviews ADD FOREIGN KEY (product_id) REFERENCES products(id) ON UPDATE CASCADE ON DELETE CASCADE;
 
 CREATE TABLE categories_products (
     category_id text NOT NULL,
     product_id text NOT NULL,
     PRIMARY KEY (category_id, product_id),
-    FOREIGN KEY (category_id) REFERENCES categories(id) ON DELETE CASCADE,
-    FOREIGN KEY (product_id) REFERENCES products(id) ON DELETE CASCADE
+    FOREIGN KEY (category_id) REFERENCES categories(id) ON UPDATE CASCADE ON DELETE CASCADE,
+    FOREIGN KEY (product_id) REFERENCES products(id) ON UPDATE CASCADE ON DELETE CASCADE
 );
-CREATE INDEX categories_products_product_id_idx ON categories_products (product_id);
