@@ -80,6 +80,10 @@ impl Schema {
                 }
                 found => found?,
             };
+            for (table, column) in self.columns_of(&type_name).into_iter().filter(|_| options.cascade) {
+                self.notices.push(format!("drop cascades to column {column} of table {table}"));
+                self.drop_column(&table, &column, options)?;
+            }
             for item in &self.outline.definitions {
                 if let Some(member) = item.members.iter().find(|member| named_type(member) == type_name) {
                     let dependent = format!("the field {}.{}", item.name, member.name);
@@ -104,6 +108,19 @@ impl Schema {
             .get(name)
             .cloned()
             .ok_or_else(|| Error::new(SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist")))
+    }
+
+    /// The tables and columns of a type of the SDL.
+    fn columns_of(&self, type_name: &str) -> Vec<(String, String)> {
+        let mut found = Vec::new();
+        for (table, entry) in self.tables.iter().filter(|(_, entry)| entry.links.is_none()) {
+            let members = self.definition(&entry.type_name).into_iter().flat_map(|item| &item.members);
+            for member in members.filter(|member| named_type(member) == type_name) {
+                let slots = entry.columns.iter().filter(|slot| slot.path == [member.name.as_str()]);
+                found.extend(slots.map(|slot| (table.clone(), slot.sql.name.clone())));
+            }
+        }
+        found
     }
 
     fn create_enum(&mut self, name: &str, labels: &[String]) -> Result<String> {

@@ -61,6 +61,8 @@ pub struct SchemaChangeStep {
     pub sdl: String,
     /// The tables that must be empty when it is applied.
     pub must_be_empty: Vec<Emptiness>,
+    /// The error for a value that does not fit a column's new type, where that is not for being malformed or too long.
+    pub unconvertible: Option<Error>,
 }
 
 /// A table whose values an edit would lose.
@@ -138,7 +140,8 @@ impl Draft {
         texts.dedup();
         let step = |sdl: String| {
             sdl::declare(&sdl, None).map_err(|errors| invalid_schema(&errors))?;
-            Ok(SchemaChangeStep { sdl, must_be_empty: self.schema.must_be_empty.clone() })
+            let (must_be_empty, unconvertible) = (self.schema.must_be_empty.clone(), self.schema.unconvertible.clone());
+            Ok(SchemaChangeStep { sdl, must_be_empty, unconvertible })
         };
         texts.into_iter().map(step).collect()
     }

@@ -37,6 +37,8 @@ pub(super) struct Schema {
     pub(super) zone: Option<engine::TimeZone>,
     pub(super) search_path: SearchPath,
     pub(super) must_be_empty: Vec<Emptiness>,
+    /// See [`super::SchemaChangeStep::unconvertible`].
+    pub(super) unconvertible: Option<Error>,
     /// The notices of the current statement.
     pub(super) notices: Vec<String>,
     /// What the current statement restarts.

@@ -196,7 +196,12 @@ impl Session<'_> {
                 Err(SchemaRefusal::TooLarge(reason)) => return Ok(Some(reason)),
                 Err(SchemaRefusal::Invalid(error)) => return Err(of_schema_change(error)),
                 Err(SchemaRefusal::Violated(violation, sentence)) => {
-                    let named = of_new_constraint(source, &step.sdl, violation, &sentence);
+                    let named = match (violation, step.unconvertible.clone()) {
+                        (Violation::Unconvertible | Violation::TooLong, Some(error)) => {
+                            Some(error.with_detail(&sentence))
+                        }
+                        _ => of_new_constraint(source, &step.sdl, violation, &sentence),
+                    };
                     return Err(named.unwrap_or_else(|| of_violation(violation, sentence)));
                 }
             }
