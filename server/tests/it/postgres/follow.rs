@@ -93,7 +93,7 @@ fn every_kind_of_change_arrives() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
-fn long_a_transaction_of_several_commits_is_resumed_in_its_middle() {
+fn a_transaction_of_several_commits_is_resumed_in_its_middle() {
     let (postgres, target) = (Postgres::start("logical"), Target::start());
     postgres.run("CREATE TABLE hits (n integer); ALTER TABLE hits REPLICA IDENTITY FULL; CREATE TABLE totals (total integer PRIMARY KEY);");
     let follower = Follower::following(&postgres, &target, &[]);

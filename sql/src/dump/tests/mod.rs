@@ -101,40 +101,39 @@ lines" AS SELECT 1;
       id: ID!
       oldStaffId: BigInt! @column(name: "id")
       storeId: Int!
-      code: String @check(expr: { regex: "(?s)^.{0,2}$" }) @default(value: "ab")
+      code: String @column(type: "char(2)") @default(value: "ab", sql: "'ab'::bpchar")
       since: Date
     }
 
     type Store @collection @table(key: "storeId") {
       id: ID!
-      storeId: Int! @autoIncrement(start: 42) @column(name: "id") @unique
-      boss: Staff @relation(inverse: "stores")
+      storeId: Int! @autoIncrement(start: 42) @sequence(name: "s", kind: SERIAL) @column(name: "id") @unique(name: "p")
+      boss: Staff @relation(inverse: "stores") @foreignKey(name: "f", types: "integer")
       area: String
-      big: Decimal
+      big: Decimal @column(type: "numeric(40,2)")
       span: String
-      moods: [Mood]
-      doc: JSON
+      moods: [Mood] @column(type: "enum")
+      doc: JSON @column(type: "jsonb")
       staffs: [Staff!]! @relation(inverse: "store")
     }
 
-    type Staff @collection @table(name: "staff", key: "staffId") {
+    type Staff @collection @table(name: "staff", key: "staffId") @unique(fields: ["code", "some"], sql: "some", constraint: NONE, expressions: ["code"], predicate: "id > 1") {
       id: ID!
-      staffId: BigInt! @column(name: "id") @unique
-      store: Store! @relation(inverse: "staffs", onDelete: CASCADE)
-      code: String @check(expr: { regex: "(?s)^.{0,2}$" }) @default(value: "ab")
+      staffId: BigInt! @column(name: "id") @unique(name: "q")
+      store: Store! @relation(inverse: "staffs", onDelete: CASCADE) @foreignKey(name: "g")
+      code: String @column(type: "char(2)") @default(value: "ab", sql: "'ab'::bpchar")
       stores: [Store!]! @relation(inverse: "boss")
+      some: Boolean @hidden @computed(expr: "if((staffId > 1), true, null)", stored: true)
     }
 
     # Not carried over from PostgreSQL as it was:
-    # check ((public.f(id) > 0)) of stores: left out: this check is not supported
+    # check c of stores: left out: this check is not supported
     # column type stores.area: point becomes String
-    # column type stores.big: numeric(40,2) loses its limit
     # column type stores.doc: JSON's null becomes null
     # column type stores.span: interval becomes String, because of the value 1 mon
     # constraint NOT NULL of stores.boss_id: left out: the references form a cycle
     # constraint h of old.staff: left out: it is not validated, so rows may break it
     # grant on TABLE public.staff TO reports: left out: rights are @access rules
-    # index some: left out: it is partial, or not a B-tree
     # inheritance old.staff: a collection of its own, whose records are not in staff
     # materialized view two lines: left out
     # sequence spare: left out: no column uses it
