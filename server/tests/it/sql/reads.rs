@@ -84,6 +84,7 @@ fn pushed_filters_orders_and_limits_change_no_result() {
         ("SELECT * FROM things WHERE rank > 2 AND rank < 4", "[> 2 and < 4]"),
         ("SELECT * FROM things WHERE owner_id = 2", "[= selected]"),
         ("SELECT * FROM things ORDER BY rank LIMIT 3", "[= null]"),
+        ("SELECT max(id), min(rank) FROM things", "reversed in order"),
     ] {
         let plan = session.rows(&format!("EXPLAIN {query}"));
         assert!(

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::{Env, Pushdown, Reservation, Stream, optional, sort::compare_rows};
 use crate::{
-    Filter, Order, Result, Row, Value,
+    Order, Result, Row, Value,
     function::{Accumulator, Body, Fold},
     plan::{Aggregate, Aggregation, Expr, Node, Plan},
 };
@@ -79,14 +79,12 @@ impl Env {
         let Some(ends) = extremes(input, plan) else { return self.open(input, seed, Pushdown::default()) };
         let mut rows = Stream::new(std::iter::empty());
         for pushdown in ends {
-            let slot = pushdown.order[0].column;
             // A source may refuse an order for which it has no index.
             let Some(found) = optional(self.open(input, seed, pushdown))? else {
                 return self.open(input, seed, Pushdown::default());
             };
             let count = if found.ordered { 1 } else { usize::MAX };
-            let values = found.filter(move |row| !row.as_ref().is_ok_and(|row| row[slot].is_null()));
-            rows = Stream::new(rows.chain(values.take(count)));
+            rows = Stream::new(rows.chain(found.take(count)));
         }
         Ok(rows)
     }
@@ -121,8 +119,8 @@ pub(super) fn extremes(input: &Plan, plan: &Aggregation) -> Option<Vec<Pushdown>
         let column = columns[places.iter().find(|place| place.1 == slot)?.0];
         // Without an index, each request reads the whole table.
         (plan.aggregates.len() == 1 || table.indexed.contains(&column)).then(|| Pushdown {
-            filters: vec![Filter::IsNotNull(slot)],
-            order: vec![Order { column: slot, descending, nulls_first: descending }],
+            filters: Vec::new(),
+            order: vec![Order { column: slot, descending, nulls_first: false }],
             limit: Some(1),
         })
     };
