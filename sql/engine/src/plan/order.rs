@@ -115,6 +115,8 @@ impl<'a> Graph<'a> {
     pub fn order(&self, first: Option<usize>) -> Vec<Step> {
         let count = self.parts.len();
         let rank = |at: &usize| match &self.parts[*at] {
+            // It is read anew for each outer row in any order, whereas a search can keep the other parts.
+            part if part.is_correlated && part.indexed.is_empty() => 0,
             part if part.is_narrowed => 0,
             part if first.is_some_and(|slot| part.indexed.contains(&slot)) => 1,
             _ => 2,
