@@ -76,7 +76,11 @@ fn column_definition(tables: &Tables, table: &Table, column: &Column) -> String 
     text += &match (&column.sequence, &column.generated, &column.filled, &column.insert_default) {
         (Some(sequence), ..) => identity(table, column, sequence),
         (_, Some(expression), ..) => format!(" GENERATED ALWAYS AS ({expression}) STORED"),
-        (.., Filled::Default(default), _) | (.., Some(default)) => format!(" DEFAULT {default}"),
+        (.., Filled::Default(default), _) | (.., Some(default)) => {
+            // Numbers and booleans need no quotes.
+            let bare = column.default.as_ref().filter(|text| default.starts_with('\'') && !text.contains('\''));
+            format!(" DEFAULT {}", bare.unwrap_or(default))
+        }
         _ => String::new(),
     };
     if column.is_required { text + " NOT NULL" } else { text }

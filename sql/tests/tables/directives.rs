@@ -28,7 +28,7 @@ fn mistakes_are_explained() {
         (user("", r#"all: [User!]! @column(name: "x")"#), "User.all has 2 columns"),
         (user("", r#"a: Int @table(name: "x")"#), "names the table of a many-to-many relation"),
         (user("", r#"a: Int @column(type: "real")"#), "The type real is for fields of Float"),
-        (user("", r#"a: Int @column(type: "money")"#), "one of smallint, real, timestamp, time, json"),
+        (user("", r#"a: Int @column(type: "money")"#), "is one of smallint, real, numeric, varchar"),
         (user("", r#"a: Int @default(value: 1) @column(default: "2")"#), "is filled otherwise"),
         (user("", r#"a: Int @column(references: "a")"#), "is not a to-one reference"),
         (user("", r#"a: Int boss: User @column(references: "a")"#), "add @unique to User.a."),
