@@ -212,9 +212,9 @@ impl Schema {
 
     /// Spells out the name of an index, if it is derived.
     pub(super) fn pin_index(&mut self, table: &str, index: &IndexEntry) {
-        let name = Input::String(index.name.clone());
+        let (name, needs_sql) = (Input::String(index.name.clone()), self.is_float_key(table, index));
         if let Some((directives, at)) = self.index_directive(table, index)
-            && directives[at].argument("name") != Some(&name)
+            && (needs_sql || directives[at].argument("name") != Some(&name))
         {
             directives[at].set("sql", Some(name));
         }

@@ -127,6 +127,11 @@ CREATE TABLE k_uses (size k_size, code char(5) NOT NULL, a int, b int, CHECK (a 
 INSERT INTO k_parts VALUES (1, 's', 'ab', 0.1), (2, 'm', 'cd', 1)
 INSERT INTO k_uses VALUES ('s', 'ab', 1, 2)
 ALTER TABLE k_uses ADD FOREIGN KEY (size) REFERENCES k_parts (size), ADD FOREIGN KEY (code) REFERENCES k_parts (code)
+CREATE TABLE k_picks (n int CONSTRAINT once UNIQUE, size k_size DEFAULT 's' REFERENCES k_parts (size))
+ALTER TABLE k_picks ALTER n TYPE double precision
+INSERT INTO k_picks (n) VALUES (1) RETURNING size
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'k_picks'::regclass
+DROP TABLE k_picks
 ALTER TABLE k_uses DROP CONSTRAINT k_uses_size_fkey, DROP CONSTRAINT k_uses_code_fkey
 ALTER TABLE k_uses ALTER size SET NOT NULL, ADD FOREIGN KEY (code, size) REFERENCES k_parts (code, size)
 INSERT INTO k_uses VALUES ('s', 'cd', 1, 2)

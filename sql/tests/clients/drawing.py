@@ -193,8 +193,8 @@ class Drawing:
             return f"ALTER {column.name} TYPE bigint" if column.type == "integer" else ""
         new = self.random.choice([*NUMBERS, "text"] if column.type in NUMBERS and self.chance(0.7) else TYPES)
         using = self.random.choice(["", f" USING {column.name}::{new}", f" USING {column.name}::text::{new}"])
-        # Vivarium converts the value of a default, PostgreSQL its text, which has not been given a scale.
-        first = f"ALTER {column.name} DROP DEFAULT, " if column.type == "numeric(4,1)" else ""
+        # Vivarium converts the value of a default, PostgreSQL its text, which has no scale and keeps its enum.
+        first = f"ALTER {column.name} DROP DEFAULT, " if column.type in ["numeric(4,1)", *ENUMS] else ""
         return f"{first}ALTER {column.name} TYPE {new}{using}"
 
     def indexed(self, column: Column) -> str:
