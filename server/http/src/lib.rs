@@ -5,6 +5,7 @@
 pub mod admin_key;
 mod auth;
 pub mod backup;
+pub mod certificate;
 pub mod config;
 mod http;
 pub mod https;

@@ -9,7 +9,6 @@ mod backup;
 mod batch;
 mod body;
 mod bulk;
-mod channel_binding;
 mod client_address;
 mod connection;
 mod context;

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the certificate in use matches its key. Handshakes run on the request threads, so they never delay Raft.
 
-use super::channel_binding;
+use crate::certificate;
 use crate::config::{SettingsError, TlsFiles};
 use crate::text_file;
 use arc_swap::ArcSwap;
@@ -111,7 +111,7 @@ impl PemPair {
         let chain = CertificateDer::pem_slice_iter(&self.certificate).collect::<Result<Vec<_>, _>>().ok();
         let chain = chain.filter(|chain| !chain.is_empty()).ok_or("the certificate file holds no PEM certificate")?;
         let key = PrivateKeyDer::from_pem_slice(&self.key).map_err(|_| "the key file holds no unencrypted PEM key")?;
-        let end_point = channel_binding::end_point(&chain[0]);
+        let end_point = certificate::end_point(&chain[0]);
         let mut config = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")

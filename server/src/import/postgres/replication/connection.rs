@@ -2,7 +2,7 @@
 
 use super::parameters::Parameters;
 use super::scram::Scram;
-use super::{certificate, lost, tls, unsupported};
+use super::{lost, tls, unsupported};
 use crate::import::postgres::program::APPLICATION_NAME;
 use crate::import::postgres::psql::unexpected;
 use crate::import::postgres::settings;
@@ -12,6 +12,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
+use vivarium_http::certificate;
 use vivarium_sql::dump::ITEM_BYTES_MAX;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -151,8 +152,11 @@ impl Connection {
                 Encryption::None => Box::new(socket),
                 Encryption::Tls => {
                     let socket = tls::start(parameters, request_tls(socket).map_err(lost)?)?;
-                    binding =
-                        socket.conn.peer_certificates().and_then(<[_]>::first).map(|own| certificate::binding(own));
+                    binding = socket
+                        .conn
+                        .peer_certificates()
+                        .and_then(<[_]>::first)
+                        .and_then(|own| certificate::end_point(own));
                     Box::new(socket)
                 }
             };

@@ -2,7 +2,6 @@
 //!
 //! psql cannot stream, and `pg_recvlogical` confirms changes as soon as it has printed them, before they are applied.
 
-mod certificate;
 mod connection;
 mod parameters;
 mod scram;

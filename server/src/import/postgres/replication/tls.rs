@@ -3,7 +3,7 @@
 //! Invariant: the server's certificate is checked whenever libpq would check it.
 
 use super::parameters::Parameters;
-use super::{certificate, lost, unsupported};
+use super::{lost, unsupported};
 use crate::terminal::{CliError, Exit};
 use std::net::TcpStream;
 use std::path::Path;
@@ -19,6 +19,7 @@ use tokio_rustls::rustls::{
     self, CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, Error, RootCertStore,
     SignatureScheme, StreamOwned,
 };
+use vivarium_http::certificate;
 
 /// libpq's `sslmode`, with its default.
 pub fn mode(parameters: &Parameters) -> String {

@@ -1,22 +1,32 @@
-//! The two parts of an X.509 certificate that libpq uses and rustls does not show.
+//! The parts of an X.509 certificate that PostgreSQL's sign-in needs and rustls does not show.
 
-use ring::digest::{self, Algorithm};
+use ring::digest::{SHA256, SHA384, SHA512, digest};
 
 const VERSION_TAG: u8 = 0xa0;
-const COMMON_NAME: &[u8] = b"\x55\x04\x03";
-/// The signatures with RSA and with ECDSA whose hash is longer than SHA-256.
-const SIGNATURES: [(&[u8], &Algorithm); 4] = [
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0c", &digest::SHA384),
-    (b"\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0d", &digest::SHA512),
-    (b"\x2a\x86\x48\xce\x3d\x04\x03\x03", &digest::SHA384),
-    (b"\x2a\x86\x48\xce\x3d\x04\x03\x04", &digest::SHA512),
-];
+/// 2.5.4.3.
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 
-/// The data of the channel binding `tls-server-end-point`: a hash of the certificate, with the hash of its signature.
-pub fn binding(certificate: &[u8]) -> Vec<u8> {
-    let signature = child(certificate, &[0, 1, 0]);
-    let found = SIGNATURES.iter().find(|(identifier, _)| Some(*identifier) == signature);
-    digest::digest(found.map_or(&digest::SHA256, |(_, hash)| *hash), certificate).as_ref().to_vec()
+/// What binds a sign-in to its TLS connection, `tls-server-end-point` of RFC 5929: the hash of a certificate in DER, with
+/// the function of its signature. `None` for a signature that names none, as Ed25519.
+pub fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
+    let function = match child(certificate, &[0, 1, 0])? {
+        // RSA, 1.2.840.113549.1.1. SHA-256 takes the place of MD5 and SHA-1.
+        [0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, last] => match last {
+            4 | 5 | 11 => &SHA256,
+            12 => &SHA384,
+            13 => &SHA512,
+            _ => return None,
+        },
+        // ECDSA, 1.2.840.10045.4.
+        [0x2a, 0x86, 0x48, 0xce, 0x3d, 4, rest @ ..] => match rest {
+            [1] | [3, 2] => &SHA256,
+            [3, 3] => &SHA384,
+            [3, 4] => &SHA512,
+            _ => return None,
+        },
+        _ => return None,
+    };
+    Some(digest(function, certificate).as_ref().to_vec())
 }
 
 /// Whether the subject's common name is this host, or a wildcard for its first label.
@@ -60,7 +70,7 @@ mod tests {
         let mut parameters = rcgen::CertificateParams::default();
         parameters.distinguished_name.push(rcgen::DnType::CommonName, "*.example.org");
         let der = parameters.self_signed(&key).unwrap().der().to_vec();
-        assert_eq!(binding(&der), digest::digest(&digest::SHA384, &der).as_ref());
+        assert_eq!(end_point(&der).unwrap(), digest(&SHA384, &der).as_ref());
         let hosts = ["DB.example.org", "example.org", "a.b.example.org"];
         assert_eq!(hosts.map(|host| has_common_name(&der, host)), [true, false, false]);
         assert!((0..der.len()).all(|length| !has_common_name(&der[..length], "db.example.org")));
