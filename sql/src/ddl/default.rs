@@ -117,7 +117,8 @@ impl Schema {
             let text = declared.unwrap_or(literal(&value.to_text(sql.ty, &Utc)?));
             match self.default_key(table, column, &value)? {
                 Some(key) => {
-                    let default = Directive::new("default").with("key", key).with("sql", Input::String(text));
+                    let mut default = Directive::new("default").with("key", key);
+                    default.set("sql", self.enum_of_key(table, column).is_none().then_some(Input::String(text)));
                     self.member(table, &field).directives.push(default);
                 }
                 None => self.member(table, &field).set_argument("column", "default", Some(Input::String(text))),
@@ -161,14 +162,15 @@ impl Schema {
         Ok(Some(Input::Object(vec![(field, input)])))
     }
 
-    /// The constant of a column's `@default(value:)`.
+    /// The constant of a column's `@default`.
     fn default_constant(&mut self, table: &str, column: &str) -> Option<Constant> {
         let (field, ty) = (self.own_field(table, column).ok()?, self.column(table, column).ok()?.sql.ty);
         let member = self.member(table, &field).clone();
         if let Some(Input::String(json)) = member.argument("default", "json").filter(|_| ty.element().is_none()) {
             return Some(Constant::Text(json.clone()));
         }
-        let values = self.definition(named_type(&member)).map_or(&[][..], |item| &item.members);
+        let declared = self.enum_of_key(table, column).and_then(|name| self.definition(&name));
+        let values = declared.map_or(&[][..], |item| &item.members);
         let element = |input: &Input| match input {
             Input::Null => Constant::Null,
             _ if matches!(ty, Type::Json | Type::Jsonb) => Constant::Text(input_json(input).to_string()),
@@ -176,6 +178,10 @@ impl Schema {
             Input::String(text) => Constant::Text(text.clone()),
             other => Constant::Text(input_json(other).to_string()),
         };
+        if let Some(Input::Object(key)) = member.argument("default", "key") {
+            let (_, input) = key.first()?;
+            return self.enum_of_key(table, column).map(|_| element(input));
+        }
         Some(match &unescaped(member.argument("default", "value")?) {
             Input::List(items) if ty.element().is_some() => Constant::List(items.iter().map(element).collect()),
             one => element(one),

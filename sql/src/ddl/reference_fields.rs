@@ -95,7 +95,7 @@ impl Schema {
     }
 
     /// The enum of a key's column, through the foreign keys that it is part of. They have no cycle.
-    fn enum_of_key(&self, table: &str, column: &str) -> Option<String> {
+    pub(super) fn enum_of_key(&self, table: &str, column: &str) -> Option<String> {
         let entry = self.tables.get(table)?;
         if let Some(key) = entry.foreign_key(column) {
             let at = key.columns.iter().position(|each| each == column)?;

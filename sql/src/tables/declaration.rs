@@ -3,9 +3,9 @@
 use super::names::{self, Scope, literal, quote};
 use super::{Column, Content, Enum, Filled, Start, Tables, deparse, value};
 use sqlparser::ast::{self, Expr};
+use vivarium_schema::Catalog;
 pub use vivarium_schema::catalog::SequenceKind;
 use vivarium_schema::catalog::{Default, Field, SequenceMapping, TypeId};
-use vivarium_schema::{Catalog, Input};
 use vivarium_sql_engine::{self as engine, EnumId, Error, Result, SqlState, Type, Utc, Value};
 
 /// The numbers of a serial or an identity column. It is in the schema of its table.
@@ -116,9 +116,6 @@ pub(super) fn complete(catalog: &Catalog, all: &mut Tables) {
             column.sequence = sequence(field, column.sql.ty, derived);
             if field.computed.is_some() {
                 column.generated = field.column.as_ref().and_then(|mapping| mapping.declared.clone());
-            } else if let Some(label) = default_label(catalog, column, field) {
-                column.default = Some(format!("{label}::{}", all.type_name(&column.sql)));
-                column.insert_default = Some(label);
             } else {
                 column.default = default(catalog, all, (&table.schema, column), field);
             }
@@ -157,15 +154,6 @@ fn sequence(field: &Field, ty: Type, derived: impl FnOnce() -> String) -> Option
     })
 }
 
-/// The quoted default of a foreign key to an enum. It is derived, so that it follows the names of the type and its values.
-fn default_label(catalog: &Catalog, column: &Column, field: &Field) -> Option<String> {
-    let (Some(Default::Key(Input::Object(members))), Content::Value(key)) = (&field.default, &column.content) else {
-        return None;
-    };
-    let ([(_, input)], Some(_)) = (&members[..], column.sql.ty.enum_id()) else { return None };
-    Some(literal(&value::default_value(catalog, column, key, input)?.to_text(column.sql.ty, &Utc).ok()?))
-}
-
 fn default(catalog: &Catalog, all: &Tables, (schema, column): (&str, &Column), field: &Field) -> Option<String> {
     if let Some(sequence) =
         column.sequence.as_ref().filter(|it| it.kind == SequenceKind::Serial && field.auto_increment.is_some())
@@ -175,8 +163,8 @@ fn default(catalog: &Catalog, all: &Tables, (schema, column): (&str, &Column), f
     let declared = field.column.as_ref().and_then(|mapping| mapping.declared.as_ref().or(mapping.default.as_ref()));
     match (declared, &field.default, &column.filled) {
         (Some(text), ..) => Some(text.clone()),
-        (None, Some(Default::Value(input)), _) => {
-            let value = value::default_value(catalog, column, field, input)?;
+        (None, Some(Default::Value(_) | Default::Key(_)), _) => {
+            let value = value::default_value(catalog, column, field)?;
             match column.sql.ty.enum_id() {
                 Some(_) => Some(format!(
                     "{}::{}",

@@ -337,10 +337,9 @@ pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Fille
     match (&field.default, field.auto_increment) {
         (_, Some(start)) => Filled::Numbered(start),
         (Some(Default::Now | Default::Uuid), _) => insert_default(field).map_or_else(now, Filled::Default),
-        (Some(Default::Key(_)), _) => insert_default(field).map_or(Filled::Otherwise, Filled::Default),
-        (Some(Default::Value(input)), _) => {
-            let text = default_value(catalog, column, field, input).and_then(|it| it.to_text(column.sql.ty, &Utc).ok());
-            text.map_or(Filled::Otherwise, |text| Filled::Default(literal(&text)))
+        (Some(Default::Value(_) | Default::Key(_)), _) => {
+            let text = default_value(catalog, column, field).and_then(|it| it.to_text(column.sql.ty, &Utc).ok());
+            insert_default(field).or(text.map(|text| literal(&text))).map_or(Filled::Otherwise, Filled::Default)
         }
         (Some(Default::Caller(_)), _) => Filled::Otherwise,
         (None, None) if field.updated_at => now(),
@@ -358,8 +357,13 @@ pub(super) fn insert_default(field: &Field) -> Option<String> {
     }
 }
 
-/// The value of a `@default(value:)`.
-pub(super) fn default_value(catalog: &Catalog, column: &Column, field: &Field, input: &Input) -> Option<Value> {
+/// The value of a `@default(value:)`, or of a `@default(key:)` that names the field which the column shows.
+pub(super) fn default_value(catalog: &Catalog, column: &Column, field: &Field) -> Option<Value> {
+    let (field, input) = match (field.default.as_ref()?, &column.content) {
+        (Default::Value(input), _) => (field, input),
+        (Default::Key(key), Content::Value(shown)) if column.steps.len() == 1 => (&**shown, key.field(&shown.name)?),
+        _ => return None,
+    };
     let is_one_of_list = field.list.is_some() && !matches!(input, Input::List(_));
     let input = if is_one_of_list { &Input::List(vec![input.clone()]) } else { input };
     column.input_to_sql(catalog, field, input)
