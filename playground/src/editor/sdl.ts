@@ -17,6 +17,8 @@ interface Directive {
   args: string[];
 }
 
+const INDEX_IN_SQL = ['sql', 'expressions', 'options', 'include', 'predicate'];
+
 /** As the server has them in schema/catalog/src/sdl/directive.rs, which a unit test compares. */
 export const DIRECTIVES: Directive[] = [
   {
@@ -25,8 +27,18 @@ export const DIRECTIVES: Directive[] = [
     info: 'Stores its values as records.',
     args: ['plural', 'name', 'operations'],
   },
-  { name: 'unique', on: ['type', 'field'], info: 'No two records may have the same value.', args: ['fields', 'name'] },
-  { name: 'index', on: ['type', 'field'], info: 'Makes filtering and sorting by it fast.', args: ['fields', 'name'] },
+  {
+    name: 'unique',
+    on: ['type', 'field'],
+    info: 'No two records may have the same value.',
+    args: ['fields', 'name', 'constraint', 'deferrable', ...INDEX_IN_SQL],
+  },
+  {
+    name: 'index',
+    on: ['type', 'field'],
+    info: 'Makes filtering and sorting by it fast.',
+    args: ['fields', 'name', 'using', ...INDEX_IN_SQL],
+  },
   {
     name: 'relation',
     on: ['field'],
@@ -39,14 +51,14 @@ export const DIRECTIVES: Directive[] = [
     on: ['field'],
     given: '(value: )',
     info: 'The value when none is given.',
-    args: ['value', 'now'],
+    args: ['value', 'now', 'uuid', 'json', 'key', 'sql'],
   },
   {
     name: 'check',
     on: ['type', 'field'],
     given: '(expr: {  })',
     info: 'A rule that every record must satisfy.',
-    args: ['expr', 'message'],
+    args: ['expr', 'message', 'sql', 'condition'],
   },
   { name: 'autoIncrement', on: ['field'], info: 'Counts up with every record.', args: ['start'] },
   { name: 'updatedAt', on: ['field'], info: 'The time of the last change.', args: [] },
@@ -57,7 +69,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['field'],
     given: '(expr: "")',
     info: 'Calculated from other fields.',
-    args: ['expr', 'stored'],
+    args: ['expr', 'stored', 'sql'],
   },
   {
     name: 'precision',
@@ -127,7 +139,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['type', 'field'],
     given: '(name: "")',
     info: 'Names its table and its primary key in SQL. On a many-to-many relation, names the table of its links.',
-    args: ['name', 'key'],
+    args: ['name', 'schema', 'key'],
   },
   {
     name: 'column',
@@ -141,7 +153,35 @@ export const DIRECTIVES: Directive[] = [
     on: ['enum', 'value'],
     given: '(name: "")',
     info: 'The name of an enum, or the text of one of its values, in SQL.',
+    args: ['name', 'schema'],
+  },
+  {
+    name: 'foreignKey',
+    on: ['field'],
+    given: '(name: "")',
+    info: 'The constraint of a reference in SQL: its name, when it is checked, and what a change of the key does.',
+    args: ['name', 'onUpdate', 'deferrable', 'matchFull', 'types'],
+  },
+  {
+    name: 'sequence',
+    on: ['field', 'schema'],
+    given: '(name: "")',
+    info: 'The sequence behind @autoIncrement in SQL: its name, its kind and its bounds.',
+    args: ['name', 'kind', 'schema', 'bytes', 'start', 'min', 'max', 'cache'],
+  },
+  {
+    name: 'sqlSchema',
+    on: ['schema'],
+    given: '(name: "")',
+    info: 'Declares an SQL schema other than public.',
     args: ['name'],
+  },
+  {
+    name: 'convert',
+    on: ['field'],
+    given: '(from: [""])',
+    info: 'Fills a new reference from the key values in removed fields, or new fields from a removed reference.',
+    args: ['from'],
   },
 ];
 
@@ -150,7 +190,7 @@ export const SCALARS =
 const OPERATIONS = ['READ', 'CREATE', 'UPDATE', 'DELETE', 'LINK', 'SUBSCRIBE', 'HISTORY'];
 const DURATIONS = ['PT1H', 'P1D', 'P7D', 'P30D', 'P90D', 'P365D'];
 const ON_DELETE = ['RESTRICT', 'CASCADE', 'SET_NULL'];
-const COLUMN_TYPES = ['smallint', 'real', 'timestamp', 'time', 'json'];
+const COLUMN_TYPES = 'smallint real numeric varchar char timestamp timestamptz time json jsonb enum'.split(' ');
 const STRINGS_AND_COMMENTS = /"""[\s\S]*?"""|"(?:\\.|[^"\\\n])*"|#.*/g;
 
 /** Names of the types that a text declares. */

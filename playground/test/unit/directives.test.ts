@@ -3,7 +3,7 @@
 import { CompletionContext } from '@codemirror/autocomplete';
 import { EditorState } from '@codemirror/state';
 import { expect, test, vi } from 'vitest';
-import columnTypes from '../../../schema/catalog/src/catalog/table.rs?raw';
+import columnTypes from '../../../schema/catalog/src/catalog/column_type.rs?raw';
 import rules from '../../../schema/catalog/src/sdl/directive.rs?raw';
 
 vi.stubGlobal('document', { querySelector: () => null });
