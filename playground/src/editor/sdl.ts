@@ -160,7 +160,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['field'],
     given: '(name: "")',
     info: 'The constraint of a reference in SQL: its name, when it is checked, and what a change of the key does.',
-    args: ['name', 'onUpdate', 'deferrable', 'matchFull', 'types'],
+    args: ['name', 'onUpdate', 'deferrable', 'matchFull', 'order', 'types'],
   },
   {
     name: 'sequence',
