@@ -10,6 +10,7 @@ export interface Quotas {
   requestsPerSecond: number | null;
   concurrency: number | null;
   cost: string | null;
+  sessions: number | null;
 }
 
 export interface Database {
@@ -27,7 +28,8 @@ export const isActive = (database: Database): boolean => database.droppedMicros 
 const ask = <T>(query: string, variables?: Record<string, unknown>) => admin<T>(query, variables, undefined, MAIN);
 
 export async function loadDatabases(): Promise<Database[]> {
-  const fields = 'name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost }';
+  const fields =
+    'name createdMicros droppedMicros purgeMicros quotas { bytes requestsPerSecond concurrency cost sessions }';
   return (await ask<{ databases: Database[] }>(`{ databases { ${fields} } }`)).databases;
 }
 

@@ -121,11 +121,13 @@ describe('overview, databases and palette', () => {
     await dialog.getByText('without separators').waitFor();
     await watched.accessible('quotas');
     await dialog.getByLabel('Requests a second').fill('1000');
+    await dialog.getByLabel('SQL sessions').fill('20');
     await page.keyboard.press('Enter');
     await card(page, 'blog').getByText('2.0 GB').waitFor();
-    const { databases } = await server.admin('{ databases { name quotas { bytes requestsPerSecond cost } } }');
+    const { databases } = await server.admin('{ databases { name quotas { bytes requestsPerSecond cost sessions } } }');
     assert.deepEqual(databases.find(one => one.name === 'blog').quotas, {
       bytes: '2000000000',
+      sessions: 20,
       requestsPerSecond: 1000,
       cost: null,
     });

@@ -10,6 +10,7 @@ export const QUOTAS = [
   { name: 'requestsPerSecond', label: 'Requests a second', hint: 'on each node' },
   { name: 'concurrency', label: 'Concurrent operations', hint: 'on each node' },
   { name: 'cost', label: 'Cost of an operation', hint: 'as its plan estimates it' },
+  { name: 'sessions', label: 'SQL sessions', hint: 'on each node' },
 ] as const;
 
 export type QuotaName = keyof Quotas;
