@@ -170,6 +170,12 @@ test('a form says what a field holds that is not given, and only where it is not
     updatedAt: 'default: now',
   });
   expect(defaultsOf('', 'Customer').get('country')).toBeUndefined();
+  const fields = 'a: UUID! @default(uuid: true) b: JSON! @default(json: "[1]") c: A! @default(key: { n: 1 })';
+  expect([...defaultsOf(`type A @collection { ${fields} }`, 'A').values()].slice(1)).toEqual([
+    'default: a random UUID',
+    'default: [1]',
+    'default: {n: 1}',
+  ]);
 });
 
 test('records are called by the field that names them, else by their first text', () => {

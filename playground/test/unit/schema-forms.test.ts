@@ -229,3 +229,28 @@ test('comments that name options of the command line become hints', () => {
     ],
   });
 });
+
+test('a form keeps the defaults that DDL writes, and replaces them whole', () => {
+  const typeWith = (field: string) => `extend schema @sqlSchema(name: "s")\ntype A @collection { id: ID! ${field} }`;
+  for (const [type, preset] of [
+    ['UUID', 'uuid: true'],
+    ['JSON', 'json: "{\\"max-age\\": 60}"'],
+    ['A', 'key: { name: "Inbox" }'],
+  ] as const) {
+    const sdl = typeWith(`a: ${type} @default(${preset}, sql: "old")`);
+    const place = placeOf(sdl, 'A.a');
+    expect(fieldValues(place).preset).toBe(preset);
+    expect(fieldProblems(place, fieldValues(place)).preset).toBeUndefined();
+    expect(withField(sdl, 'A.a', {})).toBe(sdl);
+    expect(withField(sdl, 'A.a', { type: 'Int', preset: '1' })).toBe(typeWith('a: Int @default(value: 1)'));
+    expect(withField(typeWith(`a: ${type}`), 'A.a', { preset })).toBe(typeWith(`a: ${type} @default(${preset})`));
+  }
+  expect(withField(typeWith('a: String @default(value: "x", sql: "old")'), 'A.a', { preset: 'key: y' })).toBe(
+    typeWith('a: String @default(value: "key: y")'),
+  );
+});
+
+test('a field that is no longer unique loses each of its keys', () => {
+  const sdl = 'type A @collection { id: ID! a: Int @unique(sql: "one") @unique(sql: "two") @hidden }';
+  expect(withField(sdl, 'A.a', { unique: false })).toBe('type A @collection { id: ID! a: Int @hidden }');
+});

@@ -216,8 +216,10 @@ export function defaultsOf(sdl: string, type: string): ReadonlyMap<string, strin
   const found = new Map([['id', 'set by the database']]);
   for (const { name, directives = [] } of fields) {
     const of = (directive: string) => directives.find(one => one.name.value === directive);
-    const value = of('default')?.arguments?.find(one => one.name.value === 'value')?.value;
+    const given = (wanted: string) => of('default')?.arguments?.find(one => one.name.value === wanted)?.value;
+    const [value, uuid] = [given('value') ?? given('json') ?? given('key'), given('uuid')];
     if (value) found.set(name.value, `default: ${value.kind === Kind.STRING ? value.value : print(value)}`);
+    else if (uuid?.kind === Kind.BOOLEAN && uuid.value) found.set(name.value, 'default: a random UUID');
     else if (of('default') || of('updatedAt')) found.set(name.value, 'default: now');
     else if (of('autoIncrement')) found.set(name.value, 'next number');
   }

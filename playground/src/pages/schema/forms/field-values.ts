@@ -20,6 +20,7 @@ import {
   directiveText,
   quoted,
   remove,
+  removeDirective,
   replace,
   type Splice,
   setDescription,
@@ -36,7 +37,10 @@ export interface FieldValues {
   required: boolean;
   unique: boolean;
   index: boolean;
-  /** As it is typed: a text without quotes, `now` for the time of the write. Empty for none. */
+  /**
+   * As it is typed: a text without quotes, `now` for the time of the write. Any other default is its
+   * argument, such as `uuid: true`. Empty for none.
+   */
   preset: string;
   /** The field on the other side of a relation; empty for none. */
   inverse: string;
@@ -88,10 +92,26 @@ export function fieldValues({ outline, type, field }: FieldPlace): FieldValues {
   };
 }
 
+const RANDOM_UUID = 'uuid: true';
+/** A default that is written as its argument. */
+const ARGUMENT = /^(uuid(?=: true$)|json|key): (.+)$/s;
+/** A new default replaces all of these: `sql` is the old one in other words. */
+const NO_DEFAULT = {
+  value: undefined,
+  now: undefined,
+  uuid: undefined,
+  json: undefined,
+  key: undefined,
+  sql: undefined,
+};
+
 function presetOf(field: DeclaredField): string {
   const directive = directiveOf(field, 'default');
   const value = argumentOf(directive, 'value');
-  if (!value) return directive ? 'now' : '';
+  if (!value) {
+    const other = directive?.arguments?.find(one => ARGUMENT.test(`${one.name.value}: ${sourceOf(one.value)}`));
+    return other ? `${other.name.value}: ${sourceOf(other.value)}` : directive ? 'now' : '';
+  }
   if (value.kind !== Kind.STRING || !isText(field)) return sourceOf(value);
   // An empty input is no default.
   return value.value || '""';
@@ -100,8 +120,10 @@ function presetOf(field: DeclaredField): string {
 function defaultOf(values: FieldValues): Arguments | undefined {
   const { preset } = values;
   if (preset === '') return undefined;
-  if (preset === 'now' && isTime(values)) return { now: 'true', value: undefined };
-  return { now: undefined, value: isText(values) && preset !== '""' ? quoted(preset) : preset.trim() };
+  if (preset === 'now' && isTime(values)) return { ...NO_DEFAULT, now: 'true' };
+  const [, name, value] = ARGUMENT.exec(preset) ?? [];
+  if (name && (preset === RANDOM_UUID || !isText(values))) return { ...NO_DEFAULT, [name]: value };
+  return { ...NO_DEFAULT, value: isText(values) && preset !== '""' ? quoted(preset) : preset.trim() };
 }
 
 /** Why a text is no GraphQL value, if it is none. A comment in it could hide what follows it in the schema. */
@@ -116,7 +138,7 @@ export function valueProblem(text: string): string | undefined {
 export function fieldProblems({ outline, type, field }: FieldPlace, values: FieldValues): Problems {
   const others = (of: DeclaredType | undefined, own: DeclaredField | undefined) =>
     (of?.fields ?? []).filter(one => one !== own).map(one => one.name);
-  const preset = defaultOf(values)?.value;
+  const preset = Object.values(defaultOf(values) ?? {}).find(one => one !== undefined);
   const problems: Problems = {
     name: nameProblem(values.name, others(type, field)),
     preset: preset === undefined ? undefined : valueProblem(preset),
@@ -203,7 +225,10 @@ export function changeField(place: FieldPlace, field: DeclaredField, values: Fie
     if (inverse) splices.push(...remove(inverse.node));
   }
   for (const flag of ['unique', 'index'] as const) {
-    if (values[flag] !== before[flag]) splices.push(...setDirective(field, flag, values[flag] ? {} : undefined));
+    if (values[flag] === before[flag]) continue;
+    // With names in SQL, a field can have several.
+    const present = field.directives?.filter(one => one.name.value === flag) ?? [];
+    splices.push(...(values[flag] ? setDirective(field, flag, {}) : present.flatMap(removeDirective)));
   }
   if (values.preset !== before.preset || isText(values) !== isText(before))
     splices.push(...setDirective(field, 'default', defaultOf(values)));
