@@ -163,7 +163,7 @@ for (const { scheme, width } of LOOKS) {
       await inspect('sql-error');
 
       const stock = async () => (await server.data('{ product(by: { sku: "ZZ-14" }) { stock } }')).product.stock;
-      await run("UPDATE products SET stock = 7 WHERE sku = 'ZZ-14'; CREATE INDEX ON products (stock)");
+      await run("UPDATE products SET stock = 7 WHERE sku = 'ZZ-14'; SELECT 1 / 0");
       await button('Run and write').click();
       await page.getByText('are rolled back').waitFor();
       await run("UPDATE products SET stock = 7 WHERE sku = 'ZZ-14' RETURNING '<b>done</b>'");

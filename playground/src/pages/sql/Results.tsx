@@ -100,7 +100,7 @@ function Messages({ reply: { error, notices, results }, onError }: { reply: SqlR
               Show where
             </button>
           )}
-          {hasWritten && <span class="muted">Rows that were written since the last COMMIT are rolled back.</span>}
+          {hasWritten && <span class="muted">Changes since the last COMMIT are rolled back.</span>}
         </p>
       )}
       {notices.map((notice, at) => (
