@@ -18,6 +18,7 @@ export interface SqlColumn {
 }
 
 export interface SqlTable {
+  schema: string;
   name: string;
   collection: string;
   /** The many-to-many field of the collection, if the table holds its links. */

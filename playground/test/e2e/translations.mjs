@@ -42,7 +42,7 @@ export const READS = [
     `{ customers(where: { preferences: { path: ["deliverTo"], eq: "neighbour" } }) { ${NAMES} } }`,
     { SQL: /preferences/ },
   ],
-  ['{ orders(orderBy: { status: ASC }) { nodes { number } } }', { SQL: /sorts status differently/ }],
+  ['{ orders(orderBy: { status: ASC }) { nodes { number } } }'],
   [`{ products(last: 2) { ${TITLES} } }`, { SQL: /last/ }],
   ['{ products(first: 2) { nodes { called: title } } }', { REST: /aliases/ }],
   ['{ orders { nodes { lines(first: 1) { nodes { quantity } } } } }', { REST: /inside another/, SQL: /flat rows/ }],

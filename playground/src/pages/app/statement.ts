@@ -209,8 +209,9 @@ class Table {
     const isNullable = column.nullable || source !== this.source;
     // By default SQL sorts nulls as the greatest value.
     const nulls = isNullable && nullsFirst !== descending ? ` NULLS ${nullsFirst ? 'FIRST' : 'LAST'}` : '';
-    if (column.isOrdered || column.type === 'boolean') return source.name(column) + direction + nulls;
-    if (rest.join() !== 'id') throw new NoSnippet(`SQL sorts ${path.join('.')} differently: as text.`);
+    if (column.isOrdered || column.type === 'boolean' || kindOf() === 'enum')
+      return source.name(column) + direction + nulls;
+    if (rest.join() !== 'id') throw new NoSnippet(`An order by ${path.join('.')} is not translated.`);
     this.notes.push(
       'decode(…) sorts by id as GraphQL does, but cannot use an index. Remove it if any order of equal rows will do.',
     );

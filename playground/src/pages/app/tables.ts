@@ -2,7 +2,7 @@
 
 import type { SqlColumn, SqlTable } from '../../api/sql';
 import { type Collection, fieldNamed } from '../../collection';
-import { identifier, sqlText } from '../sql/names';
+import { identifier, sqlText, tableName } from '../sql/names';
 import type { Api } from './call';
 import { NoSnippet } from './request';
 import { Digits, json, type Value } from './value';
@@ -58,7 +58,7 @@ export class Source {
   ) {}
 
   get from(): string {
-    return `${identifier(this.table.name)}${MARK} ${this.alias}${MARK}`;
+    return `${tableName(this.table)}${MARK} ${this.alias}${MARK}`;
   }
 
   find(path: readonly string[]): SqlColumn | undefined {
@@ -104,15 +104,16 @@ export class Source {
   }
 }
 
+const JSON_TYPE = /^jsonb?(\[\])?$/;
 const NUMERIC = /^(smallint|integer|bigint|numeric|real|double)/;
 
 /** A value of GraphQL as a literal for a column of this type. */
 export function sqlLiteral(value: Value, type: string): string {
   if (value === null) return 'NULL';
-  const text = type.startsWith('json') ? json(value) : value instanceof Digits ? value.text : String(value);
+  const text = JSON_TYPE.test(type) ? json(value) : value instanceof Digits ? value.text : String(value);
   if (text.includes(MARK)) throw new NoSnippet('A text in SQL cannot hold the character NUL.');
   if (value === '$user.id') throw new NoSnippet('SQL has no signed-in user for $user.id.');
-  if (type.startsWith('json')) return sqlText(text);
+  if (JSON_TYPE.test(type)) return sqlText(text);
   if (Array.isArray(value)) return `ARRAY[${value.map(one => sqlLiteral(one, type.slice(0, -2))).join(', ')}]::${type}`;
   if (typeof value === 'boolean') return text.toUpperCase();
   if (type === 'bytea') return `decode(${sqlText(text)}, 'base64')`;

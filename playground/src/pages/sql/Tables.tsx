@@ -5,7 +5,7 @@ import type { SqlCatalog, SqlTable } from '../../api/sql';
 import { type Count, countText, useCounts } from '../../state/counts';
 import type { Loaded } from '../../ui/useLoaded';
 import { matches } from '../query/shelf';
-import { identifier } from './names';
+import { bySchema, tableLabel, tableName } from './names';
 
 interface Props {
   catalog: Loaded<SqlCatalog>;
@@ -20,13 +20,15 @@ const FIRST_TABLE = `CREATE TABLE notes (
   done BOOLEAN NOT NULL DEFAULT false
 );`;
 
-export const sampleOf = ({ name }: SqlTable): string => `SELECT * FROM ${identifier(name)} LIMIT 100;`;
+export const sampleOf = (table: SqlTable): string => `SELECT * FROM ${tableName(table)} LIMIT 100;`;
 
 export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
   const [search, setSearch] = useState('');
   const counts = useCounts();
   if (!value) return <p class={error ? 'pad bad' : 'pad muted'}>{error ?? 'Loading'}</p>;
-  const found = value.tables.filter(one => matches(search, [one.name, ...one.columns.map(column => column.name)]));
+  const found = bySchema(value.tables).filter(one =>
+    matches(search, [tableLabel(one), ...one.columns.map(column => column.name)]),
+  );
   return (
     <>
       <div class="bar small">
@@ -42,7 +44,7 @@ export function Tables({ catalog: { value, error }, onInsert, onRead }: Props) {
       <div class="grow scroll" role="region" aria-label="List of tables" tabIndex={0}>
         <ul class="sql-tables">
           {found.slice(0, TABLES_SHOWN_MAX).map(table => (
-            <Table key={table.name} table={table} rows={counts.get(table.collection)} onRead={onRead} />
+            <Table key={tableName(table)} table={table} rows={counts.get(table.collection)} onRead={onRead} />
           ))}
         </ul>
         {found.length > TABLES_SHOWN_MAX && (
@@ -81,7 +83,7 @@ function Table({ table, rows, onRead }: { table: SqlTable; rows?: Count; onRead(
           type="button"
           class="sql-open"
           aria-expanded={isOpen}
-          aria-label={`Columns of ${table.name}`}
+          aria-label={`Columns of ${tableLabel(table)}`}
           onClick={() => setOpen(!isOpen)}
         />
         <button
@@ -90,7 +92,7 @@ function Table({ table, rows, onRead }: { table: SqlTable; rows?: Count; onRead(
           title={sampleOf(table)}
           onClick={() => onRead(sampleOf(table))}
         >
-          {table.name}
+          {tableLabel(table)}
         </button>
         {table.linkField ? <span class="badge">links</span> : <span class="muted number">{countText(rows)}</span>}
       </div>

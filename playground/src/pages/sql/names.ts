@@ -1,5 +1,10 @@
 //! Names and texts as SQL writes them.
 
+import type { SqlTable } from '../../api/sql';
+
+/** The schema whose tables need no qualifier. */
+export const DEFAULT_SCHEMA = 'public';
+
 /** The words that PostgreSQL's `quote_ident` quotes. */
 const KEYWORDS = new Set(
   `all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean both case cast
@@ -15,5 +20,19 @@ const KEYWORDS = new Set(
 
 export const identifier = (name: string): string =>
   /^[a-z_][a-z0-9_]*$/.test(name) && !KEYWORDS.has(name) ? name : `"${name.replaceAll('"', '""')}"`;
+
+const pathOf = ({ schema, name }: SqlTable): string[] => (schema === DEFAULT_SCHEMA ? [name] : [schema, name]);
+
+/** A table's name in a statement. */
+export const tableName = (table: SqlTable): string => pathOf(table).map(identifier).join('.');
+
+/** A table's name in a list: without quotes. */
+export const tableLabel = (table: SqlTable): string => pathOf(table).join('.');
+
+/** The tables of the default schema first, then those of each other schema. */
+export function bySchema(tables: readonly SqlTable[]): SqlTable[] {
+  const rank = ({ schema }: SqlTable) => (schema === DEFAULT_SCHEMA ? '' : schema);
+  return tables.toSorted((a, b) => rank(a).localeCompare(rank(b)));
+}
 
 export const sqlText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
