@@ -7,7 +7,7 @@ use super::revision::Revision;
 use super::violation;
 use super::working_set::WorkingSet;
 use crate::TransactionError;
-use crate::catalog::{Catalog, Collection, Field, ForeignKey, ReferentialAction, foreign_keys};
+use crate::catalog::{Catalog, Collection, Field, FieldKind, ForeignKey, ReferentialAction, foreign_keys};
 use crate::input_path::InputPath;
 use crate::view::IndexRef;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +28,14 @@ pub(super) fn is_guarded(catalog: &Catalog, collection: CollectionId, changed: &
     })
 }
 
+/// Those of the fields `changed` whose values a revision removes. A reference cannot follow them: it would read as null
+/// and still be there.
+pub(super) fn emptied(revision: &Revision<'_>, changed: &[FieldId]) -> Vec<FieldId> {
+    let is_reference = |id| revision.collection.field(id).is_some_and(|it| matches!(it.kind, FieldKind::ToOne { .. }));
+    let is_null = |id| matches!(revision.document().field(id), ValueRef::Null);
+    changed.iter().copied().filter(|id| is_null(*id) && !is_reference(*id)).collect()
+}
+
 /// The references that become null once a revision, which changes the fields `changed`, is written.
 ///
 /// # Errors
@@ -40,11 +48,18 @@ pub(super) fn plan<'f>(
 ) -> BoxFuture<'f, Result<Vec<Cleared>, TransactionError>> {
     Box::pin(async move {
         let (catalog, written) = (working_set.catalog, revision.cell());
+        let emptied = emptied(revision, &changed);
         let (mut ahead, mut cleared, mut count) =
             (vec![(revision.collection.id, vec![revision.id], changed)], Vec::new(), 0);
         while let Some((target, ids, changed)) = ahead.pop() {
             for (key, field) in Vec::from_iter(referring(catalog, target, &changed)) {
-                let (holder, action) = (key.collection.id, field.on_update());
+                let holder = key.collection.id;
+                let loses_key = target == revision.collection.id
+                    && field.referenced_key(catalog).iter().any(|part| emptied.contains(part));
+                let action = match field.on_update() {
+                    ReferentialAction::Cascade if loses_key => ReferentialAction::Restrict,
+                    action => action,
+                };
                 if action == ReferentialAction::Cascade && !is_guarded(catalog, holder, &[field.id]) {
                     continue;
                 }

@@ -37,6 +37,10 @@ impl Revision<'_> {
         Cell { version: UNCOMMITTED, value: self.document.as_slice().into() }
     }
 
+    pub(super) fn document(&self) -> Document<'_> {
+        Document::trusted(&self.document)
+    }
+
     /// The revision of a new record, as one that was created by an earlier commit.
     pub(super) fn created_at(mut self, version: Version) -> Result<Self, TransactionError> {
         let document = Document::trusted(&self.document);
@@ -153,7 +157,9 @@ impl<'a> WorkingSet<'a> {
             self.deferred.refuse(failure);
         }
         let changed = if self.keeps_keys { Vec::new() } else { revision.changed_keys.clone() };
-        let is_guarded = !changed.is_empty() && key_change::is_guarded(self.catalog, revision.collection.id, &changed);
+        let is_guarded = !changed.is_empty()
+            && (key_change::is_guarded(self.catalog, revision.collection.id, &changed)
+                || !key_change::emptied(&revision, &changed).is_empty());
         let cleared = if is_guarded { key_change::plan(self, &revision, changed, path).await? } else { Vec::new() };
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");

@@ -28,6 +28,13 @@ fn what_sql_declares_holds_in_graphql() {
     assert_eq!(code(&server, "createTeam(data: { no: 3, low: 2, high: 1 })"), "CHECK_VIOLATION");
     assert_eq!(code(&server, "updateTeam(by: { no: 2 }, data: { no: 4, code: \"c\" })"), "");
     assert_eq!(session.rows("SELECT * FROM players"), "1|NULL");
+
+    session.rows("CREATE TABLE fans (code text NOT NULL REFERENCES teams (code) ON UPDATE CASCADE)");
+    session.rows("INSERT INTO fans VALUES ('a')");
+    assert_eq!(code(&server, "updateTeam(by: { no: 1 }, data: { code: null })"), "REFERENCE_VIOLATION");
+    assert_eq!(code(&server, "updateTeam(by: { no: 4 }, data: { code: null })"), "");
+    assert_eq!(code(&server, "updateTeam(by: { no: 1 }, data: { code: \"d\" })"), "");
+    assert_eq!(session.rows("SELECT * FROM fans"), "d");
 }
 
 #[test]
