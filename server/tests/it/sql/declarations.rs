@@ -53,10 +53,10 @@ fn graphql_obeys_the_types_and_gets_the_defaults() {
         assert_eq!(reply["errors"][0]["extensions"]["code"], "CHECK_VIOLATION", "{reply}");
     }
     session.fails("UPDATE notes SET price = 1e30 + 0.01", "0A000");
+    session.run("UPDATE notes SET made = '2024-01-01 12:00', title = 'long'");
     for change in
-        ["price TYPE numeric(5,0)", "price TYPE int", "made TYPE date", "token TYPE char(1) USING token::char(1)"]
+        ["price TYPE numeric(5,0)", "price TYPE int", "made TYPE date", "title TYPE char(1) USING title::char(1)"]
     {
-        session.run("UPDATE notes SET made = '2024-01-01 12:00'");
         session.fails(&format!("ALTER TABLE notes ALTER {change}"), "0A000");
     }
 }
