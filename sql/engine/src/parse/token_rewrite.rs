@@ -63,6 +63,13 @@ pub(super) fn rewrite(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         } else if let Some(operator) = quantified_operator(&token, rest.as_slice()) {
             rest.nth(4);
             vec![operator]
+        } else if is(this, "select")
+            && (previous.is_none() || follows(&[Token::SemiColon, Token::LParen]))
+            && next.is_none_or(|next| [Token::SemiColon, Token::RParen].contains(&next.token))
+        {
+            // The parser reads an empty select list only before `FROM`.
+            let one_row = [Token::LParen, word("SELECT"), word("NULL"), Token::RParen, word("AS"), word("one_row")];
+            [word("SELECT"), word("FROM")].into_iter().chain(one_row).collect()
         } else if is(this, "isnull") && !is(previous, "as") && !follows(&[Token::Period]) {
             vec![word("IS"), word("NULL")]
         } else if (is(this, "only") && is(previous, "from join update"))
