@@ -21,7 +21,7 @@ pub(crate) struct WriteStatement {
 }
 
 enum Part {
-    Write(Write),
+    Write(Box<Write>),
     Query(Query),
 }
 
@@ -48,7 +48,7 @@ impl WriteStatement {
     /// Binds a statement for which [`is_write`] holds.
     pub fn bind(statement: &Statement, schema: &Schema, binder: &mut Binder<'_>) -> Result<WriteStatement> {
         let Statement::Query(query) = statement else {
-            return Ok(WriteStatement { parts: vec![(Part::Write(Write::bind(statement, schema, binder)?), None)] });
+            return Ok(WriteStatement { parts: vec![(Part::Write(Box::new(Write::bind(statement, schema, binder)?)), None)] });
         };
         let mut inner = Vec::new();
         if let Some(with) = &query.with {
@@ -62,11 +62,11 @@ impl WriteStatement {
                 }
                 let write = Write::bind(statement, schema, binder)?;
                 let supplied = binder.with_rows(cte, write.columns())?;
-                inner.push((Part::Write(write), Some(supplied)));
+                inner.push((Part::Write(Box::new(write)), Some(supplied)));
             }
         }
         let main = match write_of(query) {
-            Some(statement) => Part::Write(Write::bind(statement, schema, binder)?),
+            Some(statement) => Part::Write(Box::new(Write::bind(statement, schema, binder)?)),
             None => Part::Query(binder.query_after_with(query)?),
         };
         // As in PostgreSQL, the writes whose rows nothing reads run last, in reverse order.
