@@ -55,3 +55,10 @@ fn valid_statements_run_or_are_refused_and_only_invalid_ones_are_syntax_errors()
         session.run("ROLLBACK");
     }
 }
+
+#[test]
+fn a_dump_is_warned_of_the_data_that_sql_does_not_show() {
+    let server = SqlServer::with("type Note @collection { id: ID! text: String secret: String @hidden }", "");
+    let answer = server.session("").query("SET row_security = off");
+    assert_eq!(answer.report(b'N', b'M'), "SQL does not show Note.secret");
+}
