@@ -268,6 +268,8 @@ fn links(catalog: &Catalog, collection: &Collection, field: &Field) -> Option<Sk
 fn name_foreign_keys(catalog: &Catalog, tables: &mut [Table]) {
     let of_records = tables.iter().enumerate().filter(|(_, table)| table.links.is_none());
     let positions: BTreeMap<CollectionId, usize> = of_records.map(|(at, table)| (table.collection, at)).collect();
+    // A key may be a foreign key itself, of a later table. No chain of them is a cycle, so this ends.
+    while type_references(catalog, tables, &positions) {}
     for at in 0..tables.len() {
         let mut keys = std::mem::take(&mut tables[at].foreign_keys);
         let wanted = |key: &ForeignKey| {
@@ -283,17 +285,34 @@ fn name_foreign_keys(catalog: &Catalog, tables: &mut [Table]) {
             let declared = mapping_of(catalog, table, key);
             key.name = name;
             key.target_table.clone_from(&target.name);
-            for (place, (column, shown)) in key.columns.iter().zip(shown).enumerate() {
-                let sql = &mut tables[at].columns[*column].sql;
-                let own = declared.and_then(|it| engine::parse_type(it.types.get(place)?).ok());
-                let own = own.filter(|(ty, _)| can_refer(*ty, shown.ty));
-                (sql.ty, sql.modifier) = own.unwrap_or((shown.ty, shown.modifier));
-                key.target_columns.push(shown.name);
-            }
+            key.target_columns.extend(shown.into_iter().map(|column| column.name));
             reorder(key, declared.map_or(&[], |it| &it.order));
         }
         tables[at].foreign_keys = keys;
     }
+}
+
+/// Gives the columns of foreign keys their declared types, or else those of their keys. Returns whether one has changed.
+fn type_references(catalog: &Catalog, tables: &mut [Table], positions: &BTreeMap<CollectionId, usize>) -> bool {
+    let mut changes = Vec::new();
+    for (at, table) in tables.iter().enumerate() {
+        for key in &table.foreign_keys {
+            let (declared, target) = (mapping_of(catalog, table, key), &tables[positions[&key.target]]);
+            for (place, column) in key.columns.iter().enumerate() {
+                let (sql, shown) = (&table.columns[*column].sql, &shown_column(&table.columns[*column], target).sql);
+                let own = declared.and_then(|it| engine::parse_type(it.types.get(place)?).ok());
+                let wanted = own.filter(|(ty, _)| can_refer(*ty, shown.ty)).unwrap_or((shown.ty, shown.modifier));
+                if wanted != (sql.ty, sql.modifier) {
+                    changes.push((at, *column, wanted));
+                }
+            }
+        }
+    }
+    for (at, column, wanted) in &changes {
+        let sql = &mut tables[*at].columns[*column].sql;
+        (sql.ty, sql.modifier) = *wanted;
+    }
+    !changes.is_empty()
 }
 
 /// Whether a column of one type can hold the values of a key of another.

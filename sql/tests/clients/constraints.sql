@@ -132,6 +132,10 @@ ALTER TABLE k_picks ALTER n TYPE double precision
 INSERT INTO k_picks (n) VALUES (1) RETURNING size
 SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'k_picks'::regclass
 DROP TABLE k_picks
+CREATE TABLE k_top (a bigint UNIQUE, b int)
+CREATE TABLE k_middle (a int UNIQUE REFERENCES k_top (a))
+ALTER TABLE k_top ADD FOREIGN KEY (b) REFERENCES k_middle (a)
+DROP TABLE k_top, k_middle
 ALTER TABLE k_uses DROP CONSTRAINT k_uses_size_fkey, DROP CONSTRAINT k_uses_code_fkey
 ALTER TABLE k_uses ALTER size SET NOT NULL, ADD FOREIGN KEY (code, size) REFERENCES k_parts (code, size)
 INSERT INTO k_uses VALUES ('s', 'cd', 1, 2)
