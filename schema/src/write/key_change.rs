@@ -28,12 +28,55 @@ pub(super) fn is_guarded(catalog: &Catalog, collection: CollectionId, changed: &
     })
 }
 
-/// Those of the fields `changed` whose values a revision removes. A reference cannot follow them: it would read as null
-/// and still be there.
-pub(super) fn emptied(revision: &Revision<'_>, changed: &[FieldId]) -> Vec<FieldId> {
-    let is_reference = |id| revision.collection.field(id).is_some_and(|it| matches!(it.kind, FieldKind::ToOne { .. }));
-    let is_null = |id| matches!(revision.document().field(id), ValueRef::Null);
-    changed.iter().copied().filter(|id| is_null(*id) && !is_reference(*id)).collect()
+/// Whether a revision, which changes the fields `changed`, has a key that a reference to it could not show.
+pub(super) fn is_lost(catalog: &Catalog, revision: &Revision<'_>, changed: &[FieldId]) -> bool {
+    referring(catalog, revision.collection.id, changed)
+        .any(|(_, field)| !can_show(catalog, field, revision.collection, revision.document()))
+}
+
+/// Whether a reference shows a key that some record might have no value for, or a wider one than its columns hold.
+pub(super) fn is_selective(field: &Field) -> bool {
+    !own_types(field).is_empty() || field.column.as_ref().is_some_and(|column| !column.references.is_empty())
+}
+
+/// Refuses the new references of a revision whose columns cannot show the keys of their targets.
+pub(super) async fn check_connected(
+    working_set: &mut WorkingSet<'_>,
+    revision: &Revision<'_>,
+    path: &InputPath<'_>,
+) -> Result<(), TransactionError> {
+    for (field, target, id) in revision.connected.iter().copied() {
+        let is_itself = (target, id) == (revision.collection.id, revision.id);
+        let cell = if is_itself { Some(revision.cell()) } else { working_set.document(target, id).await? };
+        let (catalog, target) = (working_set.catalog, working_set.collection(target));
+        if cell.is_some_and(|cell| !can_show(catalog, field, target, Document::trusted(&cell.value))) {
+            return Err(path.blame(violation::unfit_key(revision.collection, field, target)).into());
+        }
+    }
+    Ok(())
+}
+
+/// Whether the columns of a reference can hold the key of a record. Parts that are references are not followed.
+fn can_show(catalog: &Catalog, field: &Field, target: &Collection, record: Document<'_>) -> bool {
+    let (key, types) = (field.referenced_key(catalog), own_types(field));
+    let is_reference = |id| target.field(id).is_some_and(|part| matches!(part.kind, FieldKind::ToOne { .. }));
+    key.iter().enumerate().filter(|(_, id)| !is_reference(**id)).all(|(at, id)| {
+        let ty = if types.len() == key.len() { types[at].as_str() } else { "" };
+        match (record.field(*id), ty) {
+            (ValueRef::Null, _) => false,
+            (ValueRef::Int(number), "smallint") => i16::try_from(number).is_ok(),
+            (ValueRef::Int(number), "integer") => i32::try_from(number).is_ok(),
+            (ValueRef::String(text), _) => {
+                let length = ty.strip_suffix(')').and_then(|ty| ty.split_once('(')?.1.parse::<usize>().ok());
+                !ty.starts_with("char") || length.is_none_or(|most| text.trim_end_matches(' ').chars().count() <= most)
+            }
+            _ => true,
+        }
+    })
+}
+
+fn own_types(field: &Field) -> &[String] {
+    field.column.as_ref().and_then(|column| column.foreign_key.as_ref()).map_or(&[], |key| &key.types[..])
 }
 
 /// The references that become null once a revision, which changes the fields `changed`, is written.
@@ -48,14 +91,14 @@ pub(super) fn plan<'f>(
 ) -> BoxFuture<'f, Result<Vec<Cleared>, TransactionError>> {
     Box::pin(async move {
         let (catalog, written) = (working_set.catalog, revision.cell());
-        let emptied = emptied(revision, &changed);
         let (mut ahead, mut cleared, mut count) =
             (vec![(revision.collection.id, vec![revision.id], changed)], Vec::new(), 0);
         while let Some((target, ids, changed)) = ahead.pop() {
             for (key, field) in Vec::from_iter(referring(catalog, target, &changed)) {
                 let holder = key.collection.id;
                 let loses_key = target == revision.collection.id
-                    && field.referenced_key(catalog).iter().any(|part| emptied.contains(part));
+                    && ids == [revision.id]
+                    && !can_show(catalog, field, revision.collection, revision.document());
                 let action = match field.on_update() {
                     ReferentialAction::Cascade if loses_key => ReferentialAction::Restrict,
                     action => action,

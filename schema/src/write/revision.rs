@@ -10,7 +10,7 @@ use crate::view::{EntryKey, UNCOMMITTED};
 use crate::{ApiError, Code, TransactionError, compute};
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
 use vivarium_storage::{
-    Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, Version,
+    Cell, CollectionId, Document, DocumentBuilder, DocumentId, Error, FieldId, IndexId, Key, Value, ValueRef, Version,
 };
 
 /// The next version of a record, checked for everything except uniqueness.
@@ -24,6 +24,8 @@ pub(super) struct Revision<'c> {
     removed: Vec<(Key, &'c Index)>,
     /// The fields of unique keys whose values it changes.
     changed_keys: Vec<FieldId>,
+    /// The references that it sets and that cannot show every key, with their targets.
+    pub(super) connected: Vec<(&'c Field, CollectionId, DocumentId)>,
     /// The checks that it violates.
     pub(super) broken: Option<ApiError>,
 }
@@ -114,8 +116,16 @@ impl<'a> WorkingSet<'a> {
         let shown = seen.as_deref().map_or(after, Document::trusted);
         self.checks.evaluate((self.catalog, self.view.policy()), collection, shown, path, &mut broken)?;
         let (added, removed, broken) = (Vec::new(), Vec::new(), broken.end().err());
+        let (changed_keys, connected) = (Vec::new(), Vec::new());
         let mut revision =
-            Revision { collection, id, document: Vec::new(), added, removed, changed_keys: Vec::new(), broken };
+            Revision { collection, id, document: Vec::new(), added, removed, changed_keys, connected, broken };
+        for field in collection.fields.iter().filter(|field| key_change::is_selective(field)) {
+            if let (FieldKind::ToOne { target, .. }, ValueRef::Uuid(to)) = (&field.kind, after.field(field.id))
+                && before.is_none_or(|before| !same(before, after, &[field.id]))
+            {
+                revision.connected.push((field, *target, to));
+            }
+        }
         for index in collection.indexes.iter().filter(|index| index.ready || !mutant("concurrent-writes-not-migrated"))
         {
             let of = |document| entries::of_document(self.catalog, self.database, collection, index, id, document);
@@ -156,10 +166,13 @@ impl<'a> WorkingSet<'a> {
             let failure = self.unique_violation(revision.collection, index, &revision.document, path);
             self.deferred.refuse(failure);
         }
+        if !self.keeps_keys && !revision.connected.is_empty() {
+            Box::pin(key_change::check_connected(self, &revision, path)).await?;
+        }
         let changed = if self.keeps_keys { Vec::new() } else { revision.changed_keys.clone() };
         let is_guarded = !changed.is_empty()
             && (key_change::is_guarded(self.catalog, revision.collection.id, &changed)
-                || !key_change::emptied(&revision, &changed).is_empty());
+                || key_change::is_lost(self.catalog, &revision, &changed));
         let cleared = if is_guarded { key_change::plan(self, &revision, changed, path).await? } else { Vec::new() };
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");

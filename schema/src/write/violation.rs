@@ -172,6 +172,15 @@ pub(super) fn key_in_use(target: &Collection, by: Option<(&Collection, &Field)>)
         .with("fields", vec![field.name.clone()])
 }
 
+/// A reference would show a key that is null, or wider than its columns.
+pub(super) fn unfit_key(owner: &Collection, field: &Field, target: &Collection) -> ApiError {
+    let coordinate = format!("{}.{}", owner.name, field.name);
+    let message = format!("{coordinate} cannot refer to this {}: its key is null or does not fit.", target.name);
+    ApiError::new(Code::ReferenceViolation, message)
+        .with("constraint", coordinate)
+        .with("fields", vec![field.name.clone()])
+}
+
 /// True where a filter has a condition for a field.
 pub(super) fn mentions(filter: &Input, name: &str) -> bool {
     match filter {

@@ -35,6 +35,14 @@ fn what_sql_declares_holds_in_graphql() {
     assert_eq!(code(&server, "updateTeam(by: { no: 4 }, data: { code: null })"), "");
     assert_eq!(code(&server, "updateTeam(by: { no: 1 }, data: { code: \"d\" })"), "");
     assert_eq!(session.rows("SELECT * FROM fans"), "d");
+    assert_eq!(code(&server, "createFan(data: { code: { connect: { no: 4 } } })"), "REFERENCE_VIOLATION");
+
+    session.run("CREATE TABLE badges (team_id smallint REFERENCES teams ON UPDATE CASCADE)");
+    session.run("INSERT INTO teams VALUES (40000); INSERT INTO badges VALUES (4)");
+    assert_eq!(code(&server, "createBadge(data: { team: { connect: { no: 40000 } } })"), "REFERENCE_VIOLATION");
+    session.fails("UPDATE teams SET no = 50000 WHERE no = 4", "23503");
+    session.run("UPDATE teams SET no = 5 WHERE no = 4");
+    assert_eq!(session.rows("SELECT * FROM badges"), "5");
 }
 
 #[test]
