@@ -19,7 +19,7 @@ quick: ## Before a commit: format, clippy, and the tests without servers, cluste
 check: ## Everything that CI runs
 	@./.ci/check
 
-long: test-long test-tools test-simulated sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
+long: test-long test-tools drawn-ddl tpch test-simulated sim-long worlds laws fuzz reality upgrade test-deploy packages budgets ## As root, for hours: everything that is too long for CI
 
 # Lints
 
@@ -142,6 +142,13 @@ CASES ?= 100000
 laws: ## CASES=100000: each law of the server and of the clients over that many drawn cases
 	VIVARIUM_LAW_CASES=$(CASES) cargo test --release --locked --workspace --test database --test it -- laws::
 	VIVARIUM_LAW_CASES=$(CASES) VIVARIUM_BINARY=$(or $(CARGO_TARGET_DIR),target)/release/vivarium clients/check.sh
+
+drawn-ddl: binary ## 150 seeds of drawn DDL, transactions and writes, with the catalogs compared with PostgreSQL's
+	SEEDS=150 sql/tests/clients/run.sh $(VIVARIUM_BINARY) test_differential.py
+
+tpch: ## TPC-H's queries beside PostgreSQL: equal answers, CPU time, and growth
+	cargo build --release --locked
+	server/benches/tpch.py $(or $(CARGO_TARGET_DIR),target)/release/vivarium
 
 MINUTES ?= 10
 fuzz: nextest ## MINUTES=10: random input for the parsers of imports, backups and operations; prints the seed of a failure
