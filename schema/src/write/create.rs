@@ -370,7 +370,12 @@ async fn advance_past_given(
     collection: &Collection,
     pending: &[PendingRecord<'_, '_>],
 ) -> Result<(), TransactionError> {
-    for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
+    for field in &collection.fields {
+        // The rules refuse the write only later, and no rollback moves a sequence back.
+        let is_refused = working_set.view.policy().is_some_and(|it| !it.writes(field, AccessOperation::Create));
+        if !working_set.advances_sequence(field) || is_refused {
+            continue;
+        }
         let chosen = drafts(collection, pending).filter(|draft| !draft.numbered.contains(&field.id));
         let numbers = chosen.flat_map(|draft| &draft.values).filter(|(id, _)| *id == field.id);
         let greatest =

@@ -354,6 +354,12 @@ impl<'a> WorkingSet<'a> {
         Ok(revision)
     }
 
+    /// Whether a number that is given for a field advances its sequence. As in PostgreSQL, SQL leaves a `@sequence` to
+    /// `setval`.
+    pub(super) fn advances_sequence(&self, field: &Field) -> bool {
+        field.auto_increment.is_some() && !(self.deferred.is_for_sql() && field.sequence().is_some())
+    }
+
     /// Moves the sequences of `@autoIncrement` fields past numbers that a client gives.
     async fn advance_sequences(
         &mut self,
@@ -361,7 +367,10 @@ impl<'a> WorkingSet<'a> {
         old: &Cell,
         revision: &Revision<'_>,
     ) -> Result<(), TransactionError> {
-        for field in collection.fields.iter().filter(|field| field.auto_increment.is_some()) {
+        for field in &collection.fields {
+            if !self.advances_sequence(field) {
+                continue;
+            }
             let held = |document: &[u8]| Document::trusted(document).field(field.id).to_value();
             if let Value::Int(number) = held(&revision.document)
                 && held(&old.value) != Value::Int(number)
