@@ -130,6 +130,7 @@ impl Export {
             self.to_file(client, (catalog, collection), version, &file)?;
             files.push(file.display().to_string());
         }
+        warn_of_sequences(catalog);
         let option = if self.spreadsheet { "--spreadsheet " } else { "" };
         output::print_info(&format!("Import them with:\n  vivarium import {option}{}", files.join(" ")));
         Ok(())
@@ -165,6 +166,23 @@ impl Export {
             path.display()
         ));
         Ok(())
+    }
+}
+
+/// Says that the files lack the positions of sequences, if there are any.
+fn warn_of_sequences(catalog: &Catalog) {
+    let mut names = Vec::new();
+    for collection in &catalog.collections {
+        let numbered = collection.fields.iter().filter(|it| it.auto_increment.is_some() || it.sequence().is_some());
+        names.extend(numbered.map(|field| format!("{}.{}", collection.name, field.name)));
+    }
+    if !names.is_empty() {
+        output::print_info(&format!(
+            "Warning: the files do not hold the positions of the sequences of {}. After an import into a new database \
+             each continues after its greatest imported number, and may repeat those of deleted records. To keep the \
+             positions, use vivarium backup or pg_dump.",
+            names.join(", ")
+        ));
     }
 }
 
