@@ -205,8 +205,12 @@ fn key_value(
     }
     let value = match field.kind {
         FieldKind::Scalar(scalar) => scalar::coerce(scalar, field.precision, input)
-            // A key that is too long for its SQL type is one that no record has.
-            .map(|value| field.fit(value.clone()).unwrap_or(value))
+            .map(|value| match field.column_type() {
+                // A key that is too long for its SQL type is one that no record has.
+                Some((_, [_, ..])) => field.fit(value.clone()).unwrap_or(value),
+                // Earlier releases have stored a `real` or a `time` as it was given.
+                _ => value,
+            })
             .map_err(|message| path.fail(Code::BadUserInput, format!("{owner}.{name}: {message}"))),
         FieldKind::Enum(id) => enum_value(catalog, id, input, path),
         FieldKind::ToOne { target, .. } => {

@@ -1,6 +1,7 @@
 //! `@column(type:)`: the SQL type of a field, and what its length or precision demands of the field's values.
 //!
-//! Invariant: every stored value has passed [`Field::fit`], whichever API wrote it.
+//! Invariant: every stored value has passed [`Field::fit`], whichever API wrote it. Only a `real`, or a `time` without a
+//! precision, may hold a value of an earlier release that has not.
 
 use super::{Field, FieldKind, Scalar};
 use crate::{Input, scalar};
@@ -14,10 +15,13 @@ pub const DECIMAL_DIGITS_MAX: u32 = 28;
 const LENGTH_MAX: u32 = 10_485_760;
 const NUMERIC_DIGITS_MAX: u32 = 1_000;
 const SECOND_PLACES_MAX: u32 = 6;
+const JSONB_WHOLE_DIGITS_MAX: i64 = 131_072;
+const JSONB_PLACES_MAX: i64 = 16_383;
 /// The year 2000, around which PostgreSQL rounds halves away from zero.
 const ROUNDING_ORIGIN_MICROS: i64 = 946_684_800_000_000;
 /// The beginning of the year 10000, which no DateTime reaches.
 const END_MICROS: i64 = 253_402_300_800_000_000;
+const NO_NUL: &str = "no character U+0000";
 
 /// An SQL type that says more than the field's own type. Catalogs contain the variant names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,11 +130,11 @@ impl Field {
         }
     }
 
-    /// A value, or an element of a list, as the field's SQL type keeps it: a time is rounded, and a text loses the
-    /// spaces at its end that do not count.
+    /// A value, or an element of a list, as the field's SQL type keeps it: a timestamp or a `real` is rounded, and a
+    /// text or a time loses the spaces or zeros at its end that do not count.
     ///
     /// # Errors
-    /// A message, if it is too long or has too many digits.
+    /// A message, if it is too long, has too many digits, or is none that SQL could read or load.
     pub fn fit(&self, value: Value) -> Result<Value, String> {
         let Some((ty, modifiers)) = self.column_type().filter(|_| !mutant("column-type-not-enforced")) else {
             return Ok(value);
@@ -138,13 +142,22 @@ impl Field {
         let refusal = |what: &str| Err(format!("Its SQL type {} takes {what}.", ty.text(modifiers)));
         match (value, modifiers) {
             (Value::DateTime(micros), [places]) => Ok(Value::DateTime(rounded(micros, *places))),
+            // Earlier releases have indexed computed values as they are.
+            (value, []) if self.computed.is_some() && matches!(ty, ColumnType::Real | ColumnType::Time) => Ok(value),
+            (Value::Float(number), _) if ty == ColumnType::Real => match nearest_real(number) {
+                Some(real) => Ok(Value::Float(real)),
+                None => refusal("zero, and magnitudes from 1e-45 to 3.4e38"),
+            },
+            (Value::String(time), []) if ty == ColumnType::Time => Ok(Value::String(shortest_time(time))),
             (Value::String(time), [places]) if ty == ColumnType::Time => {
                 let fraction = time.split_once('.').map_or("", |(_, fraction)| fraction.trim_end_matches('0'));
                 if fraction.len() > *places as usize {
                     return refusal(&format!("at most {places} digits after the point"));
                 }
-                Ok(Value::String(time))
+                Ok(Value::String(shortest_time(time)))
             }
+            (value, _) if ty == ColumnType::Jsonb => outside_jsonb(&value).map_or(Ok(value), refusal),
+            (Value::String(text), _) if ty != ColumnType::Json && text.contains('\0') => refusal(NO_NUL),
             (Value::String(mut text), [length]) => {
                 let significant = text.trim_end_matches(' ').len();
                 let end = text.char_indices().nth(*length as usize).map_or(text.len(), |(end, _)| end);
@@ -179,6 +192,45 @@ impl Field {
             _ => Value::String(uuid.to_string()),
         }
     }
+}
+
+/// The shortest decimal of the nearest `f32`: 0.1, and not 0.10000000149. `None` on overflow or underflow.
+fn nearest_real(number: f64) -> Option<f64> {
+    let real: f32 = format!("{number:e}").parse().ok()?;
+    let is_in_range = real.is_finite() && (real != 0.0 || number == 0.0);
+    format!("{real:e}").parse().ok().filter(|_| is_in_range)
+}
+
+/// A time as SQL writes it, without zeros at the end of its fraction.
+fn shortest_time(mut time: String) -> String {
+    if time.contains('.') && time.ends_with('0') {
+        let trimmed = time.trim_end_matches('0');
+        let length = trimmed.strip_suffix('.').unwrap_or(trimmed).len();
+        time.truncate(length);
+    }
+    time
+}
+
+/// What `jsonb` demands and a JSON value does not meet.
+fn outside_jsonb(value: &Value) -> Option<&'static str> {
+    match value {
+        Value::String(text) => text.contains('\0').then_some(NO_NUL),
+        Value::Bytes(digits) => (!is_numeric(&String::from_utf8_lossy(digits))).then_some("no number that long"),
+        Value::List(items) => items.iter().find_map(outside_jsonb),
+        Value::Map(members) => members
+            .iter()
+            .find_map(|(name, each)| name.contains('\0').then_some(NO_NUL).or_else(|| outside_jsonb(each))),
+        _ => None,
+    }
+}
+
+/// Whether a JSON number is within the range of SQL's `numeric`.
+fn is_numeric(number: &str) -> bool {
+    let (digits, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let length = |digits: &str| i64::try_from(digits.trim_start_matches('-').len()).unwrap_or(i64::MAX);
+    let exponents = length(fraction) - JSONB_PLACES_MAX..=JSONB_WHOLE_DIGITS_MAX - length(whole);
+    exponent.parse::<i64>().is_ok_and(|exponent| exponents.contains(&exponent))
 }
 
 fn rounded(micros: i64, places: u32) -> i64 {

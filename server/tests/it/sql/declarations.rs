@@ -3,6 +3,7 @@
 use super::client::{bind, execute, parse};
 use super::fixture::SqlServer;
 use crate::app::{data, query};
+use crate::instance::cli;
 use serde_json::json;
 
 /// Statements, each followed by PostgreSQL's answer on an indented line unless that is empty.
@@ -59,6 +60,42 @@ fn graphql_obeys_the_types_and_gets_the_defaults() {
     {
         session.fails(&format!("ALTER TABLE notes ALTER {change}"), "0A000");
     }
+}
+
+#[test]
+fn graphql_writes_only_what_sql_can_read_and_tell_apart() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE samples (r real UNIQUE, t time UNIQUE, j jsonb, v varchar);
+        INSERT INTO samples (r, t) VALUES (0.1, '10:00:00.1')",
+    );
+    let create = |fields: &str| format!("mutation {{ createSample(data: {{ {fields} }}) {{ sample {{ r t }} }} }}");
+    for (fields, code) in [
+        ("r: 1e300", "CHECK_VIOLATION"),
+        ("r: 1e-60", "CHECK_VIOLATION"),
+        ("r: 0.10000000001", "UNIQUE_VIOLATION"),
+        (r#"t: "10:00:00.100""#, "UNIQUE_VIOLATION"),
+        (r#"j: { a: ["\u0000"] }"#, "CHECK_VIOLATION"),
+        ("j: [1e-20000]", "CHECK_VIOLATION"),
+        (r#"v: "a\u0000""#, "CHECK_VIOLATION"),
+    ] {
+        let reply = server.post("/graphql", None, &query(&create(fields))).json();
+        assert_eq!(reply["errors"][0]["extensions"]["code"], code, "{fields}: {reply}");
+    }
+    let created = server.data(&create(r#"r: 0.30000000001, t: "10:00:00.000""#), json!({}));
+    assert_eq!(created["createSample"]["sample"], json!({"r": 0.3, "t": "10:00:00"}));
+    assert_eq!(session.rows("SELECT r, t FROM samples ORDER BY r"), "0.1|10:00:00.1 0.3|10:00:00");
+}
+
+#[test]
+fn other_explicit_numbers_advance_a_sequence_and_an_export_warns_of_its_position() {
+    let server = SqlServer::with("type Run @collection { id: ID! n: Int! @autoIncrement }", "");
+    let mut session = server.session("CREATE TABLE laps (n serial); INSERT INTO runs (n) VALUES (500)");
+    server.data("mutation { createLap(data: { n: 700 }) { lap { n } } }", json!({}));
+    assert_eq!(session.rows("INSERT INTO runs DEFAULT VALUES RETURNING n > 500"), "t");
+    assert_eq!(session.rows("INSERT INTO laps DEFAULT VALUES RETURNING n > 700"), "t");
+    let (_, said) = cli(&server.dir, "export --all --out files").env("VIVARIUM_URL", &server.server.url).exit(0);
+    assert!(["Run.n", "Lap.n", "vivarium backup"].iter().all(|part| said.contains(part)), "{said}");
 }
 
 #[test]
