@@ -19,14 +19,18 @@ pub struct Selection {
     pub dropped_fields: Vec<FieldKey>,
     /// The embedded types and enums that all these need, and that today's schema lacks.
     pub dropped_types: Vec<TypeId>,
+    /// Both sides of the references to dropped collections that have become plain values. They stay away.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub converted: Vec<FieldKey>,
 }
 
 impl Selection {
-    /// Resolves names of the earlier catalog, such as `Tag` and `Post.title`.
+    /// Resolves names of the earlier catalog, such as `Tag` and `Post.title`. `converted` has the fields whose values
+    /// a conversion of keys has kept since.
     ///
     /// # Errors
     /// A message that says why they cannot come back.
-    pub fn of(names: &[String], then: &Catalog, today: &Catalog) -> Result<Selection, String> {
+    pub fn of(names: &[String], then: &Catalog, today: &Catalog, converted: &[FieldKey]) -> Result<Selection, String> {
         let mut selector = Selector { then, today, selection: Selection::default() };
         let (fields, collections): (Vec<&String>, Vec<&String>) = names.iter().partition(|name| name.contains('.'));
         for name in collections {
@@ -36,10 +40,21 @@ impl Selection {
             selector.choose_field(name)?;
         }
         let dropped = selector.selection.dropped_collections.clone();
+        for key in converted {
+            let relation = field_of(then, *key).and_then(|(_, field)| field.relation());
+            let Some((target, inverse)) = relation.filter(|(target, _)| dropped.contains(target)) else { continue };
+            if Object::of(today, key.0).is_some() && !selector.selection.fields.contains(key) {
+                selector.selection.converted.push(*key);
+                selector.selection.converted.extend(inverse.map(|id| (Owner::Collection(target), id)));
+            }
+        }
         for object in Object::all(then) {
             let is_dropped = matches!(object.owner, Owner::Collection(id) if dropped.contains(&id));
             let exists = Object::of(today, object.owner).is_some();
             for field in object.fields {
+                if selector.selection.converted.contains(&(object.owner, field.id)) {
+                    continue;
+                }
                 if is_dropped {
                     selector.require_type(object, field)?;
                 } else if exists && field.relation().is_some_and(|(target, _)| dropped.contains(&target)) {
@@ -59,6 +74,7 @@ impl Selection {
     pub fn declares(&self, key: FieldKey) -> bool {
         self.dropped_fields.contains(&key)
             || matches!(key.0, Owner::Collection(id) if self.dropped_collections.contains(&id))
+                && !self.converted.contains(&key)
     }
 
     /// The fields that are declared again and that a record must have. Computed ones come last.
@@ -106,6 +122,9 @@ impl Selection {
         }
         while let Some((old, new)) = ahead.pop() {
             for field in old.fields.iter().filter(|field| field.computed.is_none()) {
+                if self.converted.contains(&(old.owner, field.id)) {
+                    continue;
+                }
                 match (field.kind, old.counterpart(field, new).map(|new| new.kind)) {
                     // The other side stores these.
                     (
@@ -132,6 +151,10 @@ impl Selection {
     pub fn dropped_from(&self, then: &Catalog) -> Catalog {
         let mut catalog = then.clone();
         catalog.collections.retain(|each| self.dropped_collections.contains(&each.id));
+        for collection in &mut catalog.collections {
+            let owner = Owner::Collection(collection.id);
+            collection.fields.retain(|field| !self.converted.contains(&(owner, field.id)));
+        }
         catalog.embedded.retain(|each| self.dropped_types.contains(&each.id));
         catalog.enums.retain(|each| self.dropped_types.contains(&each.id));
         let Catalog { collections, embedded, enums, .. } = catalog;

@@ -125,7 +125,10 @@ impl<'c> Redeclaration<'c> {
         for object in Object::all(self.then) {
             let dropped =
                 object.fields.iter().filter(|field| self.selection.dropped_fields.contains(&(object.owner, field.id)));
-            let names = Vec::from_iter(dropped.map(|field| field.name.as_str()));
+            let dropped = Vec::from_iter(dropped);
+            // A partial index or a check names a hidden computed field in place of those that it reads.
+            let readers = object.fields.iter().filter(|field| field.hidden && reads_any(field, &dropped));
+            let names = Vec::from_iter(dropped.iter().copied().chain(readers).map(|field| field.name.as_str()));
             let Some(today) = Object::of(self.today, object.owner) else { continue };
             let Some((old, new)) = definition(&self.old, object.name).zip(definition(&self.new, today.name)) else {
                 continue;
@@ -134,9 +137,21 @@ impl<'c> Redeclaration<'c> {
                 old.directives.iter().filter(|each| each.name != "rename" && !new.directives.0.contains(each))
             {
                 let text = directive.serialize().no_indent().to_string();
-                if text.split(|each: char| !each.is_alphanumeric() && each != '_').any(|word| names.contains(&word)) {
+                let mut words = text.split(|each: char| !each.is_alphanumeric() && each != '_');
+                if words.any(|word| names.iter().any(|name| spells(word, name))) {
                     omissions.push(format!("{} had {text}, which is not declared again.", today.name));
                 }
+            }
+        }
+        for (object, field) in self.selection.converted.iter().filter_map(|key| field_of(self.then, *key)) {
+            if let FieldKind::ToOne { target, .. } = field.kind
+                && let Some(target) = self.then.collection(target)
+            {
+                omissions.push(format!(
+                    "{} referred to {}, and was converted to plain values: add the foreign key again.",
+                    object.coordinate(field),
+                    target.name
+                ));
             }
         }
         for each in &self.then.abstract_types {
@@ -183,6 +198,10 @@ impl<'c> Redeclaration<'c> {
         new.directives.0.retain(|each| each.name != "rename");
         if matches!(form, Form::Closed) && new.directives.has("access") {
             close(&mut new.directives);
+        }
+        let converted = object.fields.iter().filter(|field| selection.converted.contains(&(object.owner, field.id)));
+        for field in converted {
+            new.fields.retain(|written| field.name != written.name.as_str());
         }
         for written in &mut new.fields {
             if let Some(field) = object.fields.iter().find(|field| field.name == written.name.as_str()) {
@@ -244,9 +263,23 @@ impl<'c> Redeclaration<'c> {
 pub fn reshaped_field(selection: &Selection, then: &Catalog, later: &Catalog) -> Option<String> {
     let collections = selection.dropped_collections.iter().filter_map(|id| then.collection(*id));
     let own = collections.flat_map(|each| each.fields.iter().map(move |field| (Owner::Collection(each.id), field.id)));
-    let mut keys = own.chain(selection.fields.iter().copied());
+    let mut keys = own.filter(|key| selection.declares(*key)).chain(selection.fields.iter().copied());
     let (object, field) = field_of(then, keys.find(|key| counterpart_of(then, *key, later).is_none())?)?;
     Some(object.coordinate(field))
+}
+
+/// Whether a word is the name of a field, also as SQL spells it in a condition.
+fn spells(word: &str, name: &str) -> bool {
+    word == name || word.contains('_') && word.replace('_', "").eq_ignore_ascii_case(name)
+}
+
+/// Whether a field is computed from one of `others`.
+fn reads_any(field: &Field, others: &[&Field]) -> bool {
+    let mut read = Vec::new();
+    if let Some(computed) = &field.computed {
+        computed.expression.fields(&mut read);
+    }
+    others.iter().any(|other| read.contains(&other.id))
 }
 
 fn definition<'d>(definitions: &'d [Definition], name: &str) -> Option<&'d Node<ObjectTypeDefinition>> {

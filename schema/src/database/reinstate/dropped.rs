@@ -3,11 +3,11 @@
 use super::job::undropped;
 use super::refusal;
 use crate::auth::Scope;
-use crate::catalog::{Catalog, Conversion, Field, FieldKind, Owner, TypeId};
+use crate::catalog::{Catalog, Conversion, Field, FieldKind, KeyDirection, Owner, TypeId};
 use crate::database::Database;
 use crate::database::schema_change::{Archived, index_ids};
 use crate::database::transact::Attempt;
-use crate::reinstate::Object;
+use crate::reinstate::{FieldKey, Object};
 use crate::{Code, Session, TransactionError};
 use vivarium_consensus::{HISTORY, Result as NodeResult, Transaction};
 use vivarium_storage::runtime::BoxFuture;
@@ -99,6 +99,43 @@ pub(super) async fn reserve_numbers(attempt: &mut Attempt<'_>, dropped: &mut Cat
     Ok(())
 }
 
+/// The [`converted_keys`] of all retained changes after a schema version.
+pub(super) async fn converted_since(attempt: &mut Attempt<'_>, schema_version: u32) -> NodeResult<Vec<FieldKey>> {
+    let (mut past, mut after, mut all) = (PastCatalogs::of(attempt), Catalog::clone(&attempt.catalog), Vec::new());
+    while after.version > schema_version {
+        let Some((_, before, conversions)) = past.next(&mut attempt.transaction).await? else { break };
+        all.extend(converted_keys(&conversions, &after));
+        after = before;
+    }
+    Ok(all)
+}
+
+/// The references that a change has made plain values, and the reverse, unless it has dropped those too.
+fn converted_keys(conversions: &[Conversion], after: &Catalog) -> Vec<FieldKey> {
+    let (mut keys, mut values) = (Vec::<FieldKey>::new(), Vec::<FieldKey>::new());
+    for conversion in conversions.iter().rev() {
+        let is_kept = |key: FieldKey| {
+            keys.contains(&key)
+                || values.contains(&key)
+                || Object::of(after, key.0).is_some_and(|object| object.field(key.1).is_some())
+        };
+        match conversion {
+            Conversion::Values { owner, from, to, .. } if is_kept((*owner, *to)) => values.push((*owner, *from)),
+            Conversion::Keys(each) => {
+                let owner = Owner::Collection(each.holder);
+                if each.new_fields().iter().all(|id| is_kept((owner, *id))) {
+                    match each.direction {
+                        KeyDirection::ToValues => keys.push((owner, each.reference)),
+                        KeyDirection::ToReference => keys.extend(each.values.iter().map(|id| (owner, *id))),
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    keys
+}
+
 /// Whether a catalog has the relation whose links are kept under this ID.
 pub(super) fn has_links(catalog: &Catalog, links: IndexId) -> bool {
     catalog.collections.iter().flat_map(index_ids).any(|id| id == links)
@@ -139,7 +176,8 @@ async fn list(attempt: &mut Attempt<'_>) -> NodeResult<Vec<Dropped>> {
     let undropped = undropped(&mut attempt.transaction, database)?;
     let (mut all, mut seen, mut after) = (Vec::new(), Vec::new(), Catalog::clone(&today));
     while let Some((dropped, before, conversions)) = past.next(&mut attempt.transaction).await? {
-        let change = Change { before: &before, after: &after, today: &today, conversions: &conversions };
+        let converted = converted_keys(&conversions, &after);
+        let change = Change { before: &before, after: &after, today: &today, conversions: &conversions, converted };
         let last = Version(dropped.0 - 1);
         let is_retained = |id: &CollectionId| attempt.transaction.oldest_version(database, *id) <= last;
         let mut add = |name: String, fields: Vec<String>, retain_micros: u64| {
@@ -180,6 +218,7 @@ struct Change<'c> {
     after: &'c Catalog,
     today: &'c Catalog,
     conversions: &'c [Conversion],
+    converted: Vec<FieldKey>,
 }
 
 impl Change<'_> {
@@ -204,15 +243,23 @@ impl Change<'_> {
             _ => field.is_stored() && field.computed.is_none(),
         };
         let goes_with_target = field.relation().is_some_and(|(target, _)| self.after.collection(target).is_none());
-        !(is_kept || goes_with_target) && (has_data || object.counterpart(field, today).is_none())
+        !(is_kept || goes_with_target || self.converts_key(object, field))
+            && (has_data || object.counterpart(field, today).is_none())
     }
 
-    /// The fields of remaining types that referred to a collection.
+    /// Whether the field, or the other side of its relation, is among the [`converted_keys`].
+    fn converts_key(&self, object: Object<'_>, field: &Field) -> bool {
+        let inverse = field.relation().and_then(|(target, inverse)| Some((Owner::Collection(target), inverse?)));
+        self.converted.iter().any(|key| *key == (object.owner, field.id) || Some(*key) == inverse)
+    }
+
+    /// The fields of remaining types that referred to a collection, and were lost with it.
     fn fields_to(&self, target: CollectionId) -> Vec<String> {
         let mut fields = Vec::new();
         for object in Object::all(self.before).into_iter().filter(|each| Object::of(self.today, each.owner).is_some()) {
             let referring = object.fields.iter().filter(|field| field.relation().is_some_and(|(to, _)| to == target));
-            fields.extend(referring.map(|field| object.coordinate(field)));
+            let lost = referring.filter(|field| !self.converts_key(object, field));
+            fields.extend(lost.map(|field| object.coordinate(field)));
         }
         fields
     }

@@ -61,8 +61,9 @@ impl Plan {
             return Err(TransactionError::from(full).into_failure().into());
         }
         let (then, before) = (own_catalog(attempt, origin).await?, Catalog::clone(&attempt.catalog));
-        let selection =
-            Selection::of(&choice.names, &then, &before).map_err(|why| refusal(Code::BadUserInput, &why))?;
+        let converted = dropped::converted_since(attempt, then.version).await?;
+        let selection = Selection::of(&choice.names, &then, &before, &converted)
+            .map_err(|why| refusal(Code::BadUserInput, &why))?;
         let mut dropped = selection.dropped_from(&then);
         dropped::reserve_numbers(attempt, &mut dropped).await?;
         let mut plan = Plan { then, before, dropped, selection, tasks: Vec::new() };

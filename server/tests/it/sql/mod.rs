@@ -19,6 +19,7 @@ mod sessions;
 mod settings;
 mod sign_in;
 mod transactions;
+mod undrop;
 mod write_statements;
 mod writes;
 
