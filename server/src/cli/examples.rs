@@ -106,6 +106,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("List the operations that are running on the local server", "operation list"),
         ("List those of all databases, with their whole texts", "operation list --cluster --json"),
     ]),
+    ("session", [
+        ("List the SQL sessions of the local server", "session list"),
+        ("List those of all databases, as JSON", "session list --cluster --json"),
+    ]),
     ("status", [
         ("Show the status of the local server", "status"),
         ("Check that a node is ready", "status --ready --url http://127.0.0.1:4000"),
