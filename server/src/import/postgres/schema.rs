@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use vivarium_schema::{Catalog, sdl};
-use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, extend, translate};
+use vivarium_sql::dump::{Mapping, Remark, SourceSchema, Timestamps, Translation, extend, lacking, translate};
 
 /// The most remarks that are printed. The SDL has all of them.
 const REMARKS_SHOWN: usize = 50;
@@ -49,8 +49,9 @@ pub fn propose(source: &SourceSchema, name: &str, settings: &PostgresOptions) ->
 pub fn prepare(client: &Client, source: &SourceSchema, settings: &PostgresOptions) -> Result<Mapping, CliError> {
     let (catalog, version) = fetch(client)?;
     let sdl = if Mapping::overlaps(source, &catalog) {
-        translated(source, &Catalog::default(), settings)?;
-        let Some(sdl) = extension(source, &catalog, settings)? else {
+        let sdl = extension(source, &catalog, settings)?;
+        announce(&remarks(source, &extended(sdl.as_deref(), &catalog), settings)?, settings)?;
+        let Some(sdl) = sdl else {
             output::print_info("The database already has these tables. Its schema is unchanged.");
             return map(source, &catalog, settings);
         };
@@ -84,14 +85,37 @@ pub fn existing(
 /// Whether the server has tables of the source. Changes nothing.
 ///
 /// # Errors
-/// When they would not match after [`prepare`].
+/// When they would not match after [`prepare`]. At a restart, also when that would refuse the source's declarations.
 pub fn check(client: &Client, source: &SourceSchema, settings: &PostgresOptions) -> Result<bool, CliError> {
     let (catalog, _) = fetch(client)?;
-    if !Mapping::overlaps(source, &catalog) {
-        return Ok(false);
+    let has_tables = Mapping::overlaps(source, &catalog);
+    let remarks = if has_tables {
+        let catalog = extended(extension(source, &catalog, settings)?.as_deref(), &catalog);
+        map(source, &catalog, settings)?;
+        settings.restart.then(|| remarks(source, &catalog, settings))
+    } else {
+        settings.restart.then(|| translation(source, &catalog, settings).map(|translation| translation.remarks))
+    };
+    // Without `--strict` they are reported later, with those of the rows.
+    if let Some(remarks) = remarks.transpose()?.filter(|_| settings.strict) {
+        announce(&remarks, settings)?;
     }
-    let extended = extension(source, &catalog, settings)?.and_then(|sdl| sdl::declare(&sdl, None).ok());
-    map(source, &extended.unwrap_or(catalog), settings).map(|_| true)
+    Ok(has_tables)
+}
+
+/// The catalog of an [`extension`], or else the present one.
+fn extended(sdl: Option<&str>, catalog: &Catalog) -> Catalog {
+    sdl.and_then(|sdl| sdl::declare(sdl, None).ok()).unwrap_or_else(|| catalog.clone())
+}
+
+/// What is not carried over into a schema that has the source's tables. With `--restart`, also what that schema lacks.
+fn remarks(source: &SourceSchema, here: &Catalog, settings: &PostgresOptions) -> Result<Vec<Remark>, CliError> {
+    let Translation { sdl, mut remarks } = translation(source, &Catalog::default(), settings)?;
+    if settings.restart {
+        let invalid = |_| CliError::new(Exit::Refused, "The source's schema cannot be declared. --dry-run writes it.");
+        remarks.extend(lacking(&sdl::declare(&sdl, None).map_err(invalid)?, here));
+    }
+    Ok(remarks)
 }
 
 /// With `--restart`: the schema with what the source has gained, if it has gained anything.
@@ -129,19 +153,28 @@ fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
 
 /// Translates the schema and reports what is not carried over.
 fn translated(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
-    let translation =
-        translate(source, catalog, timestamps(settings)).map_err(|reason| CliError::new(Exit::Refused, reason))?;
-    if translation.remarks.is_empty() {
-        return Ok(translation);
+    let translation = translation(source, catalog, settings)?;
+    announce(&translation.remarks, settings)?;
+    Ok(translation)
+}
+
+fn translation(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> Result<Translation, CliError> {
+    translate(source, catalog, timestamps(settings)).map_err(|reason| CliError::new(Exit::Refused, reason))
+}
+
+/// Prints the remarks, if there are any, which `--strict` then refuses.
+fn announce(remarks: &[Remark], settings: &PostgresOptions) -> Result<(), CliError> {
+    if remarks.is_empty() {
+        return Ok(());
     }
-    output::print_info(&report(&translation.remarks));
+    output::print_info(&report(remarks));
     if settings.strict {
         return Err(CliError::new(
             Exit::Refused,
             "--strict refuses anything that is not carried over unchanged. Nothing was imported.",
         ));
     }
-    Ok(translation)
+    Ok(())
 }
 
 fn report(remarks: &[Remark]) -> String {

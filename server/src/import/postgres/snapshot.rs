@@ -14,6 +14,10 @@ use std::io::Read;
 use std::sync::Arc;
 use vivarium_sql::dump::{Mapping, SourceSchema};
 
+/// The state after a repeated copy has failed before its first write.
+const POSITION_LOST: &str = "\nThe records here are unchanged, but the earlier position is gone: the next --follow copies \
+     all rows again and replaces them, as --restart does.";
+
 /// What becomes of the records of an earlier copy.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Earlier {
@@ -22,7 +26,8 @@ enum Earlier {
 }
 
 impl Follower<'_> {
-    /// Copies the source, replacing an earlier follower's records. A failure leaves no slot behind.
+    /// Copies the source, replacing an earlier follower's records. A refusal of its declarations at a restart
+    /// changes nothing; a later failure leaves no slot behind.
     ///
     /// # Errors
     /// When the source cannot be followed, the collections have records of another origin, or the import fails.
@@ -57,7 +62,8 @@ impl Follower<'_> {
             let undone = dropped.and_then(|()| if is_first && is_untouched { self.position.set(None) } else { Ok(()) });
             let slot =
                 undone.map_or_else(|_| self.slot.advice(self.url), |()| "No replication slot is left.".to_owned());
-            CliError::new(failure.exit, format!("{failure}\n{slot}"))
+            let state = if is_untouched && !is_first { POSITION_LOST } else { "" };
+            CliError::new(failure.exit, format!("{failure}\n{slot}{state}"))
         })
     }
 

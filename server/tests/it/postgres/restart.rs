@@ -1,6 +1,6 @@
 //! `--restart` makes the rows equal again, and loses nothing that was written only here.
 
-use super::follower::{Follower, await_that};
+use super::follower::{Follower, await_that, position};
 use super::source::Postgres;
 use super::target::Target;
 
@@ -33,6 +33,34 @@ fn a_restart_keeps_what_no_follower_has_brought() {
     assert_eq!(target.sql("SELECT * FROM notes ORDER BY id; SELECT id FROM users WHERE score = 7;"), "1|1\n2|3\n2\n");
     let saved = std::fs::read_to_string(target.folder.path("postgres.users.replaced.jsonl")).unwrap();
     assert!(saved.lines().count() == 1 && saved.contains("\"own\""), "{saved}");
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
+fn a_strict_restart_refuses_what_the_schema_lacks_and_keeps_the_slot() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run(
+        "CREATE TABLE t (id serial PRIMARY KEY, a int, n numeric, k text NOT NULL DEFAULT 'k' UNIQUE CHECK (k <> ''));
+         INSERT INTO t (a) VALUES (1);",
+    );
+    let strict = ["--restart", "--strict"];
+    Follower::following(&postgres, &target, &strict).stop();
+    postgres.run("UPDATE t SET n = 'NaN';");
+    Follower::start(&postgres, &target, &strict).end(4, "the earlier position is gone");
+    postgres.run("UPDATE t SET n = 1;");
+    Follower::following(&postgres, &target, &strict).stop();
+    postgres.run(
+        "ALTER TABLE t ADD b int NOT NULL DEFAULT 3 CHECK (b > 0), ADD c text UNIQUE, ADD UNIQUE (a), ADD CHECK (a > 0),
+         ALTER a SET DEFAULT 2; CREATE INDEX ON t (b);",
+    );
+    let state =
+        || (position(&target), postgres.run("SELECT slot_name, confirmed_flush_lsn FROM pg_replication_slots;"));
+    let (before, remarks) = (state(), "check (2), constraint (1), default (2), index (1), unique key (2).");
+    Follower::start(&postgres, &target, &strict).end(4, remarks);
+    assert_eq!(state(), before);
+    let follower = Follower::following(&postgres, &target, &["--restart"]);
+    assert!(follower.said.contains(remarks), "{}", follower.said);
+    follower.stop();
 }
 
 #[test]
