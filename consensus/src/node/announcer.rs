@@ -3,6 +3,7 @@
 //! It also starts the work on shards, so that a cluster without a shard map has no task for that.
 
 use super::lifecycle::NodeLifecycle;
+use super::{BackgroundTasks, lock};
 use crate::membership::{
     FeatureLevelNegotiator, MajorityWatch, check_not_removed, discover_peers, find_duplicate, update_address,
 };
@@ -21,7 +22,12 @@ const ANNOUNCE_EVERY: Duration = Duration::from_secs(1);
 
 /// Keeps this node's address current in the member table, and stops the node if it turns out to have been removed.
 /// While no leader is known, also probes the seed addresses in `others`.
-pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others: Vec<String>) {
+pub(super) async fn run(
+    lifecycle: Weak<NodeLifecycle>,
+    tasks: Weak<BackgroundTasks>,
+    address: String,
+    others: Vec<String>,
+) {
     let mut asked = None;
     let mut levels = FeatureLevelNegotiator::default();
     let mut majority = MajorityWatch::default();
@@ -37,7 +43,8 @@ pub(super) async fn run(lifecycle: Weak<NodeLifecycle>, address: String, others:
                 }
                 if !has_rebalancer && node.address_book.shard_map().is_some() {
                     has_rebalancer = true;
-                    runtime::spawn_dedicated("shards", super::shards::rebalance(lifecycle.clone())).detach();
+                    let Some(tasks) = tasks.upgrade() else { return };
+                    lock(&tasks).push(runtime::spawn_dedicated("shards", super::shards::rebalance(lifecycle.clone())));
                 }
                 majority.check(&node);
                 let mut duplicate = find_duplicate(&node, &address, &mut asked).await;

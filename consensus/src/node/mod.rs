@@ -31,9 +31,9 @@ use crate::transport::{Transport, TransportOptions};
 use crate::{Error, Result, recovery};
 use lifecycle::NodeLifecycle;
 use rpc_server::RpcServer;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
-use tokio::sync::{Mutex, oneshot};
+use tokio::sync::oneshot;
 use vivarium_storage::runtime::{self, BoxFuture, Instant, Runtime, Task};
 use vivarium_storage::{DataFolder, Identity, Store, Version};
 
@@ -50,8 +50,14 @@ pub struct Node {
 
 struct Handle {
     lifecycle: Arc<NodeLifecycle>,
-    /// Reopens the node to install a snapshot. Ends when the node closes, or with the last clone.
-    supervisor: Mutex<Option<Task>>,
+    tasks: Arc<BackgroundTasks>,
+}
+
+/// The supervisor, the announcer and the rebalancer. They end when the node closes, or with its last clone.
+type BackgroundTasks = Mutex<Vec<Task>>;
+
+fn lock(tasks: &BackgroundTasks) -> MutexGuard<'_, Vec<Task>> {
+    tasks.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Node {
@@ -114,9 +120,10 @@ impl Node {
             client: Some(snapshot_client(transport.clone())),
             disks: Arc::default(),
         };
-        let opened = Node::open_and_attach(folder.clone(), identity, options.clone(), access, |lifecycle| {
+        let opened = Node::open_and_attach(folder.clone(), identity, options.clone(), access, |lifecycle, tasks| {
             server.attach(lifecycle);
-            runtime::spawn("announce", announcer::run(lifecycle.clone(), address, cluster.others.clone())).detach();
+            let announcer = announcer::run(lifecycle.clone(), Arc::downgrade(tasks), address, cluster.others.clone());
+            lock(tasks).push(runtime::spawn("announce", announcer));
         });
         match opened.await {
             Ok(node) => Ok(node),
@@ -133,7 +140,7 @@ impl Node {
         options: NodeOptions,
         access: ClusterAccess,
     ) -> Result<Node> {
-        Node::open_and_attach(folder, identity, options, access, |_| {}).await
+        Node::open_and_attach(folder, identity, options, access, |_, _| {}).await
     }
 
     /// Opens a node. `reachable` attaches it to the network before it waits to catch up.
@@ -142,12 +149,13 @@ impl Node {
         identity: Identity,
         options: NodeOptions,
         access: ClusterAccess,
-        reachable: impl FnOnce(&Weak<NodeLifecycle>),
+        reachable: impl FnOnce(&Weak<NodeLifecycle>, &Arc<BackgroundTasks>),
     ) -> Result<Node> {
         let lifecycle = NodeLifecycle::open(folder, identity, options, access).await?;
-        reachable(&Arc::downgrade(&lifecycle));
-        let supervisor = runtime::spawn("supervisor", lifecycle::supervise(Arc::downgrade(&lifecycle)));
-        let node = Node { handle: Arc::new(Handle { lifecycle, supervisor: Mutex::new(Some(supervisor)) }) };
+        let tasks = Arc::default();
+        reachable(&Arc::downgrade(&lifecycle), &tasks);
+        lock(&tasks).push(runtime::spawn("supervisor", lifecycle::supervise(Arc::downgrade(&lifecycle))));
+        let node = Node { handle: Arc::new(Handle { lifecycle, tasks }) };
         node.caught_up(runtime::now() + OPEN_TIME_MAX).await?;
         Ok(node)
     }
@@ -422,9 +430,10 @@ impl Node {
     pub fn close(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let closed = self.handle.lifecycle.close().await;
-            // After a reopening, the supervisor may still hold the lifecycle, and with it the folder's lock.
-            if let Some(supervisor) = self.handle.supervisor.lock().await.take() {
-                supervisor.end().await;
+            // In the middle of a round, each holds the folder's lock.
+            let next = || lock(&self.handle.tasks).pop();
+            while let Some(task) = next() {
+                task.end().await;
             }
             closed
         })

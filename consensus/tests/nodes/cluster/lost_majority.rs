@@ -2,7 +2,7 @@
 
 use super::fixture::{Cluster, read, soon, until, write};
 use vivarium_consensus::{LostMajority, MemberState, Node, confirm_membership, recover};
-use vivarium_storage::Version;
+use vivarium_storage::{DataFolder, Version};
 
 async fn trouble_with(node: &Node, other: u64) -> Option<String> {
     let members = node.members().ok()?;
@@ -48,7 +48,24 @@ async fn the_recovered_cluster_refuses_a_former_member() {
     assert!(read(&outcast, "after").await.is_err(), "it hears of nothing, and decides nothing");
     outcast.close().await.unwrap();
     drop(outcast);
-    assert!(confirm(&cluster, 2).await.unwrap_err().contains("node 2, which belongs to the cluster before its"));
+    let refusal = confirm(&cluster, 2).await.unwrap_err();
+    assert!(refusal.contains("node 2, which belongs to the cluster before its"), "{refusal}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_closes_while_it_looks_for_a_leader_unlocks_its_folder() {
+    let mut cluster = Cluster::of(2).await;
+    cluster.close(2).await;
+    cluster.close(1).await;
+    // An address that accepts connections and never answers keeps the announcer in its round.
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut options = cluster.options(1);
+    options.cluster.as_mut().unwrap().others = vec![silent.local_addr().unwrap().to_string()];
+    let node = Node::open(options).await.unwrap();
+    let _probe = silent.accept().await.unwrap();
+    node.close().await.unwrap();
+    drop(node);
+    DataFolder::open(&cluster.path(1)).unwrap();
 }
 
 /// Asks the first running node about the folder of another.
