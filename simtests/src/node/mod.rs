@@ -1,4 +1,5 @@
-//! A whole node without HTTP inside the simulation: opened on a folder and called through a [`NodeHandle`].
+//! A whole node without HTTP inside the simulation: opened on a folder as the server opens it, with the maintenance
+//! tasks of its [`Databases`], and called through a [`NodeHandle`].
 //!
 //! The node dies with its simulated machine; the handle then returns no responses.
 
@@ -28,14 +29,12 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, NodeStatus, Role, Token, TwoPhaseOptions};
 use vivarium_schema::database::bulk::BulkBatch;
-use vivarium_schema::database::{ApplyOptions, Error};
+use vivarium_schema::database::{ApplyOptions, Databases, Error};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Session};
 use vivarium_storage::runtime::{Runtime, now};
-use vivarium_storage::{DatabaseId, StoreOptions, WalOptions};
+use vivarium_storage::{StoreOptions, WalOptions};
 
-/// The one database of a simulated node.
-const DATABASE: DatabaseId = DatabaseId(1);
 /// The limit of the log's queue: far more than the workload has in flight.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// After this much virtual time without a response, a call counts as hung.
@@ -203,14 +202,16 @@ impl StartOptions {
 
 /// What was opened.
 struct OpenedNode {
-    database: Database,
+    /// Its maintenance tasks end when it is dropped.
+    databases: Databases,
     declared: bool,
     token: Option<Token>,
     stopped: Arc<Mutex<Option<String>>>,
 }
 
 async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot::Sender<Result<NodeHandle, String>>) {
-    let OpenedNode { database, declared, token, stopped } = opened;
+    let OpenedNode { databases, declared, token, stopped } = opened;
+    let database = databases.main();
     let (requests, mut inbox) = mpsc::unbounded_channel();
     let rebuilt = !start_options.is_rotten && is_rebuilt(&start_options.dir);
     let workload = start_options.knobs.workload;
@@ -310,6 +311,7 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
         let reason = watched.stopped().await;
         *noted.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason);
     });
+    let databases = Databases::new(node.clone(), Limits::default());
     let Start::Alone { declares } = start_options.start else {
         madsim::task::spawn(publish_status(node.clone(), Arc::clone(&start_options.status)));
         while matches!(start_options.start, Start::Listed { .. }) && !vivarium_consensus::is_replicated(&node.status())
@@ -317,24 +319,20 @@ async fn open(start_options: &StartOptions, runtime: Runtime) -> Result<OpenedNo
             sleep(RETRY).await;
         }
         // Its database opens once the cluster lets it read.
-        let database = loop {
-            match Database::open(node.clone(), DATABASE, Limits::default()).await {
-                Ok(database) => break database,
-                Err(error) => trace::event("node", &format!("the database does not open yet: {error}"), &[]),
-            }
+        while let Err(error) = databases.open_main().await {
+            trace::event("node", &format!("the database does not open yet: {error}"), &[]);
             sleep(RETRY).await;
-        };
-        return Ok(OpenedNode { database, declared: true, token, stopped });
+        }
+        return Ok(OpenedNode { databases, declared: true, token, stopped });
     };
-    let database = Database::open(node, DATABASE, Limits::default()).await;
-    let database = database.map_err(|error| format!("the database does not open: {error}"))?;
+    let database = databases.open_main().await.map_err(|error| format!("the database does not open: {error}"))?;
     let read = |error| format!("the schema is not read: {error}");
     let (_, mut version) = database.schema().await.map_err(read)?;
     if declares && version == 0 {
         declare(&database, knobs.workload).await?;
         (_, version) = database.schema().await.map_err(read)?;
     }
-    Ok(OpenedNode { database, declared: version > 0, token, stopped })
+    Ok(OpenedNode { databases, declared: version > 0, token, stopped })
 }
 
 /// Initialises the folder as a founder or a joiner, if required. Returns the token of a new cluster.
