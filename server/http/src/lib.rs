@@ -16,6 +16,7 @@ pub mod redact;
 mod running;
 mod schema_proposal;
 mod sentence;
+pub mod simulator;
 mod state;
 pub mod text_file;
 

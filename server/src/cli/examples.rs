@@ -114,6 +114,10 @@ const EXAMPLES: &[(&str, [Example; 2])] = &[
         ("Show the status of the local server", "status"),
         ("Check that a node is ready", "status --ready --url http://127.0.0.1:4000"),
     ]),
+    ("sim", [
+        ("Generate operations for a schema, to edit", "sim init schema.graphql > workload.graphql"),
+        ("Run them under faults, and check their invariants", "sim run schema.graphql workload.graphql --seeds 100"),
+    ]),
     ("completion", [
         ("Save the script for bash; load it with `source vivarium.bash`", "completion bash > vivarium.bash"),
         ("Save the script for zsh; move it to a folder in $fpath", "completion zsh > _vivarium"),

@@ -30,6 +30,7 @@ mod schema_progress;
 mod serve;
 mod server_args;
 mod session;
+mod sim;
 mod status;
 mod survivors;
 mod undrop;
@@ -119,6 +120,8 @@ enum Command {
     Session(session::Session),
     /// Show the status of a node
     Status(status::Status),
+    /// Test an application on a simulated cluster under faults
+    Sim(sim::Sim),
     /// Print a shell completion script
     Completion(manual::Completion),
     /// Print the manual page, or write one for each command
@@ -168,6 +171,7 @@ pub fn run() -> ExitCode {
         Command::Operation(operation) => operation.run(),
         Command::Session(session) => session.run(),
         Command::Status(status) => status.run(),
+        Command::Sim(sim) => sim.run(),
         Command::Completion(completion) => completion.run(command()),
         Command::Man(manual) => manual.run(command()),
     };

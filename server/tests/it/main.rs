@@ -27,5 +27,6 @@ mod peer_port;
 mod postgres;
 mod released;
 mod rest;
+mod sim;
 mod slow_disks;
 mod sql;
