@@ -5,6 +5,7 @@
 mod campaign;
 mod command;
 mod html_report;
+mod interrupt;
 mod marks;
 mod matrix;
 mod mutation;
@@ -23,13 +24,20 @@ const FAILED: u8 = 1;
 /// Exit code when nothing could be run.
 const MISUSED: u8 = 2;
 
+const WRONG_BUILD: &str = "\
+This vivarium-sim was built without `--cfg madsim`, so it has no simulator. In the root of a clone, build and run it like this:
+  cargo sim run --seeds 24
+If you did, RUSTFLAGS is set, which overrides the flags of that alias. Unset it, or add `--cfg madsim` to it.";
+
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if !cfg!(madsim) {
-        print_info("This vivarium-sim was built without the simulator. Build and run it like this:");
-        print_info("  simtests/sim run --seeds 24");
+        print_info(WRONG_BUILD);
         return ExitCode::from(MISUSED);
+    }
+    if !matches!(arguments.command, Command::Worker(_) | Command::Strace(_)) {
+        interrupt::watch();
     }
     let ended = match arguments.command {
         Command::Worker(worker) => worker_main(&worker),

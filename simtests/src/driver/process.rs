@@ -2,11 +2,12 @@
 //!
 //! A worker that dies, hangs or prints no valid report gets the verdict `unknown`.
 
+use super::interrupt::Worker;
 use crate::plan::Plan;
 use crate::verdict::{Report, Verdict};
 use std::io::{Read, Write};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
@@ -29,7 +30,7 @@ pub struct Outputs {
 pub fn run(plan: &Plan, limit: Duration, outputs: &Outputs) -> Report {
     let began = Instant::now();
     let verdict = match start(plan, outputs) {
-        Ok(child) => wait(child, began, limit, outputs.trace),
+        Ok(worker) => wait(worker, began, limit, outputs.trace),
         Err(error) => Err(format!("the worker failed to start: {error}")),
     };
     let mut report = verdict.unwrap_or_else(|reason| Report::without_output(plan.seed, Verdict::Unknown { reason }));
@@ -37,7 +38,7 @@ pub fn run(plan: &Plan, limit: Duration, outputs: &Outputs) -> Report {
     report
 }
 
-fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Child> {
+fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Worker> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg("worker").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     if outputs.trace {
@@ -49,26 +50,23 @@ fn start(plan: &Plan, outputs: &Outputs) -> std::io::Result<Child> {
     if let Some(path) = &outputs.timeline {
         command.arg("--record").arg(path);
     }
-    let mut child = command.spawn()?;
-    let mut stdin = child.stdin.take().expect("the stream is piped");
+    let mut worker = Worker::spawn(&mut command)?;
+    let mut stdin = worker.child.stdin.take().expect("the stream is piped");
     stdin.write_all(plan.print().as_bytes())?;
-    Ok(child)
+    Ok(worker)
 }
 
-fn wait(mut child: Child, began: Instant, limit: Duration, trace: bool) -> Result<Report, String> {
-    let mut stdout = child.stdout.take().expect("the stream is piped");
+fn wait(mut worker: Worker, began: Instant, limit: Duration, trace: bool) -> Result<Report, String> {
+    let mut stdout = worker.child.stdout.take().expect("the stream is piped");
     let reader = std::thread::spawn(move || {
         let mut text = String::new();
         let _ = stdout.read_to_string(&mut text);
         text
     });
     let status = loop {
-        match child.try_wait() {
+        match worker.status() {
             Ok(Some(status)) => break status,
             Ok(None) if began.elapsed() > limit => {
-                let _ = child.kill();
-                let _ = child.wait();
-                let _ = std::fs::remove_dir_all(format!("/dev/shm/vivarium-sim-{}", child.id()));
                 return Err(format!("the run did not end within {} s", limit.as_secs()));
             }
             Ok(None) => std::thread::sleep(POLL_INTERVAL),
@@ -81,7 +79,6 @@ fn wait(mut child: Child, began: Instant, limit: Duration, trace: bool) -> Resul
         super::print_info(lines);
     }
     serde_json::from_str(last).map_err(|error| {
-        let _ = std::fs::remove_dir_all(format!("/dev/shm/vivarium-sim-{}", child.id()));
         format!("the worker exited with {status} and no valid report: {error}")
     })
 }
