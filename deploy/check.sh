@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
 # Checks everything in deploy/ without a container engine, and installs the missing tools. Needs root, for namespaces.
-# The optional argument is the server binary; by default it is the one that `make test` has built.
+# The optional arguments are the server and the simulator; by default those that `make test` and `make build-sim` have built.
 set -euo pipefail
 binary="${1:+$(realpath "$1")}"
+simulator="${2:+$(realpath "$2")}"
 cd "$(dirname "$0")/.."
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 binary="${binary:-$target/debug/vivarium}"
+simulator="${simulator:-$(realpath -m "${SIM_TARGET_DIR:-target-sim}")/sim/vivarium-sim}"
 tools="$target/tools/deploy"
 export PATH="$tools/python/bin:$PATH:$tools/conda/bin"
 
 fail() { echo "deploy/check.sh: $1" >&2; exit 1; }
 [ -x "$binary" ] || fail "$binary is missing: run make test"
+[ -x "$simulator" ] || fail "$simulator is missing: run make build-sim"
 export POSTGRES_BIN="${POSTGRES_BIN:-/usr/lib/postgresql/15/bin}"
 unshare --mount --net true 2> /dev/null || fail "it needs root, to create namespaces"
 
@@ -44,6 +47,7 @@ kubectl kustomize deploy/kubernetes > "$work/manifests.yaml"
 kubernetes-validate --strict --kubernetes-version 1.32 "$work/manifests.yaml"
 
 # Mounts, networks and processes of the tests end with these namespaces.
-VIVARIUM_BINARY="$binary" TMPDIR="$work" unshare --mount --net --pid --fork --kill-child --mount-proc \
+VIVARIUM_BINARY="$binary" VIVARIUM_SIMULATOR="$simulator" TMPDIR="$work" \
+    unshare --mount --net --pid --fork --kill-child --mount-proc \
     python3 -B -m unittest discover --verbose --start-directory deploy/tests
 python3 -B deploy/tests/crates.py "$work"

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Writes the licence notices of others' code in the binary into a folder: of the crates that are linked on this machine,
-of the playground's packages, and of Rust's standard library. Writes nothing if a package has no licence text."""
+"""Writes the licence notices of others' code in the server and the simulator into a folder: of the crates that are linked
+on this machine, of the playground's packages, and of Rust's standard library.
+Writes nothing if a package has no licence text."""
 
 import json
+import os
 import re
 import subprocess
 import sys
@@ -30,20 +32,28 @@ class Package:
     texts: list[str]
 
 
-def output(*command: str) -> str:
-    return subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout
+def output(*command: str, **variables: str) -> str:
+    environment = os.environ | variables
+    done = subprocess.run(command, cwd=ROOT, env=environment, stdout=subprocess.PIPE, encoding="utf-8", check=True)
+    return done.stdout
 
 
 def crates() -> Iterator[Package]:
+    manifests = linked_crates("vivarium-server") | linked_crates("vivarium-simtests", RUSTFLAGS="--cfg madsim")
+    return (crate(manifests[key]) for key in sorted(manifests))
+
+
+def linked_crates(package: str, **variables: str) -> dict[tuple[str, str], dict[str, Any]]:
+    """The manifests of others' crates in a package's binary, by name and version."""
     options = ["--quiet", "--locked"]
     # `cargo metadata` alone would add what the features of tests and of other members bring.
-    edges = ["--package=vivarium-server", "--edges=normal,no-proc-macro", "--prefix=none"]
-    linked = {tuple(line.split()[:2]) for line in output("cargo", "tree", *options, *edges).splitlines()}
-    metadata = json.loads(output("cargo", "metadata", *options, "--format-version=1", "--filter-platform=host-tuple"))
-    manifests = {(each["name"], f"v{each['version']}"): each for each in metadata["packages"]}
-    for name, version in sorted(linked):
-        if manifests[name, version]["id"] not in metadata["workspace_members"]:
-            yield crate(manifests[name, version])
+    edges = [f"--package={package}", "--edges=normal,no-proc-macro", "--prefix=none"]
+    linked = {tuple(line.split()[:2]) for line in output("cargo", "tree", *options, *edges, **variables).splitlines()}
+    host = ["--format-version=1", "--filter-platform=host-tuple"]
+    metadata = json.loads(output("cargo", "metadata", *options, *host, **variables))
+    others = [each for each in metadata["packages"] if each["id"] not in metadata["workspace_members"]]
+    manifests = {(each["name"], f"v{each['version']}"): each for each in others}
+    return {key: manifest for key, manifest in manifests.items() if key in linked}
 
 
 def crate(manifest: dict[str, Any]) -> Package:

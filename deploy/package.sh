@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Makes the .deb and the archive of a binary that runs on this machine, and prints their paths. Needs dpkg-dev, binutils and xz.
+# Makes the .deb and the archive of the server and the simulator, which must run on this machine,
+# and prints their paths. Needs dpkg-dev, binutils and xz.
 # The licence notices are those of this checkout, so the binary must be built from it. They need cargo and python3.
 # With SOURCE_DATE_EPOCH set, the same binary gives the same bytes.
 set -euo pipefail
-[ $# = 2 ] || { echo "usage: $0 BINARY OUTPUT-FOLDER" >&2; exit 2; }
+[ $# = 2 ] || [ $# = 3 ] || { echo "usage: $0 BINARY OUTPUT-FOLDER [SIMULATOR]" >&2; exit 2; }
 binary=$(realpath -e "$1")
 mkdir -p "$2"
 out=$(realpath "$2")
@@ -12,6 +13,13 @@ version=$("$binary" --version)
 [[ $version =~ ^vivarium\ ([0-9][0-9A-Za-z.+-]*)(\ \(test\ build.*\))?$ ]] || { echo "$binary is not Vivarium's binary" >&2; exit 2; }
 version=${BASH_REMATCH[1]}
 [ -z "${BASH_REMATCH[2]}" ] || echo "warning: $binary is a test build: do not distribute its packages" >&2
+simulator=${3:+$(realpath -e "$3")}
+if [ -z "$simulator" ]; then
+    echo "warning: no simulator was given, so \`vivarium sim\` will not work in these packages" >&2
+elif [ "$("$simulator" --version)" != "vivarium-sim $version" ]; then
+    echo "$simulator is not the simulator of Vivarium $version: build it with \`cargo sim --version\`" >&2
+    exit 2
+fi
 export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(date +%s)}"
 umask 022
 work=$(mktemp -d)
@@ -22,7 +30,8 @@ name="vivarium-$version-$(uname -m)-linux"
 prefix="$work/$name"
 mkdir -p "$prefix"/{bin,share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}}
 strip -o "$prefix/bin/vivarium" "$binary"
-chmod 755 "$prefix/bin/vivarium"
+[ -z "$simulator" ] || strip -o "$prefix/bin/vivarium-sim" "$simulator"
+chmod 755 "$prefix"/bin/*
 "$binary" man --out "$prefix/share/man/man1"
 gzip -9n "$prefix"/share/man/man1/*.1
 "$binary" completion bash > "$prefix/share/bash-completion/completions/vivarium"
@@ -48,7 +57,7 @@ install -m755 "$deploy"/debian/{postinst,prerm} "$root/DEBIAN"
 (cd "$root" && find usr -type f -print0 | LC_ALL=C sort -z | xargs -0 md5sum > DEBIAN/md5sums)
 # dpkg-shlibdeps insists on a source package.
 touch "$work/debian/control"
-depends=$(cd "$work" && dpkg-shlibdeps -O root/usr/bin/vivarium)
+depends=$(cd "$work" && dpkg-shlibdeps -O root/usr/bin/*)
 architecture=$(dpkg --print-architecture)
 # A pre-release sorts before its release only with a tilde.
 version=${version/-/\~}

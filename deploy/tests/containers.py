@@ -18,6 +18,7 @@ from pathlib import Path
 
 DEPLOY = Path(__file__).resolve().parent.parent
 BINARY = Path(os.environ["VIVARIUM_BINARY"])
+SIMULATOR = Path(os.environ["VIVARIUM_SIMULATOR"])
 # Stands in for the PostgreSQL of the Dockerfile.
 POSTGRES_BIN = Path(os.environ["POSTGRES_BIN"])
 # Nothing here takes this long unless it hangs.
@@ -50,10 +51,10 @@ def folder(owner: int = 0) -> Path:
 
 
 def check_notices(prefix: Path) -> None:
-    """Of the server's crates, those of SQL, the playground's packages and Rust's library; not of what only tests use."""
+    """Of both binaries' crates, the playground's packages and Rust's library; not of what only tests use."""
     notices = (prefix / "share/doc/vivarium/third-party-notices.txt").read_text()
     names = set(re.findall(r"^(\S+) \S+ \((?:crate|npm), ", notices, re.MULTILINE))
-    missing = {"tokio", "ring", "sqlparser", "preact", "@fontsource/ibm-plex-mono", "vite", "rolldown"} - names
+    missing = {"tokio", "madsim", "ring", "sqlparser", "preact", "@fontsource/ibm-plex-mono", "vite", "rolldown"} - names
     assert not missing, missing
     assert not names & {"proptest", "vivarium-storage", "vitest"}, names
     assert "Tokio Contributors" in notices and "SIL OPEN FONT LICENSE" in notices
@@ -65,6 +66,7 @@ class Image:
     root: Path
     environment: dict[str, str] = field(default_factory=dict)
     user: int = 0
+    working_folder: str = "/"
     entrypoint: list[str] = field(default_factory=list)
     command: list[str] = field(default_factory=list)
     health_check: list[str] = field(default_factory=list)
@@ -88,12 +90,14 @@ class Image:
 
 
 @cache
-def vivarium_image() -> Image:
-    """The last stage of the Dockerfile, with the binary under test in place of the first stage's."""
+def vivarium_image(target: str = "server") -> Image:
+    """A target of the Dockerfile, with the binary under test in place of the one that it builds."""
     image = Image(folder())
-    for library in image.add_libraries(BINARY):
+    for library in image.add_libraries(SIMULATOR if target == "sim" else BINARY):
         assert BASE_LIBRARIES.fullmatch(Path(library).name), f"the base image lacks {library}"
-    stage = (DEPLOY / "Dockerfile").read_text().replace("\\\n", " ").rsplit("\nFROM ", 1)[1]
+    stages = (DEPLOY / "Dockerfile").read_text().replace("\\\n", " ").split("\nFROM ")
+    assert stages[-1].splitlines()[0].endswith(" AS server"), "a build without --target makes the last stage"
+    (stage,) = [stage for stage in stages if stage.splitlines()[0].endswith(f" AS {target}")]
     for line in stage.splitlines()[1:]:
         instruction, _, rest = line.partition(" ")
         match [instruction, *shlex.split(rest)] if instruction != "#" else []:
@@ -102,7 +106,9 @@ def vivarium_image() -> Image:
                 image.add_base_libraries(image.root / "usr/bin/psql")
             case ["COPY", "--from=build", "/out/vivarium", destination]:
                 image.add(BINARY, destination)
-            case ["COPY", "--from=build", "/out/doc", destination]:
+            case ["COPY", "--from=build-sim", "/out/vivarium-sim", destination]:
+                image.add(SIMULATOR, destination)
+            case ["COPY", "--from=build" | "--from=build-sim", "/out/doc", destination]:
                 run(DEPLOY / "notices.py", image.root / destination[1:])
             case ["COPY", "--from=build", owner, "/out/data", destination]:
                 (image.root / destination[1:]).mkdir()
@@ -113,6 +119,8 @@ def vivarium_image() -> Image:
                 image.environment |= dict(pair.split("=", 1) for pair in pairs)
             case ["USER", user]:
                 image.user = int(user.split(":")[0])
+            case ["WORKDIR", path]:
+                image.working_folder = path
             case ["ENTRYPOINT", *_]:
                 image.entrypoint = json.loads(rest)
             case ["CMD", *_]:
@@ -207,7 +215,7 @@ class Container:
             run("mount", "--bind", source, self.root / destination[1:])
 
     def line(self, command: list[str]) -> list[str | Path]:
-        isolation = ["--pid", "--fork", "--mount-proc", f"--root={self.root}"]
+        isolation = ["--pid", "--fork", "--mount-proc", f"--root={self.root}", f"--wd={self.image.working_folder}"]
         user = ["--setuid", self.user, "--setgid", self.user]
         variables = [f"{name}={value}" for name, value in self.environment.items()]
         return self.host.command("env", "-i", *variables, shutil.which("unshare") or "", *isolation, *user, *command)

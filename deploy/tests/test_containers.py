@@ -16,6 +16,7 @@ from containers import (
     BINARY,
     DEPLOY,
     POSTGRES_BIN,
+    TIMEOUT_S,
     Container,
     Host,
     Network,
@@ -96,6 +97,20 @@ class ImageTest(ContainerTest):
         until("it is healthy", node.is_healthy)
         Client(network, secrets).write("db")
         self.assertEqual(node.stop(), 0)
+
+    def test_the_target_sim_finds_a_bug_and_saves_its_page(self) -> None:
+        image = vivarium_image("sim")
+        work = folder(image.user)
+        for name in ["schema.graphql", "workload.graphql"]:
+            shutil.copy(DEPLOY.parent / "examples/sim/stock" / name, work)
+        container = Container(image, Network().add_host(), {}, {"/work": work, "/dev/shm": folder(image.user)})
+        container.start(["run", "schema.graphql", "workload.graphql", "--minimise-s", "0"])
+        self.addCleanup(container.stop, signal.SIGKILL)
+        assert container.process
+        self.assertEqual(container.process.wait(TIMEOUT_S), 1, container.log.read_text())
+        self.assertIn("FAIL StockAddsUp", container.log.read_text())
+        self.assertEqual(len([*work.glob("sim-failures/*.html")]), 1)
+        check_notices(image.root / "usr")
 
     def test_its_demo_serves_the_host_with_the_key_that_it_prints(self) -> None:
         network, mounts = Network(), {"/data": new_volume()}

@@ -27,8 +27,10 @@ class NoticesTest(unittest.TestCase):
         return f'{name} = {{ path = "../{name}" }}\n'
 
     def generate(self, dependencies: str) -> subprocess.CompletedProcess[str]:
-        manifest = f"[dependencies]\n{dependencies}"
-        self.add_crate("vivarium-server", manifest, {"playground/dist/LICENSES.md": self.page})
+        manifest = f'[workspace]\nmembers = ["simtests"]\n[dependencies]\n{dependencies}'
+        simulator = '[package]\nname = "vivarium-simtests"\nedition = "2024"\n'
+        files = {"playground/dist/LICENSES.md": self.page, "simtests/Cargo.toml": simulator, "simtests/src/lib.rs": ""}
+        self.add_crate("vivarium-server", manifest, files)
         run("cargo", "generate-lockfile", "--offline", "--manifest-path", self.root / "Cargo.toml")
         command = [self.root / "deploy/notices.py", self.out]
         return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)

@@ -9,6 +9,7 @@ from pathlib import Path
 from containers import (
     BINARY,
     DEPLOY,
+    SIMULATOR,
     TIMEOUT_S,
     Network,
     check_notices,
@@ -25,12 +26,13 @@ class PackageTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         # A debug binary would take minutes at the usual level of compression.
-        made = run(DEPLOY / "package.sh", BINARY, folder(), XZ_OPT="-0 -T0", DPKG_DEB_COMPRESSOR_LEVEL="0")
+        made = run(DEPLOY / "package.sh", BINARY, folder(), SIMULATOR, XZ_OPT="-0 -T0", DPKG_DEB_COMPRESSOR_LEVEL="0")
         cls.archive, cls.package = made.splitlines()
 
     def assert_installed(self, prefix: Path) -> None:
         self.assertEqual(run(prefix / "bin/vivarium", "--version"), run(BINARY, "--version"))
         self.assertNotRegex(run("readelf", "--sections", "--wide", prefix / "bin/vivarium"), r"\.symtab|\.debug_info")
+        self.assertIn("Usage: vivarium sim run", run(prefix / "bin/vivarium", "sim", "run", "--help"))
         self.assertIn("Start the server", run("zcat", prefix / "share/man/man1/vivarium-serve.1.gz"))
         self.assertIn("Apache License", (prefix / "share/doc/vivarium/copyright").read_text())
         check_notices(prefix)

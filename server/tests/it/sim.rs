@@ -12,11 +12,13 @@ fn only_the_simulator_of_the_same_version_gets_the_arguments() {
     };
     install(vivarium().get_program(), "vivarium");
     let install_simulator = |version: &str| {
-        let script = format!("#!/bin/sh\n[ $1 = --version ] && exec echo vivarium-sim {version}\necho \"$@\"\nexit 7\n");
+        let script =
+            format!("#!/bin/sh\n[ $1 = --version ] && exec echo vivarium-sim {version}\necho \"$@\"\nexit 7\n");
         install(test_dir.write("script", &script).as_ref(), "vivarium-sim");
     };
     let run = || {
-        let output = Command::new(test_dir.path("vivarium")).args(["sim", "run", "--help", "-j", "1"]).output().unwrap();
+        let output =
+            Command::new(test_dir.path("vivarium")).args(["sim", "run", "--help", "-j", "1"]).output().unwrap();
         (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     };
 

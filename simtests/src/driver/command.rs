@@ -6,8 +6,11 @@ use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 
 /// `vivarium sim` and the packaging accept only the plain number.
-const VERSION: &str =
-    if cfg!(madsim) { env!("CARGO_PKG_VERSION") } else { concat!(env!("CARGO_PKG_VERSION"), " (without the simulator)") };
+const VERSION: &str = if cfg!(madsim) {
+    env!("CARGO_PKG_VERSION")
+} else {
+    concat!(env!("CARGO_PKG_VERSION"), " (without the simulator)")
+};
 
 /// Deterministic simulation testing of Vivarium nodes and clusters under injected faults.
 #[derive(Parser)]

@@ -78,9 +78,7 @@ fn wait(mut worker: Worker, began: Instant, limit: Duration, trace: bool) -> Res
     if trace && !lines.is_empty() {
         super::print_info(lines);
     }
-    serde_json::from_str(last).map_err(|error| {
-        format!("the worker exited with {status} and no valid report: {error}")
-    })
+    serde_json::from_str(last).map_err(|error| format!("the worker exited with {status} and no valid report: {error}"))
 }
 
 /// Runs plans, `jobs` at a time, and passes each report to `each`, which returns whether to continue.
