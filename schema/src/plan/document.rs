@@ -26,6 +26,18 @@ const ERRORS_MAX: usize = 20;
 const INTROSPECTION_TOO_DEEP: &str = "Introspection selects fields, interfaces, possibleTypes or inputFields three levels \
     within each other: select at most two, and ask for the types that they name by themselves.";
 
+/// Validates a document of one operation as a request does, without a database.
+///
+/// # Errors
+/// Those of a request that is refused before it is planned.
+pub fn validate(
+    schema: &Valid<Schema>,
+    limits: &Limits,
+    query: &str,
+) -> Result<Valid<ExecutableDocument>, Vec<ApiError>> {
+    PreparedDocument::new(schema, limits, query, None).map(|prepared| prepared.document)
+}
+
 /// One operation of a valid document.
 pub(crate) struct PreparedDocument {
     pub(crate) document: Valid<ExecutableDocument>,

@@ -35,7 +35,8 @@ pub(crate) mod tree;
 pub(crate) mod variables;
 
 pub(crate) use cardinality::Sizes;
+pub use document::validate;
 pub use limits::Limits;
-pub(crate) use rules::without_commas;
+pub use rules::without_commas;
 
 pub(crate) use tree::Plan;

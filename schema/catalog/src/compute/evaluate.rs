@@ -34,7 +34,11 @@ fn precise(field: &Field, number: Decimal) -> Result<Value, String> {
     scalar::coerce(Scalar::Decimal, field.precision, &Input::String(digits(number)))
 }
 
-fn evaluate(expression: &Expression, document: Document<'_>) -> Result<Value, String> {
+/// The value of an expression. The document's fields must have the types that it was resolved with.
+///
+/// # Errors
+/// A message fragment that names an overflow.
+pub fn evaluate(expression: &Expression, document: Document<'_>) -> Result<Value, String> {
     Ok(match expression {
         Expression::Null => Value::Null,
         Expression::Boolean(value) => Value::Bool(*value),

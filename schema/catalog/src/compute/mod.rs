@@ -7,7 +7,8 @@ mod materialize;
 mod parse;
 mod resolve;
 
+pub use evaluate::evaluate;
 pub use materialize::{is_kept, is_over_virtual, is_virtual, read, stored, with_computed};
-pub use resolve::{PathTarget, ResolvedPath, resolve};
+pub use resolve::{PathTarget, ResolvedPath, infer, resolve};
 
 use crate::catalog::{Expression, Function, ListAggregate};

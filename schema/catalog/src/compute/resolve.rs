@@ -59,10 +59,7 @@ struct TypedExpression {
 /// # Errors
 /// A message fragment that describes the problem.
 pub fn resolve(text: &str, scalar: Scalar, required: bool, names: &PathResolver<'_>) -> Result<Expression, String> {
-    let typed = Resolver { names }.typed(&parse(text)?)?;
-    if depth(&typed.expression) > DEPTH_MAX {
-        return Err(format!("it is nested deeper than {DEPTH_MAX} operators"));
-    }
+    let typed = checked(text, names)?;
     // Computed values bypass input validation, so scalars that restrict a representation, such as Email, are not targets.
     let fits = match typed.of {
         Type::Null => true,
@@ -80,6 +77,33 @@ pub fn resolve(text: &str, scalar: Scalar, required: bool, names: &PathResolver<
         return Err("it may be null, and the field is required: give another value with coalesce(..., ...), or remove the \"!\"".to_owned());
     }
     Ok(typed.expression)
+}
+
+/// Parses and resolves an expression that belongs to no field. Also returns the widest scalar of its type, which the
+/// literal `null` lacks.
+///
+/// # Errors
+/// As [`resolve`].
+pub fn infer(text: &str, names: &PathResolver<'_>) -> Result<(Expression, Option<Scalar>), String> {
+    let typed = checked(text, names)?;
+    let scalar = match typed.of {
+        Type::Null => None,
+        Type::Boolean => Some(Scalar::Boolean),
+        Type::Whole => Some(Scalar::BigInt),
+        Type::Decimal => Some(Scalar::Decimal),
+        Type::Float => Some(Scalar::Float),
+        Type::Text => Some(Scalar::String),
+        Type::Other(scalar) => Some(scalar),
+    };
+    Ok((typed.expression, scalar))
+}
+
+fn checked(text: &str, names: &PathResolver<'_>) -> Resolved {
+    let typed = Resolver { names }.typed(&parse(text)?)?;
+    if depth(&typed.expression) > DEPTH_MAX {
+        return Err(format!("it is nested deeper than {DEPTH_MAX} operators"));
+    }
+    Ok(typed)
 }
 
 fn depth(expression: &Expression) -> usize {

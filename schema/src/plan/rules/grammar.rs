@@ -13,7 +13,7 @@ use std::borrow::Cow;
 const LEVELS_MAX: usize = 140;
 
 /// Replaces commas with spaces. They are insignificant, but the parser misreads some.
-pub(crate) fn without_commas(text: &str) -> Cow<'_, str> {
+pub fn without_commas(text: &str) -> Cow<'_, str> {
     if !text.contains(',') {
         return Cow::Borrowed(text);
     }

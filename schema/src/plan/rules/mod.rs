@@ -10,7 +10,7 @@ use apollo_compiler::parser::SourceSpan;
 use apollo_compiler::{ExecutableDocument, Schema};
 
 pub(super) use grammar::check as check_grammar;
-pub(crate) use grammar::without_commas;
+pub use grammar::without_commas;
 
 /// A violation of the specification.
 #[derive(Debug, PartialEq, Eq)]
