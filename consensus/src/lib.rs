@@ -47,6 +47,8 @@ pub use options::{
     CHECKPOINT_BYTES_PER_SECOND_MIN, ClusterOptions, NodeOptions, TRANSACTION_BYTES_MAX, TwoPhaseOptions,
 };
 pub use raft::{Follower, Role};
+#[cfg(madsim)]
+pub use raft_loop::KEEPS_ALL_VERSIONS;
 pub use raft_loop::{HISTORY, QueueDepths, VOTERS_MAX};
 pub use rebalance::{NodeShards, ShardStatus};
 pub use recovery::inspect;

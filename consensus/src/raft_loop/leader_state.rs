@@ -15,6 +15,10 @@ const WATERMARK_FIRST: Duration = Duration::from_secs(1);
 /// How far the newest version may be ahead of the clock before a warning; small skew is normal.
 const AHEAD_MICROS_MAX: u64 = 60 * 1_000_000;
 
+/// Set by a simulation that reads every version after its run, however far its clocks jump.
+#[cfg(madsim)]
+pub static KEEPS_ALL_VERSIONS: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+
 /// The state of a leader for one term.
 pub(super) struct LeaderState {
     /// The first entry of this term. Once it is applied, so are all entries of earlier terms.
@@ -86,6 +90,10 @@ impl LeaderState {
     pub fn next_watermark(&mut self, now: Instant, micros: u64, applied: Version) -> Version {
         self.watermark_due = now + WATERMARK_EVERY;
         self.warn_of_clock_skew(micros);
+        #[cfg(madsim)]
+        if KEEPS_ALL_VERSIONS.load(std::sync::atomic::Ordering::Relaxed) {
+            return Version(0);
+        }
         self.samples.push_back((now, self.last));
         let is_old = |sample: Option<&(Instant, Version)>| sample.is_some_and(|(at, _)| *at + HISTORY <= now);
         while is_old(self.samples.get(1)) {

@@ -17,6 +17,8 @@ mod status;
 
 pub(crate) use applier::{Applier, ApplierConfig};
 pub use leader_state::HISTORY;
+#[cfg(madsim)]
+pub use leader_state::KEEPS_ALL_VERSIONS;
 pub use message::QueueDepths;
 pub(crate) use message::{DriverHandle, DriverMessage, driver_channel};
 pub(crate) use message_sink::{MessageSink, NoPeers};

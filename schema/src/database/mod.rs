@@ -37,6 +37,8 @@ mod syntax;
 pub(crate) mod transact;
 mod verify;
 mod versioned_record;
+#[cfg(madsim)]
+mod witness;
 
 use crate::auth::Authenticator;
 use crate::memory::MemoryBudget;
@@ -76,6 +78,8 @@ pub use schema_change::{
 pub use size::Size;
 pub use verify::{IndexInfo, VerifyReport, verify};
 pub use versioned_record::VersionedRecord;
+#[cfg(madsim)]
+pub use witness::{Draws, Witness, WitnessedCommit};
 
 /// A database served by a node. Cheap to clone.
 #[derive(Clone)]

@@ -200,11 +200,15 @@ impl<'a> Mutation<'a> {
         transaction.limit_reads(ReadLimit { rows_max: limits.rows_read_max, deadline: self.deadline });
         let mut out = new_json_writer(&ready.bound, transaction.version(), &introspection, limits);
         out.shown = Transaction::OWN;
-        let runtime = database.node().runtime();
+        let (runtime, sequences) = (database.node().runtime(), &database.inner.sequences);
+        #[cfg(madsim)]
+        let witnessed = self.request.witness.as_ref().map(|witness| witness.begin(database, self.key.as_ref()));
+        #[cfg(madsim)]
+        let (runtime, sequences) = witnessed.as_ref().map_or((runtime, sequences), |drawn| (&drawn.0, &drawn.1));
         let mut attempt = mutation::MutationAttempt {
             view: ready.caller.view(database, transaction),
             runtime,
-            sequences: &database.inner.sequences,
+            sequences,
             now_micros: i64::try_from(runtime.now_micros()).unwrap_or(i64::MAX),
             bound: &ready.bound,
             deadline: self.deadline,
@@ -245,6 +249,10 @@ impl<'a> Mutation<'a> {
         if canonical != remembered.fingerprint {
             bytes.extend(canonical);
         }
+        #[cfg(madsim)]
+        if let Some(witness) = &self.request.witness {
+            witness.sign(&mut bytes);
+        }
         Ok(bytes)
     }
 
@@ -255,7 +263,7 @@ impl<'a> Mutation<'a> {
 }
 
 /// The response to the first request with a key.
-fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
+pub(super) fn replayed(request: &Request, outcome: &CommitOutcome) -> Result<Response, TransactionError> {
     let (remembered, rest) =
         postcard::take_from_bytes::<StoredResponse>(&outcome.answer).map_err(|error| unreadable(&error))?;
     if !fingerprint::is_of(rest.first_chunk().unwrap_or(&remembered.fingerprint), request) {

@@ -37,6 +37,9 @@ pub struct Request {
     pub resume_after: Option<ResumeToken>,
     /// Lets another task stop it.
     pub cancellation: Cancellation,
+    /// Lets the simulator find out whether a mutation committed.
+    #[cfg(madsim)]
+    pub witness: Option<std::sync::Arc<super::Witness>>,
 }
 
 impl Request {

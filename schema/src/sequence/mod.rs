@@ -4,9 +4,13 @@
 //! A number is never issued twice, unless the sequence is set back: the block is durable before its first number is used.
 
 mod reset;
+#[cfg(madsim)]
+mod tape;
 
 pub(crate) use reset::SequenceAt;
 pub use reset::SequenceState;
+#[cfg(madsim)]
+pub(crate) use tape::Tape;
 
 use crate::TransactionError;
 use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
@@ -61,6 +65,8 @@ pub struct Sequences {
     /// Held while a block is reserved, so that waiting creates share it.
     blocks: Arc<Mutex<Blocks>>,
     uncommitted: Option<Arc<Uncommitted>>,
+    #[cfg(madsim)]
+    tape: Option<Arc<Tape>>,
 }
 
 /// The sequences that an open transaction's schema change has created. If it rolls back, other fields get their IDs, so
@@ -75,7 +81,14 @@ struct Uncommitted {
 impl Sequences {
     /// The sequences of a database, their blocks reserved through `node`.
     pub fn new(node: Node, database: DatabaseId) -> Sequences {
-        Sequences { node, database, blocks: Arc::default(), uncommitted: None }
+        Sequences {
+            node,
+            database,
+            blocks: Arc::default(),
+            uncommitted: None,
+            #[cfg(madsim)]
+            tape: None,
+        }
     }
 
     /// These sequences and those of `fields`, which `transaction` creates on top of the schema of `schema_version`.

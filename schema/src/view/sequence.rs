@@ -14,7 +14,14 @@ impl View<'_> {
         (collection, field): (CollectionId, &Field),
         count: usize,
     ) -> Result<Vec<i64>, TransactionError> {
-        sequences.draw(self.transaction, SequenceAt::of(self.catalog, collection, field), count).await
+        #[cfg(madsim)]
+        if let Some(numbers) = sequences.replay(count) {
+            return Ok(numbers);
+        }
+        let numbers = sequences.draw(self.transaction, SequenceAt::of(self.catalog, collection, field), count).await?;
+        #[cfg(madsim)]
+        sequences.record(&numbers);
+        Ok(numbers)
     }
 
     /// Advances the sequence of a field past a number that a client chose.
@@ -24,6 +31,10 @@ impl View<'_> {
         (collection, field): (CollectionId, &Field),
         number: i64,
     ) -> Result<(), TransactionError> {
+        #[cfg(madsim)]
+        if sequences.replay(0).is_some() {
+            return Ok(());
+        }
         sequences.skip(self.transaction, SequenceAt::of(self.catalog, collection, field), number).await
     }
 }

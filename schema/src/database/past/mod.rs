@@ -3,6 +3,8 @@
 //! An admin's `@asOf` uses the catalog of that time. All other reads use today's catalog and rules over upgraded documents.
 
 mod as_of;
+#[cfg(madsim)]
+mod execute_at;
 mod timeline;
 
 pub(super) use as_of::begin_as_of;
