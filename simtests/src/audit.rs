@@ -50,34 +50,37 @@ pub async fn audit(
     if let Some(problem) = report.problems.first() {
         muted_checkers::unless_muted(Err(Violation::new("verify", "index-differs", problem.clone())))?;
     }
-    if let Some(past) = &known.past {
-        return audit_black_box(handle, known, past, interrupted).await;
+    let is_black_box = known.past.as_ref().is_some_and(|past| past.is_black_box());
+    let mut found = None;
+    if !is_black_box {
+        let Some((version, state)) = read_all(handle, &interrupted).await? else { return Ok(Audited::Interrupted) };
+        let items = state.as_ref().map_or(0, |state| state.items.len());
+        trace::event("audit", &format!("version {version}, {items} items"), &[]);
+        muted_checkers::unless_muted(content::check_acknowledged(known, version))?;
+        found = state.map(|state| (version, state));
     }
-    let Some((version, found)) = read_all(handle, &interrupted).await? else { return Ok(Audited::Interrupted) };
-    trace::event(
-        "audit",
-        &format!("version {version}, {} items", found.as_ref().map_or(0, |found| found.items.len())),
-        &[],
-    );
-    muted_checkers::unless_muted(content::check_acknowledged(known, version))?;
     let Some(repeated) = repeat(handle, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
-    if let Some(found) = found {
-        content::check(known, version, &found, &repeated)?;
+    if let Some((version, state)) = found {
+        content::check(known, version, &state, &repeated)?;
     }
-    Ok(Audited::Sound(repeated.into_iter().map(|(key, action, reply)| (Some(key), action, reply)).collect()))
+    let answered = repeated.into_iter().map(|(key, action, reply)| (Some(key), action, reply)).collect();
+    match &known.past {
+        Some(past) => audit_black_box(handle, answered, past, interrupted).await,
+        None => Ok(Audited::Sound(answered)),
+    }
 }
 
-/// An audit without versions: retries open calls, reads everything as a client would, and checks the results together
-/// with the clients' history.
+/// Reads the data of the workloads without versions as a client would, and checks it together with the clients' history
+/// and the retries in `answered`.
 async fn audit_black_box(
     handle: &NodeHandle,
-    known: &Expectations,
+    mut answered: Answered,
     past: &History,
     interrupted: impl Fn() -> bool,
 ) -> Result<Audited, Violation> {
-    let Some(repeated) = repeat(handle, known, &interrupted).await? else { return Ok(Audited::Interrupted) };
-    let mut answered: Answered = repeated.into_iter().map(|(key, action, reply)| (Some(key), action, reply)).collect();
-    for action in handle.workload.overview(past) {
+    let unchecked = handle.workload.iter().filter(|workload| past.is_black_box() || !workload.has_versions());
+    let reads: Vec<Action> = unchecked.flat_map(|workload| workload.overview(past)).collect();
+    for action in reads {
         let reply = handle.act(&action, None).await;
         if interrupted() {
             return Ok(Audited::Interrupted);
@@ -98,7 +101,7 @@ async fn audit_black_box(
         let ended = history.moment(0, 0);
         history.end(call, ended, answer::judge(action, reply.clone(), answer::Disk::Sound).end);
     }
-    oracles::check(&history)?;
+    oracles::check_black_box(&history)?;
     Ok(Audited::Sound(answered))
 }
 
@@ -113,7 +116,7 @@ async fn read_all(
     }
     let schema = schema.ok_or_else(|| Violation::new("recovery", "hangs", "the schema was not read"))?;
     let schema = schema.map_err(|error| Violation::new("recovery", "unreadable", error))?;
-    let request = Request { query: dump::document_under(handle.workload, &schema).into_owned(), ..Request::default() };
+    let request = Request { query: dump::document_under(handle.workload, &schema), ..Request::default() };
     let reply = handle.execute(request).await;
     if interrupted() {
         return Ok(None);

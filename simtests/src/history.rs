@@ -100,7 +100,7 @@ pub struct Expectations {
     pub acknowledged: u64,
     /// Mutations that were sent and not answered: each may be fully applied or absent.
     pub open: Vec<(String, Action)>,
-    /// In a run that discards versions: all calls as of that moment. Of the fields above, only `open` then applies.
+    /// If some calls have no versions: all calls as of that moment. In a black box, only `open` of the fields above applies.
     pub past: Option<Box<History>>,
 }
 
@@ -155,9 +155,12 @@ impl History {
         ReadOptions { stale: true, bound_ms, at_least }
     }
 
-    /// The versions of the acknowledged mutations, in the order of their calls.
-    pub fn commits(&self) -> impl Iterator<Item = u64> {
-        self.calls.iter().filter(|call| call.key.is_some()).filter_map(Call::version)
+    /// The versions of the acknowledged mutations of the workloads over notes, in the order of their calls.
+    pub fn note_commits(&self) -> impl Iterator<Item = u64> {
+        self.calls
+            .iter()
+            .filter(|call| call.key.is_some() && call.action.note_task().is_some())
+            .filter_map(Call::version)
     }
 
     /// The grants that were issued, oldest first.
@@ -175,7 +178,7 @@ impl History {
         let call = &mut self.calls[call];
         assert!(call.ended.is_none(), "a call ends once");
         call.ended = Some(ended);
-        call.end = if self.forgets_versions { end.without_version() } else { end };
+        call.end = if self.forgets_versions || !call.action.has_version() { end.without_version() } else { end };
     }
 
     /// From now on only what a client sees is recorded, without the versions that the product reports.
@@ -206,10 +209,7 @@ impl History {
         }
         let last = |call: &Call| call.ended.unwrap_or(call.begun).order;
         history.order = history.calls.iter().map(last).max().unwrap_or(0);
-        let names_none = |call: &Call| {
-            matches!(call.end, End::Done { version: None, .. })
-                || matches!(call.action, Action::Import(_) | Action::Access(_))
-        };
+        let names_none = |call: &Call| call.action.has_version() && matches!(call.end, End::Done { version: None, .. });
         history.forgets_versions = history.calls.iter().any(names_none);
         Ok(history)
     }
@@ -258,8 +258,9 @@ impl History {
 
     /// What must be true of disks that lost everything after a moment, see [`crate::simfs::interpose::stamp`].
     pub fn known(&self, stamp: u64) -> Expectations {
+        let lacks_versions = self.is_black_box() || self.calls.iter().any(|call| !call.action.has_version());
         let mut known =
-            Expectations { past: self.is_black_box().then(|| Box::new(self.until(stamp))), ..Expectations::default() };
+            Expectations { past: lacks_versions.then(|| Box::new(self.until(stamp))), ..Expectations::default() };
         let mut open = BTreeMap::new();
         let mut done = BTreeSet::new();
         for call in self.calls.iter().filter(|call| call.begun.stamp <= stamp) {

@@ -1,7 +1,7 @@
 //! The planted bugs: a harness that does not catch them proves nothing.
 
 use crate::plan::{Profile, RunOptions};
-use crate::workload::Workload;
+use crate::workload::Workloads;
 use serde::Deserialize;
 
 /// One planted bug.
@@ -14,9 +14,9 @@ pub struct Mutant {
     pub what: String,
     /// The profile in which it must be caught.
     pub profile: Profile,
-    /// The workload in which it must be caught.
+    /// The workloads in which it must be caught.
     #[serde(default)]
-    pub workload: Workload,
+    pub workload: Workloads,
     /// Crash images after each run, where it takes many to catch it.
     #[serde(default)]
     pub images: Option<u64>,
@@ -45,7 +45,7 @@ impl Mutant {
     /// Its name with its profile and workload, since one bug may be listed several times.
     pub fn label(&self) -> String {
         let workload =
-            if self.workload == Workload::Mixed { String::new() } else { format!(" {}", self.workload.word()) };
+            if self.workload == Workloads::default() { String::new() } else { format!(" {}", self.workload.word()) };
         let black_box = if self.black_box { " (black box)" } else { "" };
         format!("{} {}{workload}{black_box}", self.id, self.profile.word())
     }

@@ -1,5 +1,6 @@
 //! The checker of the workload `access`: a grant works from its acknowledgement until its revocation begins, no call
-//! that begins after an acknowledged revocation succeeds (a stale read: 10 s after), and no write commits after one.
+//! that begins after an acknowledged revocation succeeds (a stale read: 10 s after), and no write commits and no message is
+//! made after one.
 
 use super::Violation;
 use crate::history::{Call, End, History};
@@ -31,8 +32,8 @@ pub fn check(history: &History) -> Result<(), Violation> {
     for call in &history.calls {
         check_issue(call)?;
         let (Action::Access(task), Some(data)) = (&call.action, answer(call)) else { continue };
-        let listed = data["entries"]["nodes"].as_array().into_iter().flatten();
-        for entry in listed.chain([&data["createEntry"]["entry"]]) {
+        let listed = data["visits"]["nodes"].as_array().into_iter().flatten();
+        for entry in listed.chain([&data["createVisit"]["visit"]]) {
             if let Some(revocations) = entry["grant"].as_str().and_then(|name| revocations.get(name)) {
                 check_commit(call, entry, revocations)?;
             }
@@ -43,6 +44,7 @@ pub fn check(history: &History) -> Result<(), Violation> {
             // The token is still valid, so its holder may learn that its own earlier write was committed. `check_commit`
             // has shown that this is such a replay.
             Some(_) if *usage == Usage::IdempotentWrite && matches!(grant.kind, GrantKind::Role | GrantKind::Rule) => {}
+            Some(revocations) if *usage == Usage::Follow => check_messages(call, grant, data, revocations)?,
             Some(revocations) => check_allowed(call, grant, revocations)?,
             None => {}
         }
@@ -69,6 +71,23 @@ fn check_commit(call: &Call, entry: &Value, revocations: &[&Call]) -> Result<(),
             let detail = format!("grant {} wrote at {version}, and was revoked by {revoked}", entry["grant"]);
             return Err(Violation::new("access", "commit-after-revocation", detail).about([*revocation, call]));
         }
+    }
+    Ok(())
+}
+
+/// A subscription begins as a strong read does, and shows nothing of the revocation's version or a later one.
+fn check_messages(call: &Call, grant: &Grant, data: &Value, revocations: &[&Call]) -> Result<(), Violation> {
+    check_allowed(call, grant, revocations)?;
+    let last = data["versions"].as_array().into_iter().flatten().filter_map(Value::as_u64).max().unwrap_or(0);
+    for revocation in revocations {
+        if let Some(revoked) = answer(revocation).and_then(Value::as_u64).filter(|revoked| *revoked <= last) {
+            let detail = format!("grant {} got a message of {last}, and was revoked by {revoked}", grant.name);
+            return Err(Violation::new("access", "message-after-revocation", detail).about([*revocation, call]));
+        }
+    }
+    if data["denied"] == true {
+        sometimes("a revocation ends a subscription");
+        return check_denied(call, grant, revocations);
     }
     Ok(())
 }

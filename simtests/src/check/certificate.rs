@@ -71,7 +71,7 @@ pub fn check(history: &History) -> Result<Replay, Violation> {
     let replay = Replay::run(committed.iter().map(|(version, call)| (*version, &call.action)));
     let replay = replay.map_err(|found| found.about(first_refused(&committed)))?;
     let first_sent = first_sent(history);
-    for call in &history.calls {
+    for call in history.calls.iter().filter(|call| call.action.has_version()) {
         match &call.end {
             End::Done { reply, version: Some(version) } => check_answer(&replay, call, reply, *version),
             End::Refused(reply) => check_refusal(&replay, (history, &first_sent), call, reply),

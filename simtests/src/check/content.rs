@@ -29,7 +29,7 @@ pub fn check_acknowledged(known: &Expectations, version: u64) -> Result<(), Viol
 pub fn check(known: &Expectations, version: u64, found: &State, repeated: &Repeated) -> Result<(), Violation> {
     let there = known.committed.iter().filter(|(at, _)| **at <= version);
     let mut committed: BTreeMap<u64, &Action> = there.map(|(at, (_, action))| (*at, action)).collect();
-    for (key, action, reply) in repeated {
+    for (key, action, reply) in repeated.iter().filter(|(_, action, _)| action.has_version()) {
         let Some(at) = reply.version.filter(|at| reply.errors.is_empty() && *at <= version) else { continue };
         if let Some(other) = committed.insert(at, action) {
             let detail = format!("key {key} and {other:?} both have version {at}");

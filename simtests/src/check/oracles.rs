@@ -24,6 +24,14 @@ pub fn check(history: &History) -> Result<(), Violation> {
             muted_checkers::unless_muted(Err(found))?;
         }
     }
+    check_black_box(history)
+}
+
+/// Checks a history with the checkers that do not trust versions.
+///
+/// # Errors
+/// The first finding.
+pub fn check_black_box(history: &History) -> Result<(), Violation> {
     for found in black_box_violations(history) {
         muted_checkers::unless_muted(Err(found))?;
     }

@@ -10,7 +10,7 @@ use crate::history::End;
 use crate::node::NodeHandle;
 use crate::rng::Rng;
 use crate::workload::notes::{Feed, Filter, Query, Revision, Subscription, Task, Viewer, Write, draw};
-use crate::workload::{Action, Step, Workload};
+use crate::workload::{Action, Step, Workload, Workloads};
 use madsim::time::{Instant, sleep};
 use std::time::Duration;
 
@@ -36,28 +36,28 @@ const ATTEMPTS_MAX: usize = 5;
 /// The harness as a client of healed nodes.
 pub struct Epilogue {
     client: Client,
-    workload: Workload,
+    workload: Workloads,
     rng: Rng,
     stamp: u64,
-    /// The versions of the mutations that were acknowledged before it began.
+    /// The versions of the mutations of notes that were acknowledged before it began.
     commits: Vec<u64>,
 }
 
 impl Epilogue {
     /// `None` for other workloads.
-    pub fn new(shared: &Shared, workload: Workload, machines: u64, seed: u64) -> Option<Epilogue> {
+    pub fn new(shared: &Shared, workload: Workloads, machines: u64, seed: u64) -> Option<Epilogue> {
         workload.has_notes().then(|| Epilogue {
             client: Client::of_several(shared.clone(), 0, machines, seed),
             workload,
             rng: Rng::stream(seed, "epilogue"),
             stamp: FIRST_STAMP,
-            commits: shared.with_history(|history| history.commits().collect()),
+            commits: shared.with_history(|history| history.note_commits().collect()),
         })
     }
 
     /// Whether the supervisor should restart the nodes [`AGE_MICROS`] later, and continue with `churn` and `revisit`.
     pub fn ages(&self) -> bool {
-        matches!(self.workload, Workload::Stream | Workload::Past) && !self.commits.is_empty()
+        (self.workload.has(Workload::Stream) || self.workload.has(Workload::Past)) && !self.commits.is_empty()
     }
 
     /// Alternates bursts of steps with quiet, and then ends all subscriptions.
@@ -73,7 +73,7 @@ impl Epilogue {
                 }
             }
             self.await_silence().await?;
-            if self.workload == Workload::Expiry {
+            if self.workload.has(Workload::Expiry) {
                 // Just before the sweeper's last commits, leases may have been hidden and not yet deleted.
                 for back in 0..RECALLS {
                     self.call_any(Task::RecallRecent(back, 1)).await?;
@@ -94,7 +94,7 @@ impl Epilogue {
             let task = draw::write_notes(self.stamp, &mut self.rng);
             self.call_any(task).await?;
         }
-        if self.workload == Workload::Past {
+        if self.workload.has(Workload::Past) {
             let revision = Revision { keeps_notes: true, keeps_users: true, ..Revision::default() };
             self.call_any(Task::Revise(revision)).await?;
         }

@@ -21,7 +21,7 @@ pub(super) fn resolve(action: &mut Action, history: &History) {
     match *task {
         Task::RecallRecent(back, earlier) => {
             // Before the first write there may be no schema.
-            let first = history.commits().next().unwrap_or(u64::MAX);
+            let first = history.note_commits().next().unwrap_or(u64::MAX);
             let recalls = reads.filter(|(.., version)| *version > first).filter_map(|read| recall(read, earlier));
             *task = recalls.take(back + 1).last().unwrap_or(Task::Read(Viewer::Admin, Query::Notes(Filter::All)));
         }
@@ -46,7 +46,9 @@ fn read(call: &Call) -> Option<Read<'_>> {
 
 fn recall((viewer, query, _, version): Read<'_>, earlier: u64) -> Option<Task> {
     let query = match query {
-        Query::Versions(_) | Query::LeasePairs => return None,
+        // Users have no right to the past, and key-value pairs have none.
+        _ if matches!(viewer, Viewer::User(_)) => return None,
+        Query::Versions(_) | Query::Pair(_) | Query::Bucket(_) | Query::Page(_) | Query::LeasePairs => return None,
         Query::Leases => Query::CountLeases,
         other => other,
     };

@@ -24,7 +24,7 @@ const FINISHED_TIME_MAX: Duration = Duration::from_secs(20);
 impl Cluster {
     /// Requests a schema change, kills the node, and checks that the change is not left half done.
     pub(super) async fn abandon_schema_change(&mut self) -> Result<(), Violation> {
-        if self.plan.knobs.workload != Workload::Schema || self.members.len() < 3 || !self.cluster.is_redundant() {
+        if !self.plan.knobs.workload.has(Workload::Schema) || self.members.len() < 3 || !self.cluster.is_redundant() {
             return Ok(());
         }
         let mut rng = Rng::stream(self.plan.seed, "orphan");

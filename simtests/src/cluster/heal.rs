@@ -123,7 +123,7 @@ impl Cluster {
         let workload = self.plan.knobs.workload;
         // What was added once cannot be added again.
         let fresh = PROBES * self.slots.len() * usize::from(phase == "core");
-        if workload != Workload::Mixed {
+        if !workload.has(Workload::Mixed) {
             for index in these.iter().copied() {
                 for number in 0..PROBES {
                     let probe = workload.probe((fresh + index * PROBES + number) as u64);

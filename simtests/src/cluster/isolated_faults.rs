@@ -32,9 +32,9 @@ const DETECTION_TIME_MAX: Duration = Duration::from_secs(20);
 const FIRST_PROBE: u64 = 400;
 
 impl Cluster {
-    /// Injects the plan's isolated faults. They need a majority without the affected node.
+    /// Injects the plan's isolated faults. They need a majority, and every shard, without the affected node.
     pub(super) async fn inject_isolated_faults(&mut self) -> Result<(), Violation> {
-        if self.cluster.isolated_faults.is_empty() || self.members.len() < 3 {
+        if self.cluster.isolated_faults.is_empty() || self.members.len() < 3 || !self.cluster.is_redundant() {
             return Ok(());
         }
         // A leadership transfer that is still being retried would look like an election.
@@ -44,6 +44,7 @@ impl Cluster {
         let mut rng = Rng::stream(self.plan.seed, "isolated faults");
         for (probe, fault) in (FIRST_PROBE..).zip(self.cluster.isolated_faults.clone()) {
             self.recover().await?;
+            self.settle_shards().await?;
             let leader = self.topology().leader_or_first();
             let followers: Vec<usize> = self.members.iter().copied().filter(|index| *index != leader).collect();
             let follower = *rng.pick(&followers);

@@ -20,7 +20,7 @@ const READ_TIME: Duration = Duration::from_millis(200);
 
 impl Cluster {
     pub(super) async fn revoke_behind_partition(&mut self) -> Result<(), Violation> {
-        if self.plan.knobs.workload != Workload::Access || self.members.len() < 3 || !self.cluster.is_redundant() {
+        if !self.plan.knobs.workload.has(Workload::Access) || self.members.len() < 3 || !self.cluster.is_redundant() {
             return Ok(());
         }
         timeline::stage("revocation behind a partition");

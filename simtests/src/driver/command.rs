@@ -1,7 +1,7 @@
 //! The command line's subcommands and options.
 
 use crate::plan::{Plan, Profile, RunOptions, TIME_S, TIME_S_MAX};
-use crate::workload::Workload;
+use crate::workload::Workloads;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 
@@ -57,9 +57,9 @@ pub struct Scenario {
     /// The profile: topology and kinds of faults.
     #[arg(long, value_enum, default_value = "swarm")]
     pub profile: Profile,
-    /// The clients' workload; by default the profile chooses it.
-    #[arg(long, value_enum)]
-    pub workload: Option<Workload>,
+    /// The clients' workload, or several that run side by side, such as schema,live; by default the profile chooses.
+    #[arg(long)]
+    pub workload: Option<Workloads>,
     /// The virtual time during which clients work and faults are injected, such as 60s.
     #[arg(long, value_parser = seconds, default_value_t = TIME_S, value_name = "SECONDS")]
     pub time: u64,

@@ -1,7 +1,7 @@
 //! Coverage marks: which `runtime::sometimes` sites the runs of a profile must reach. marks.toml lists every site.
 
 use crate::plan::Profile;
-use crate::workload::Workload;
+use crate::workload::Workloads;
 use std::collections::BTreeMap;
 
 /// From this many swarm runs on, the rarest marks are required too.
@@ -28,9 +28,10 @@ pub(super) fn required(profile: Profile, runs: u64) -> Vec<String> {
     names.iter().flat_map(|name| groups[*name].clone()).collect()
 }
 
-/// The marks of a workload that has a group of its own. They replace those of the profile.
-pub(super) fn of_workload(workload: Workload) -> Option<Vec<String>> {
-    groups().remove(&workload.word())
+/// The marks of workloads that have groups of their own. They replace those of the profile.
+pub(super) fn of_workload(workloads: Workloads) -> Option<Vec<String>> {
+    let mut groups = groups();
+    workloads.iter().filter_map(|workload| groups.remove(&workload.word())).reduce(|all, more| [all, more].concat())
 }
 
 fn groups() -> BTreeMap<String, Vec<String>> {

@@ -246,7 +246,7 @@ mod tests {
     fn plan_of(profile: Profile) -> Plan {
         let options = RunOptions {
             profile,
-            workload: Some(Workload::Append),
+            workload: Some(Workload::Append.into()),
             time_s: 60,
             mutants: Vec::new(),
             images: 20,

@@ -1,5 +1,6 @@
 //! Runs the tasks of the workload `access` on a node, as the server's routes would.
 
+use super::schema_edit::{self, Breaking};
 use crate::workload::Reply;
 use crate::workload::access::{Grant, GrantKind, Task, Usage};
 use madsim::time::timeout;
@@ -7,16 +8,17 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Expiry, NewKey, Scope, Secret, SignedUp, Token};
-use vivarium_schema::database::{ApplyOptions, Error};
-use vivarium_schema::{Code, Database, Request, Session, TransactionError};
+use vivarium_schema::{Code, Database, Request, Response, Session, TransactionError};
 use vivarium_storage::runtime::now;
 use vivarium_storage::{DatabaseId, Version};
 
 /// For all transactions of one task together.
 const TASK_TIME_MAX: Duration = Duration::from_secs(35);
+/// How long a subscription is read. Several steps of other clients fit into it.
+const FOLLOW_TIME: Duration = Duration::from_millis(300);
 /// Added to a database's id, this names its revocation marker (docs/internals/format.md, "Credentials").
 const REVOCATION_MARKER: u32 = 1 << 30;
-/// How a caller without the right is refused: its token is invalid, or its API has no entries.
+/// How a caller without the right is refused: its token is invalid, or its API has no visits.
 const DENIALS: [&str; 2] = ["UNAUTHENTICATED", "GRAPHQL_VALIDATION_FAILED"];
 
 /// The code and message of an error.
@@ -41,6 +43,7 @@ pub(super) async fn run(database: &Database, task: &Task, request: Request) -> R
         match task {
             Task::Issue(kind) => Ok(json!(issue(database, *kind).await?)),
             Task::Use(Usage::Revoke, grant) => Ok(json!(revoke(database, grant).await?)),
+            Task::Use(Usage::Follow, grant) => follow(database, grant, request).await,
             Task::Use(usage, grant) => use_grant(database, *usage, grant, request).await,
             Task::Probe | Task::List => Ok(execute(database, request, &Session::admin()).await?.data),
             Task::UseRecent(..) => unreachable!("the client has chosen a grant"),
@@ -59,6 +62,24 @@ async fn use_grant(database: &Database, usage: Usage, grant: &Grant, mut request
         Err(TaskError(code, _)) if DENIALS.contains(&code.as_str()) => Ok(Value::Null),
         reply => Ok(reply?.data),
     }
+}
+
+async fn follow(database: &Database, grant: &Grant, request: Request) -> Result<Value, TaskError> {
+    let is_denial = |end: &Response| matches!(reply(end), Err(TaskError(code, _)) if DENIALS.contains(&code.as_str()));
+    let mut subscription = match database.subscribe(request, &session(grant)).await {
+        Ok(subscription) => subscription,
+        Err(refusal) if is_denial(&refusal) => return Ok(Value::Null),
+        Err(refusal) => return reply(&refusal).map(|_| unreachable!("a refusal has an error")),
+    };
+    let (until, mut versions) = (now() + FOLLOW_TIME, Vec::new());
+    let denied = loop {
+        match timeout(until.saturating_duration_since(now()), subscription.next()).await {
+            Ok(Ok(message)) => versions.push(message.version.0),
+            Ok(Err(end)) => break is_denial(&end.response),
+            Err(_) => break false,
+        }
+    };
+    Ok(json!({ "versions": versions, "denied": denied }))
 }
 
 async fn issue(database: &Database, kind: GrantKind) -> Result<Grant, TaskError> {
@@ -103,16 +124,9 @@ async fn create_key(database: &Database, scope: Scope, name: &str, role: &str) -
     Ok(database.create_key(&Session::admin(), scope, new).await?.token)
 }
 
-/// Replaces a piece of the schema's text, without undoing a concurrent edit.
+/// Replaces a piece of the schema's text.
 async fn edit_schema(database: &Database, from: &str, to: &str) -> Result<(), TaskError> {
-    loop {
-        let (sdl, version) = database.schema().await.map_err(TaskError::unknown)?;
-        let options = ApplyOptions { force: true, expected_version: Some(version), ..ApplyOptions::default() };
-        match database.apply_schema(&sdl.replace(from, to), options).await {
-            Err(Error::VersionMismatch { .. }) => {}
-            applied => return applied.map(drop).map_err(TaskError::unknown),
-        }
-    }
+    schema_edit::edit(database, Breaking::Forced, &|sdl| sdl.replace(from, to)).await.map_err(TaskError::unknown)
 }
 
 async fn mutate(database: &Database, field: &str) -> Result<Version, TaskError> {
@@ -121,7 +135,10 @@ async fn mutate(database: &Database, field: &str) -> Result<Version, TaskError> 
 }
 
 async fn execute(database: &Database, request: Request, session: &Session) -> Result<Reply, TaskError> {
-    let response = database.execute(request.into(), session).await;
+    reply(&database.execute(request.into(), session).await)
+}
+
+fn reply(response: &Response) -> Result<Reply, TaskError> {
     let mut reply =
         Reply::parse(&response.body, response.version.map(|version| version.0)).expect("a response is JSON");
     reply.errors.pop().map_or(Ok(reply), |(code, message)| Err(TaskError(code, message)))

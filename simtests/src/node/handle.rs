@@ -6,7 +6,7 @@ use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
 use crate::workload::task::{Part, Task};
-use crate::workload::{Action, ReadOptions, Reply, Workload, access, notes};
+use crate::workload::{Action, ReadOptions, Reply, Workload, Workloads, access, notes};
 use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
@@ -74,8 +74,8 @@ pub struct NodeHandle {
     pub token: Option<Token>,
     /// The store was found corrupt and rebuilt from the log. A crash alone must never cause that.
     pub rebuilt: bool,
-    /// The workload.
-    pub workload: Workload,
+    /// The workloads.
+    pub workload: Workloads,
 }
 
 /// The request for an action.
@@ -112,7 +112,9 @@ impl NodeHandle {
             };
             return self.ask(|answer| NodeRequest::Import(batch, answer)).await.map(Ok);
         }
-        if let (Action::Task(Task::Transact { parts }), Workload::Interactive) = (action, self.workload) {
+        if let Action::Task(Task::Transact { parts }) = action
+            && self.workload.has(Workload::Interactive)
+        {
             return self.ask(|answer| NodeRequest::Block(parts.clone(), key.map(str::to_owned), answer)).await.map(Ok);
         }
         let request = request(action, key, asked);

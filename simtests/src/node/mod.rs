@@ -7,6 +7,7 @@ mod access;
 mod handle;
 mod interactive;
 mod notes;
+mod schema_edit;
 mod shards;
 
 pub use handle::{AdminResult, NodeHandle};
@@ -17,9 +18,8 @@ use crate::plan::Knobs;
 use crate::simfs::Drive;
 use crate::timeline;
 use crate::trace;
-use crate::workload::revision::Revision;
-use crate::workload::schema_change::{self, Declaration};
-use crate::workload::{Reply, Workload};
+use crate::workload::schema_change;
+use crate::workload::{Reply, Workloads};
 use handle::NodeRequest;
 use madsim::time::sleep;
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use vivarium_consensus::{ClusterOptions, Consistency, Node, NodeOptions, NodeStatus, Role, Token, TwoPhaseOptions};
 use vivarium_schema::database::bulk::BulkBatch;
-use vivarium_schema::database::{ApplyOptions, Databases, Error};
+use vivarium_schema::database::{ApplyOptions, Databases};
 use vivarium_schema::plan::Limits;
 use vivarium_schema::{Database, Session};
 use vivarium_storage::runtime::{Runtime, now};
@@ -226,7 +226,7 @@ async fn serve(opened: OpenedNode, start_options: &StartOptions, ready: oneshot:
 }
 
 /// Answers one request to the node on machine `number`.
-async fn respond(database: Database, number: u64, workload: Workload, ask: NodeRequest) {
+async fn respond(database: Database, number: u64, workload: Workloads, ask: NodeRequest) {
     match ask {
         NodeRequest::Execute(request, answer) => {
             let response = database.execute((*request).into(), &Session::admin()).await;
@@ -259,7 +259,7 @@ async fn respond(database: Database, number: u64, workload: Workload, ask: NodeR
             let _ = answer.send(schema.map(|(sdl, _)| sdl).map_err(|error| error.to_string()));
         }
         NodeRequest::Revise(declaration, answer) => {
-            let _ = answer.send(schema_change::declared(change_schema(&database, declaration).await));
+            let _ = answer.send(schema_change::declared(schema_edit::declare(&database, declaration).await));
         }
         NodeRequest::Dump(answer) => {
             let _ = answer.send(Dump::of(database.node()).await.map_err(|error| error.to_string()));
@@ -378,8 +378,9 @@ async fn publish_status(node: Node, published: SharedStatus) {
     }
 }
 
-async fn declare(database: &Database, workload: Workload) -> Result<(), String> {
-    let applied = database.apply_schema(workload.schema(), ApplyOptions::default()).await;
+async fn declare(database: &Database, workload: Workloads) -> Result<(), String> {
+    let sdl = workload.schema();
+    let applied = database.apply_schema(&sdl, ApplyOptions::default()).await;
     applied.map(|_| ()).map_err(|error| format!("the schema is not applied: {error:?}"))
 }
 
@@ -389,29 +390,4 @@ async fn import(database: &Database, batch: &BulkBatch) -> Reply {
     let errors = written.as_ref().err().map(|failure| (json!(failure.code), failure.message.clone()));
     let errors = errors.into_iter().map(|(code, message)| (code.as_str().unwrap_or_default().to_owned(), message));
     Reply { data: written.map_or(Value::Null, |written| json!(written)), errors: errors.collect(), version: None }
-}
-
-/// Applies a declaration unless it was already applied. Returns the version at which it took effect, or the rejection.
-async fn change_schema(database: &Database, declaration: Declaration) -> Result<u64, (&'static str, String)> {
-    let Declaration { number, toggles, accepted } = declaration;
-    let unknown = |error: String| ("UNAVAILABLE", error);
-    let (sdl, version) = database.schema().await.map_err(|error| unknown(error.to_string()))?;
-    let current =
-        Revision::parse(&sdl).ok_or_else(|| unknown(format!("this is not a schema of the workload: {sdl}")))?;
-    let next = if current.number == number { current } else { current.toggled(number, &toggles) };
-    let sdl = next.sdl();
-    let mut options = ApplyOptions { force: !accepted, expected_version: Some(version), ..ApplyOptions::default() };
-    if accepted {
-        let changes = database.diff_schema(&sdl).await.map_err(|error| unknown(format!("{error:?}")))?;
-        options.accept = changes.into_iter().map(|change| change.coordinate).collect();
-    }
-    match database.apply_schema(&sdl, options).await {
-        Ok(_) => {}
-        Err(Error::Refused(reason)) => return Err(("SCHEMA_REFUSED", reason)),
-        Err(error) => return Err(unknown(format!("{error:?}"))),
-    }
-    let begun = database.node().begin(Consistency::Strong, now() + ANSWER_TIME_MAX).await;
-    let mut transaction = begun.map_err(|error| unknown(error.to_string()))?;
-    transaction.read_only();
-    Ok(transaction.catalog_version(database.id()).0)
 }

@@ -1,7 +1,8 @@
 //! Runs the tasks of `workload/notes` on a node: calls under a viewer's session, schema changes and subscriptions.
 
-use crate::workload::Reply;
+use super::schema_edit::{self, Breaking};
 use crate::workload::notes::{Revision, Task, Viewer, topic};
+use crate::workload::{Reply, with_section};
 use madsim::time::timeout;
 use serde_json::Value;
 use std::future::poll_fn;
@@ -12,7 +13,6 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use vivarium_consensus::Consistency;
 use vivarium_schema::auth::{Digest, Jwt};
-use vivarium_schema::database::ApplyOptions;
 use vivarium_schema::{Database, Request, Response, Session};
 use vivarium_storage::runtime::now;
 
@@ -59,8 +59,8 @@ pub(super) async fn serve(database: &Database, viewer: Viewer, request: Request,
 
 /// Returns a version by which the schema was applied.
 async fn revise(database: &Database, revision: Revision) -> Result<u64, String> {
-    let options = ApplyOptions { force: true, ..ApplyOptions::default() };
-    database.apply_schema(&revision.apply(), options).await.map_err(|error| format!("{error:?}"))?;
+    let edited = |sdl: &str| with_section(sdl, "Note", &revision.apply());
+    schema_edit::edit(database, Breaking::Forced, &edited).await.map_err(|error| format!("{error:?}"))?;
     let begun = database.node().begin(Consistency::Strong, now() + REVISE_TIME_MAX).await;
     begun.map(|transaction| transaction.version().0).map_err(|error| error.to_string())
 }

@@ -136,6 +136,8 @@ pub struct ScheduledFault {
 
 /// The product's maximum number of voters.
 const MACHINES_MAX: u64 = 7;
+/// With fewer nodes, each has one of the three replicas of every shard.
+const SHARDED_NODES_MIN: u64 = 4;
 /// A longer fault would exercise nothing new.
 const LASTS_MS_MAX: u64 = 30_000;
 
@@ -249,10 +251,10 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
     let has_machine_faults = profile == Profile::Machine || profile == Profile::Swarm && machine_rng.chance(1, 3);
     let machine_faults =
         if has_machine_faults { draw_machine_faults(nodes, bursts, &mut machine_rng) } else { Vec::new() };
-    let (sharding, shard_faults) = match profile {
-        Profile::Shards | Profile::Procedures => sharding::draw(nodes, bursts, &mut Rng::stream(seed, "shards")),
-        _ => (None, Vec::new()),
-    };
+    let has_shards = matches!(profile, Profile::Shards | Profile::Procedures)
+        || profile == Profile::Swarm && nodes >= SHARDED_NODES_MIN && Rng::stream(seed, "sharded").chance(1, 3);
+    let (sharding, shard_faults) =
+        if has_shards { sharding::draw(nodes, bursts, &mut Rng::stream(seed, "shards")) } else { (None, Vec::new()) };
     Some(Cluster {
         sharding,
         nodes,

@@ -19,8 +19,9 @@ use crate::nemesis::disk::draw_io_fault;
 use crate::nemesis::{Fault, NodeFault};
 use crate::rng::Rng;
 use crate::simfs::image::Policy;
-use crate::workload::{Step, Workload};
+use crate::workload::{Step, Workload, Workloads};
 use bursts::Bursts;
+use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -30,6 +31,8 @@ pub const TIME_S: u64 = 60;
 pub const TIME_S_MAX: u64 = 1800;
 /// The maximum number of steps of all clients together. Steps cost more than the time between them.
 const STEPS_MAX: u64 = 300;
+/// Each of several workloads has this many clients, so that they contend.
+const CLIENTS_OF_EACH_MIN: u64 = 2;
 /// One in this many swarm runs discards versions, if its workload allows that. The others detect more.
 const BLACK_BOX_ONE_IN: u64 = 6;
 /// The approximate length of a burst in a cluster, and with a single node.
@@ -39,7 +42,7 @@ const BURST_MS: [u64; 2] = [4000, 300];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Profile {
-    /// Chosen by the seed: one node or several, the workload, and each kind of fault on or off.
+    /// Chosen by the seed: one node or several, shards, the workloads, and each kind of fault on or off.
     Swarm,
     /// One node; the seed chooses one of the next three profiles.
     Mix,
@@ -107,7 +110,7 @@ impl Profile {
 pub struct Knobs {
     /// What clients do.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub workload: Workload,
+    pub workload: Workloads,
     /// Bytes of a log segment.
     pub segment_bytes: u64,
     /// Newest log segments that are kept for nodes that are behind.
@@ -203,8 +206,8 @@ pub struct Plan {
 pub struct RunOptions {
     /// The profile.
     pub profile: Profile,
-    /// The workload; by default the profile chooses it.
-    pub workload: Option<Workload>,
+    /// The workloads; by default the profile chooses them.
+    pub workload: Option<Workloads>,
     /// The virtual seconds during which clients work and faults are injected.
     pub time_s: u64,
     /// Planted bugs.
@@ -227,22 +230,28 @@ impl Plan {
             Profile::Machine if rng.chance(1, 5) => Profile::Disk,
             profile => profile,
         };
-        let has_shards = matches!(profile, Profile::Shards | Profile::Procedures);
+        let is_varied = is_swarm || matches!(profile, Profile::Shards | Profile::Procedures);
         let workload = match options.workload {
-            None if is_swarm => *rng.pick(&Workload::of_swarm()),
-            None if has_shards => *rng.pick(<Workload as clap::ValueEnum>::value_variants()),
+            None if is_varied => {
+                Workloads::draw(*rng.pick(Workload::value_variants()), &mut Rng::stream(seed, "workloads"))
+            }
             given => given.unwrap_or_default(),
         };
         let bursts = Bursts::draw(options.time_s, &mut Rng::stream(seed, "rhythm"));
         let clients = if is_swarm { rng.spread(1, 16).min(12) } else { rng.between(1, 5) };
+        let clients = match workload.iter().count() as u64 {
+            1 => clients,
+            several => clients.max(several * CLIENTS_OF_EACH_MIN),
+        };
         let steps = (rng.between(15, 45) * (3 + bursts.count()) / 4).min(STEPS_MAX / clients);
         let cluster = cluster::draw(profile, seed, &bursts);
+        let has_shards = cluster.as_ref().is_some_and(|cluster| cluster.sharding.is_some());
         // A founding is checked by what the volumes hold, without clients or crash images.
         let is_founding = profile == Profile::Found;
         let clients: Vec<_> = (1..=if is_founding { 0 } else { clients })
             .map(|client| {
                 let mut rng = Rng::stream(seed, &format!("workload/c{client}"));
-                let mut steps = workload.draw(client, steps, &mut rng);
+                let mut steps = workload.steps(client, steps, &mut rng);
                 if cluster.is_some() {
                     spread_out(&mut steps, &mut rng);
                 }
@@ -267,7 +276,7 @@ impl Plan {
                 && (options.black_box || (is_swarm && Rng::stream(seed, "black box").chance(1, BLACK_BOX_ONE_IN))),
             acknowledged_min: if is_founding { 0 } else { (total / 8).max(2) },
             knobs: Knobs {
-                buggify: (is_swarm || has_shards) && Rng::stream(seed, "buggify").chance(4, 5),
+                buggify: is_varied && Rng::stream(seed, "buggify").chance(4, 5),
                 sharding: has_shards.then(|| ShardingKnobs::draw(&mut Rng::stream(seed, "zones"))),
                 ..draw_knobs(profile, workload, &mut Rng::stream(seed, "knobs"))
             },
@@ -280,7 +289,7 @@ impl Plan {
 
     /// True if the versions in responses are discarded. Responses of imports and of `access` have none.
     pub fn forgets_versions(&self) -> bool {
-        self.black_box || matches!(self.knobs.workload, Workload::Import | Workload::Access)
+        self.black_box || !self.knobs.workload.iter().any(Workload::has_versions)
     }
 
     /// True when wall clocks jump in the run.
@@ -327,7 +336,7 @@ fn spread_out(steps: &mut [Step], rng: &mut Rng) {
     }
 }
 
-fn draw_knobs(profile: Profile, workload: Workload, rng: &mut Rng) -> Knobs {
+fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
     let drawn = Knobs {
         workload,
         segment_bytes: rng.spread(16 << 10, 256 << 10).next_multiple_of(4096),
@@ -436,9 +445,13 @@ mod tests {
     #[test]
     fn a_swarm_has_one_of_everything() {
         let plans: Vec<Plan> = (0..300).map(|seed| Plan::draw(seed, &of(Profile::Swarm))).collect();
-        for workload in &Workload::of_swarm() {
-            assert!(plans.iter().any(|plan| plan.knobs.workload == *workload), "{workload:?}");
+        for workload in Workload::value_variants() {
+            let with = || plans.iter().map(|plan| plan.knobs.workload).filter(|all| all.has(*workload));
+            assert!(with().any(|all| all.iter().count() > 1), "{workload:?}");
         }
+        let large: Vec<&Plan> = plans.iter().filter(|plan| plan.cluster.iter().any(|it| it.nodes >= 4)).collect();
+        let sharded = plans.iter().filter(|plan| plan.knobs.sharding.is_some()).count();
+        assert!((large.len() / 5..large.len() / 2).contains(&sharded), "{sharded} of {}", large.len());
         for nodes in 1..=7 {
             let has = |plan: &Plan| plan.cluster.as_ref().is_some_and(|cluster| cluster.nodes == nodes);
             assert!(plans.iter().any(has), "{nodes} nodes");
@@ -468,7 +481,7 @@ mod tests {
 
     #[test]
     fn a_named_workload_wins_over_the_draw() {
-        let options = RunOptions { workload: Some(Workload::Bank), ..of(Profile::Swarm) };
-        assert!((0..50).all(|seed| Plan::draw(seed, &options).knobs.workload == Workload::Bank));
+        let options = RunOptions { workload: Some(Workload::Bank.into()), ..of(Profile::Swarm) };
+        assert!((0..50).all(|seed| Plan::draw(seed, &options).knobs.workload == Workload::Bank.into()));
     }
 }

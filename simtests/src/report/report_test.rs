@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 fn plan() -> Plan {
     let options = RunOptions {
         profile: Profile::Partition,
-        workload: Some(Workload::Append),
+        workload: Some(Workload::Append.into()),
         time_s: 0,
         mutants: Vec::new(),
         images: 0,

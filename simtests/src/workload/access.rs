@@ -1,6 +1,6 @@
 //! The workload `access`: clients issue grants, read and write with them, and revoke them.
 //!
-//! A grant is a token with the right to use entries. Every attempt to issue one makes a new one, and a revoked grant
+//! A grant is a token with the right to use visits. Every attempt to issue one makes a new one, and a revoked grant
 //! never returns, so late and duplicated requests need no special handling.
 
 use super::action::word;
@@ -44,11 +44,13 @@ pub struct Grant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Usage {
-    /// Counts the entries.
+    /// Counts the visits.
     Read,
     /// The same with a minimum version that every node has.
     ReadAtLeast,
-    /// Creates an entry.
+    /// Reads a live query of that count for a while. `data` has the `versions` of its messages, and whether it ended as `denied`.
+    Follow,
+    /// Creates a visit.
     Write,
     /// The same under an idempotency key, so that a repetition may be a replay.
     IdempotentWrite,
@@ -66,9 +68,9 @@ pub enum Task {
     UseRecent(Usage, usize),
     /// Uses a grant.
     Use(Usage, Grant),
-    /// An admin creates an entry.
+    /// An admin creates a visit.
     Probe,
-    /// An admin lists the entries that grants have created.
+    /// An admin lists the visits that grants have created.
     List,
 }
 
@@ -88,7 +90,9 @@ impl Task {
 
     pub(super) fn writes(&self) -> bool {
         match self {
-            Task::UseRecent(usage, _) | Task::Use(usage, _) => !matches!(usage, Usage::Read | Usage::ReadAtLeast),
+            Task::UseRecent(usage, _) | Task::Use(usage, _) => {
+                !matches!(usage, Usage::Read | Usage::ReadAtLeast | Usage::Follow)
+            }
             Task::Issue(_) | Task::Probe => true,
             Task::List => false,
         }
@@ -106,12 +110,13 @@ impl Task {
     pub(super) fn document(&self) -> &'static str {
         match self {
             Task::Issue(_) | Task::UseRecent(..) | Task::Use(Usage::Revoke, _) => "",
-            Task::Use(Usage::Read | Usage::ReadAtLeast, _) => "query { entries { totalCount } }",
+            Task::Use(Usage::Read | Usage::ReadAtLeast, _) => "query { visits { totalCount } }",
+            Task::Use(Usage::Follow, _) => "subscription { visits { totalCount } }",
             Task::Use(Usage::Write | Usage::IdempotentWrite, _) | Task::Probe => {
-                "mutation($grant: String! = \"\") { createEntry(data: { grant: $grant }) { entry { grant _meta { version } } } }"
+                "mutation($grant: String! = \"\") { createVisit(data: { grant: $grant }) { visit { grant _meta { version } } } }"
             }
             Task::List => {
-                "query { entries(where: { grant: { ne: \"\" } }, first: 1000) { nodes { grant _meta { version } } } }"
+                "query { visits(where: { grant: { ne: \"\" } }, first: 1000) { nodes { grant _meta { version } } } }"
             }
         }
     }
@@ -132,6 +137,7 @@ pub(super) fn draw(rng: &mut Rng) -> Task {
         5..=8 => Usage::Write,
         9..=10 => Usage::IdempotentWrite,
         11 => Usage::ReadAtLeast,
+        12 => Usage::Follow,
         _ => Usage::Read,
     };
     Task::UseRecent(usage, *rng.pick(&[0, 0, 0, 0, 1, 1, 2, 5]))

@@ -210,6 +210,17 @@ impl Action {
         matches!(self, Action::Schema(_))
     }
 
+    /// False for the workloads whose responses have no version that the certificate can replay.
+    pub fn has_version(&self) -> bool {
+        !matches!(self, Action::Import(_) | Action::Access(_))
+    }
+
+    /// True when one call reads a subscription for a while.
+    pub(super) fn is_subscription(&self) -> bool {
+        use access::{Task, Usage};
+        matches!(self, Action::Access(Task::UseRecent(Usage::Follow, _) | Task::Use(Usage::Follow, _)))
+    }
+
     /// The action as a task of [`notes`], if it is one.
     pub fn note_task(&self) -> Option<&notes::Task> {
         if let Action::Notes(task) = self { Some(task) } else { None }

@@ -26,6 +26,8 @@ const REGISTERS: u64 = 3;
 const VALUES: u64 = 4;
 /// More than the steps of a client: values of different clients differ.
 const STEPS_MAX: u64 = 1000;
+/// More than the clients of a workload. Those of a run's second workload are numbered from here on, and so forth.
+pub(super) const CLIENTS_MAX: u64 = 100;
 /// The approximate duration of the first client's set-up.
 const SET_UP_MICROS: u64 = 8_000;
 /// Above the shelves that steps use.
@@ -83,14 +85,35 @@ pub enum Workload {
     Interactive,
 }
 
+/// Workloads over the same collections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Family {
+    Items,
+    Tasks,
+    Rows,
+    Things,
+    Stations,
+    Visits,
+    Notes,
+}
+
 impl Workload {
-    /// The workloads that the swarm draws from. Adding one would change the plan of every seed.
-    pub fn of_swarm() -> Vec<Workload> {
-        <Workload as clap::ValueEnum>::value_variants()
-            .iter()
-            .copied()
-            .filter(|workload| !matches!(workload, Workload::Access | Workload::Interactive) && !workload.has_notes())
-            .collect()
+    /// The workloads that share its collections and its model.
+    pub(super) fn family(self) -> Family {
+        match self {
+            Workload::Mixed => Family::Items,
+            Workload::Schema => Family::Things,
+            Workload::Import => Family::Stations,
+            Workload::Access => Family::Visits,
+            _ if self.has_tasks() => Family::Tasks,
+            _ if self.has_notes() => Family::Notes,
+            _ => Family::Rows,
+        }
+    }
+
+    /// Whether its responses name versions that the certificate can replay.
+    pub fn has_versions(self) -> bool {
+        !matches!(self, Workload::Import | Workload::Access)
     }
 
     /// Whether it is one of the workloads in [`super::task`].
@@ -104,7 +127,7 @@ impl Workload {
     }
 
     /// One task of such a workload.
-    pub fn note_task(self, stamp: u64, rng: &mut Rng) -> notes::Task {
+    pub(super) fn note_task(self, stamp: u64, rng: &mut Rng) -> notes::Task {
         match self {
             Workload::Live => notes::draw::live(stamp, rng),
             Workload::Stream => notes::draw::stream(stamp, rng),
@@ -140,7 +163,8 @@ impl Workload {
         if self == Workload::Mixed {
             return super::draw(client, count, rng);
         }
-        let set_up = if client == 1 { self.set_up() } else { Vec::new() };
+        let nth = client % CLIENTS_MAX;
+        let set_up = if nth == 1 { self.set_up() } else { Vec::new() };
         let set_up = set_up.into_iter().map(|action| (0, action));
         let mut all: Vec<(u64, Action)> = set_up.collect();
         for number in 1..=count {
@@ -150,11 +174,11 @@ impl Workload {
                 Workload::Register => Action::Task(register((client, number), rng)),
                 Workload::Mixed | Workload::Set => Action::Task(set(client, number, rng)),
                 Workload::Index => Action::Rows(index::draw(client, number, rng)),
-                Workload::Pagination => Action::Rows(pagination::draw(client, number, rng)),
+                Workload::Pagination => Action::Rows(pagination::draw(nth, number, rng)),
                 Workload::Unique => Action::Rows(unique::draw(rng)),
                 Workload::Relation => Action::Rows(relation::draw(number, rng)),
                 Workload::Counter => Action::Rows(counter::draw(client, number, rng)),
-                Workload::Schema => Action::Schema(schema_change::draw(client, number, rng)),
+                Workload::Schema => Action::Schema(schema_change::draw(nth, number, rng)),
                 Workload::Import => Action::Import(import::draw(client, number, rng)),
                 Workload::Access => Action::Access(access::draw(rng)),
                 Workload::Live | Workload::Stream | Workload::Past | Workload::Expiry | Workload::Kv => {
@@ -162,7 +186,7 @@ impl Workload {
                 }
             };
             // The first client creates the initial data.
-            let later = if client > 1 && number == 1 { SET_UP_MICROS } else { 0 };
+            let later = if nth > 1 && number == 1 { SET_UP_MICROS } else { 0 };
             all.push((later + rng.spread(1, 6_000), action));
         }
         let step = |(number, (pause_micros, action)): (u64, (u64, Action))| {
@@ -170,7 +194,7 @@ impl Workload {
             let often = [Sent::Once, Sent::Once, Sent::Once, Sent::Again, Sent::Twice];
             let repeats = key.is_some() && action.declares().is_none();
             let sent = if repeats { *rng.pick(&often) } else { Sent::Once };
-            let may_be_stale = self == Workload::Access && key.is_none()
+            let may_be_stale = self == Workload::Access && key.is_none() && !action.is_subscription()
                 || matches!(action, Action::Notes(notes::Task::Read(Viewer::Admin, _)));
             let freshness = if may_be_stale { Freshness::draw(rng) } else { Freshness::Newest };
             Step { pause_micros, at_ms: 0, key, sent, freshness, action }

@@ -4,6 +4,7 @@
 
 pub mod access;
 mod action;
+mod combination;
 mod counter;
 mod freshness;
 pub mod import;
@@ -23,6 +24,7 @@ use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
 
 pub use action::{Action, BoxLink, ItemChange, NewItem, PagePosition, Reply};
+pub use combination::{Workloads, with_section};
 pub use freshness::{Freshness, ReadOptions};
 pub use kind::Workload;
 
@@ -88,7 +90,7 @@ fn draw(client: u64, count: u64, rng: &mut Rng) -> Vec<Step> {
     let mut steps = Vec::new();
     for number in 1..=count {
         // The first client creates boxes and labels, so that others have something to connect to.
-        let action = match (client, number) {
+        let action = match (client % kind::CLIENTS_MAX, number) {
             (1, 1..=3) => Action::CreateBox { tag: format!("b{number}"), room: kind(rng), shelf: number as i64 },
             (1, 4..=7) => Action::CreateLabel { slug: format!("l{}", number - 4) },
             _ => draw_action(client, number, rng),

@@ -21,7 +21,8 @@ pub(super) fn check(evidence: &Evidence<'_>) -> Result<(), Violation> {
         }
     }
     for (call, task, version) in evidence.refusals().filter(|(_, task, _)| !matches!(task, Task::Message(..))) {
-        let has_history = evidence.keeps_notes() && !matches!(task, Task::Recall(_, Query::Users, _));
+        let has_history =
+            evidence.keeps_notes() && !matches!(task, Task::Recall(_, Query::Users | Query::CountLeases, _));
         // Clients also ask for the version just before one that they know.
         let is_lost = evidence.is_lost(version) && evidence.is_lost(version + 1);
         if !is_lost && (has_history || evidence.has_right_clocks(call)) {

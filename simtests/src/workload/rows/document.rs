@@ -46,7 +46,7 @@ impl Operation {
             let gate = builder.variable("gate".into(), "String!", json!(GATE));
             let _ = write!(
                 builder.body,
-                "gate: updateGate(by: {{ name: {gate} }}) {{ commit {{ version }} query {{ __typename "
+                "gate: updateDoor(by: {{ name: {gate} }}) {{ commit {{ version }} query {{ __typename "
             );
         }
         for (position, part) in self.parts.iter().enumerate() {
@@ -366,11 +366,11 @@ mod tests {
         let operation = Operation::of(vec![Part::List(query), delete]);
         assert_eq!(
             operation.document(),
-            "mutation($gate: String! $o0: [GateOrder!] $w0: GateWhere $f0: Int! $n1: String!) { \
-             gate: updateGate(by: { name: $gate }) { commit { version } query { __typename \
-             p0: gates(orderBy: $o0, where: $w0, first: $f0) \
+            "mutation($gate: String! $o0: [DoorOrder!] $w0: DoorWhere $f0: Int! $n1: String!) { \
+             gate: updateDoor(by: { name: $gate }) { commit { version } query { __typename \
+             p0: doors(orderBy: $o0, where: $w0, first: $f0) \
              { nodes { name } pageInfo { hasNextPage hasPreviousPage } } } } \
-             p1: deleteGate(by: { name: $n1 }) { gate { name } commit { version } query { __typename } } }"
+             p1: deleteDoor(by: { name: $n1 }) { door { name } commit { version } query { __typename } } }"
         );
         let variables = json!({ "gate": "gate", "o0": [{ "name": "ASC" }], "w0": { "name": { "eq": "a" } }, "f0": 3,
                                 "n1": "a" });

@@ -147,7 +147,8 @@ impl Table {
     /// Its singular and its plural root field.
     pub fn root_fields(self) -> (&'static str, &'static str) {
         match self {
-            Table::Gate => ("gate", "gates"),
+            // The workloads in `task` have a `Gate` of their own.
+            Table::Gate => ("door", "doors"),
             Table::Purse => ("purse", "purses"),
             Table::Sample => ("sample", "samples"),
             Table::Pair => ("pair", "pairs"),
