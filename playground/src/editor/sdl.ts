@@ -51,7 +51,7 @@ export const DIRECTIVES: Directive[] = [
     on: ['field'],
     given: '(value: )',
     info: 'The value when none is given.',
-    args: ['value', 'now', 'uuid', 'json', 'key', 'sql'],
+    args: ['value', 'now', 'plus', 'uuid', 'json', 'key', 'sql'],
   },
   {
     name: 'check',

@@ -20,6 +20,7 @@ pub mod migrate;
 pub mod reinstate;
 pub mod scalar;
 pub mod sdl;
+pub mod spelling;
 pub mod suggest;
 
 pub use catalog::Catalog;

@@ -12,7 +12,7 @@ use crate::input_path::InputPath;
 use crate::record_key::{self, RecordKey};
 
 use crate::suggest::did_you_mean;
-use crate::{ApiError, Code, Input, PathItem, scalar};
+use crate::{ApiError, Code, Input, PathItem, scalar, spelling};
 use vivarium_storage::runtime::Runtime;
 use vivarium_storage::{CollectionId, DatabaseId, DocumentId, FieldId, Value};
 
@@ -28,6 +28,8 @@ pub(super) struct Draft {
     pub(super) given: Vec<FieldId>,
     /// Values as they are stored. Null clears.
     pub(super) values: Vec<(FieldId, Value)>,
+    /// The texts that SQL shows for some of them.
+    pub(super) spellings: Vec<spelling::Change>,
     /// The inputs of those values that may stand for hidden ones, or omit hidden members.
     pub(super) sources: Vec<Source>,
     /// This record's references, with targets identified by key.
@@ -114,6 +116,7 @@ impl<'a> Coercer<'a> {
         let given = fields_of(&type_name, input, path)?;
         let known = |name: &str| {
             name == "id"
+                || name == spelling::MEMBER
                 || collection
                     .field_named(name)
                     .is_some_and(|field| without.is_none_or(|without| without.id != field.id))
@@ -136,6 +139,7 @@ impl<'a> Coercer<'a> {
             };
             errors.take(read.map_err(|failure| failure.of_field(&field.name)));
         }
+        draft.spellings.extend(self.spellings(collection, input));
         draft.errors = errors.end().err().map(Box::new);
         Ok(draft)
     }
@@ -150,7 +154,7 @@ impl<'a> Coercer<'a> {
         let given = fields_of(&collection.update_type(), input, path)?;
         let mut errors = ApiErrorCollector::default();
         let names = || collection.fields.iter().map(|field| field.name.as_str());
-        let known = |name: &str| collection.field_named(name).is_some();
+        let known = |name: &str| collection.field_named(name).is_some() || name == spelling::MEMBER;
         errors.take(refuse_unknown(&collection.update_type(), given, known, names, path));
         let mut draft = Draft::default();
         for field in &collection.fields {
@@ -158,10 +162,23 @@ impl<'a> Coercer<'a> {
             if let Some(value) = input.field(&field.name) {
                 let read = self.given((collection, field), false, value, &path, &mut draft);
                 errors.take(read.map_err(|failure| failure.of_field(&field.name)));
+                // A copy brings all the spellings that its values have.
+                draft.spellings.extend((self.origin == Origin::Copy).then(|| (vec![field.id], None)));
             }
         }
+        draft.spellings.extend(self.spellings(collection, input));
         draft.errors = errors.end().err().map(Box::new);
         Ok(draft)
+    }
+
+    /// The spellings in an input. Only SQL and imports can give any, since their member is no name of GraphQL.
+    fn spellings(&self, collection: &Collection, input: &Input) -> Vec<spelling::Change> {
+        let Some(Input::Object(given)) = input.field(spelling::MEMBER) else { return Vec::new() };
+        let change = |(names, text): &(String, Input)| {
+            let text = if let Input::String(text) = text { Some(text.clone()) } else { None };
+            Some((spelling::resolve(self.catalog, collection, names)?, text))
+        };
+        given.iter().filter_map(change).collect()
     }
 
     /// Coerces a field that the input specifies.
@@ -237,6 +254,7 @@ impl<'a> Coercer<'a> {
             draft.connects.push((field.id, Target { is_default: true, ..self.target(target, key, path)? }));
             return Ok(());
         }
+        draft.spellings.extend(spelling::of_default(field));
         match self.default_value(owner, field, path, &mut draft.references)? {
             Value::Null => {}
             value => draft.values.push((field.id, value)),
@@ -261,6 +279,12 @@ impl<'a> Coercer<'a> {
         match &field.default {
             _ if field.updated_at => Ok(now(field, self.now_micros)),
             Some(Default::Now) => Ok(now(field, self.now_micros)),
+            Some(Default::Later(micros)) => Ok(now(field, self.now_micros.saturating_add(*micros))),
+            Some(Default::Sql) => {
+                let message =
+                    format!("{owner}.{} has a default that only SQL can evaluate: give it a value.", field.name);
+                Err(path.fail(Code::BadUserInput, message))
+            }
             Some(Default::Uuid) => Ok(field.random_uuid(self.runtime)),
             Some(Default::Value(default)) => self.value(owner, field, default, path, references),
             Some(Default::Caller(parameter)) => match self.caller_default(field) {

@@ -13,7 +13,7 @@ use crate::catalog::{AccessOperation, Collection, FieldKind, Scalar};
 use crate::error::ApiErrorCollector;
 use crate::input_path::InputPath;
 use crate::view::LinkIndexes;
-use crate::{ApiError, Code, Input, PathItem, TransactionError};
+use crate::{ApiError, Code, Input, PathItem, TransactionError, spelling};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use vivarium_storage::runtime::{BoxFuture, mutant, sometimes};
@@ -437,5 +437,6 @@ fn revise<'c>(
             fields.set(*field, Value::Uuid(id));
         }
     }
+    spelling::apply(&mut fields, &draft.spellings);
     working_set.revise(collection, id, None, fields, path)
 }

@@ -10,6 +10,7 @@ use super::{coerce, conformance, links, violation};
 use crate::catalog::{AccessOperation, Collection, Field, FieldKind, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
 use crate::input_path::InputPath;
+use crate::spelling;
 use crate::view::{Fork, LinkIndexes, Record};
 use crate::{ApiError, Code, TransactionError, compute};
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,7 +92,9 @@ impl<'a> Restorer<'_, 'a> {
         }
         let mut given = self.given_fields(&values, current.as_ref(), &unreadable);
         given.retain(|field| !revived.as_ref().is_some_and(|revived| revived.kept.contains(field)));
-        let is_changed = current.is_none() || !given.is_empty();
+        let held = current.as_ref().map_or_else(Vec::new, |cell| spelling::all(Document::trusted(&cell.value)));
+        let spellings = restored_spellings(source, &held, &closed);
+        let is_changed = current.is_none() || !given.is_empty() || spellings != held;
         let missing = self.missing_links(id, operation, &mut given, path).await?;
         let permit = self.working_set.permit(operation, (collection.id, id), &given, path).await?;
         if !is_changed && missing.is_empty() {
@@ -107,7 +110,8 @@ impl<'a> Restorer<'_, 'a> {
             let kept = closed.into_iter().filter(|field| Some(*field) != reset);
             values.extend(kept.map(|field| (field, Document::trusted(&cell.value).field(field).to_value())));
         }
-        let fields = self.fields(values).await?;
+        let mut fields = self.fields(values).await?;
+        spelling::apply(&mut fields, &spellings);
         let working_set = &mut *self.working_set;
         let mut revision = working_set.revise(collection, id, current.as_ref(), fields, path)?;
         if let Err(reason) =
@@ -339,4 +343,13 @@ impl<'a> Restorer<'_, 'a> {
     async fn is_visible(&mut self, collection: CollectionId, id: DocumentId) -> Result<bool, TransactionError> {
         Ok(!self.working_set.view.visible(collection, &[id]).await?.is_empty())
     }
+}
+
+/// The spellings of the old version, and for closed fields those that the record holds now.
+fn restored_spellings(old: Document<'_>, held: &[spelling::Change], closed: &[FieldId]) -> Vec<spelling::Change> {
+    let is_closed = |(path, _): &spelling::Change| path.first().is_some_and(|field| closed.contains(field));
+    let kept = held.iter().filter(|each| is_closed(each)).cloned();
+    let mut all = Vec::from_iter(spelling::all(old).into_iter().filter(|each| !is_closed(each)).chain(kept));
+    all.sort();
+    all
 }

@@ -9,6 +9,7 @@ use super::{change, create, delete, violation};
 use crate::TransactionError;
 use crate::catalog::{AccessOperation, Collection, FieldKind};
 use crate::input_path::InputPath;
+use crate::spelling;
 use vivarium_storage::runtime::{BoxFuture, sometimes};
 use vivarium_storage::{Document, DocumentBuilder, DocumentId, FieldId, Value, ValueRef};
 
@@ -101,6 +102,8 @@ pub(super) fn update_one<'f>(
             fields.set(field, Value::Uuid(id));
         }
         changes.apply(collection, before, &hidden, &mut fields)?;
+        spelling::forget_changed(before, &mut fields);
+        spelling::apply(&mut fields, &draft.spellings);
         let located = |mut abort| {
             if let TransactionError::Failed(failure) = &mut abort {
                 changes.locate(collection, failure);

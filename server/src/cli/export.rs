@@ -92,13 +92,21 @@ impl Export {
         let mut target = BufWriter::new(target);
         let audience = if self.spreadsheet { Audience::Spreadsheet } else { Audience::Program };
         let written = export_csv::write(lines, &mut target, of, audience).map_err(CopyError::Server)?;
-        let Written { records, formulas } = written.map_err(CopyError::Target)?;
+        let Written { records, formulas, simplified } = written.map_err(CopyError::Target)?;
         target.flush().map_err(CopyError::Target)?;
         if formulas > 0 {
             let cells = vivarium_schema::counted(formulas, "cell");
             output::print_info(&format!(
                 "Warning: a spreadsheet would evaluate {cells} of {} as a formula. To open the file in one, export it \
                  with --spreadsheet.",
+                of.1.name
+            ));
+        }
+        if simplified > 0 {
+            output::print_info(&format!(
+                "Warning: CSV does not keep JSON's null, the text of a json, the parts of an interval or -0, which SQL \
+                 has written in {} of {}. To keep them, export JSON lines.",
+                vivarium_schema::counted(simplified, "record"),
                 of.1.name
             ));
         }

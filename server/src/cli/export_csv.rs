@@ -3,9 +3,9 @@
 use serde_json::{Map, Value};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use vivarium_import::read::{NULL, spreadsheet};
-use vivarium_schema::Catalog;
 use vivarium_schema::catalog::{Collection, FieldKind, Scalar};
 use vivarium_schema::database::bulk::natural_key;
+use vivarium_schema::{Catalog, spelling};
 
 /// The byte order mark.
 const BOM: char = '\u{feff}';
@@ -26,6 +26,8 @@ pub struct Written {
     pub records: u64,
     /// The number of cells that a spreadsheet would evaluate.
     pub formulas: u64,
+    /// The number of records with something that only SQL tells apart, and that no cell holds.
+    pub simplified: u64,
 }
 
 /// Writes each line as a row.
@@ -41,7 +43,8 @@ pub fn write(
     let mut table = Table { audience, titles: Vec::new(), row: String::new(), written: Written::default() };
     let mut columns: Option<Vec<(String, ColumnKind)>> = None;
     for line in BufReader::new(lines).lines() {
-        let record: Map<String, Value> = serde_json::from_str(&line?)?;
+        let mut record: Map<String, Value> = serde_json::from_str(&line?)?;
+        table.written.simplified += u64::from(record.shift_remove(spelling::MEMBER).is_some());
         let columns = columns.get_or_insert_with(|| {
             table.header(record.keys().map(|name| title(catalog, collection, name)).collect());
             record.keys().map(|name| (name.clone(), ColumnKind::of(catalog, collection, name))).collect()

@@ -1,6 +1,7 @@
 //! Adds, changes and drops columns.
 
 use super::Dropping;
+use super::default::is_sql_only;
 use super::naming::camel_case;
 use super::numbering::Numbering;
 use super::schema::{Schema, Slot, check_name, has_dependents, is_required, one_or_list};
@@ -231,9 +232,12 @@ impl Schema {
         let member = self.member(table, field);
         let has_default = member.directive("default").is_some();
         let is_now = member.argument("default", "now").is_some();
-        let is_drawn = member.argument("column", "default").is_some() || member.directive("autoIncrement").is_some();
+        let is_later = member.argument("default", "plus").is_some();
+        let is_drawn =
+            member.directive("default").is_some_and(is_sql_only) || member.directive("autoIncrement").is_some();
         // A schema change takes the local time in UTC.
-        if is_drawn || is_now && self.zone.is_some() && self.slot(table, column).sql.ty != engine::Type::TimestampTz {
+        let is_local = is_later || is_now && self.slot(table, column).sql.ty != engine::Type::TimestampTz;
+        if is_drawn || is_local && self.zone.is_some() {
             let hint = "Add a plain column, fill it with UPDATE, and then set its default.";
             self.require_empty(table, "adding a column with this default", hint);
         }

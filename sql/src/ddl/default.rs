@@ -1,4 +1,4 @@
-//! Constants and defaults. What `@default` cannot express becomes `@column(default:)`, which only `INSERT` evaluates.
+//! Constants and defaults. What `@default` cannot express is kept as `@default(sql:)`, which only SQL evaluates.
 
 use super::column::drop_default;
 use super::enum_type::label;
@@ -8,14 +8,17 @@ use crate::tables::declaration::{no_label, usual_text};
 use crate::tables::deparse::{of_default as shown, parse_expression};
 use crate::tables::names::literal;
 use crate::tables::{input_json, value};
-use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
+use sqlparser::ast::{self, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, UnaryOperator};
 use vivarium_schema::Input;
 use vivarium_schema::sdl::outline::Directive;
 use vivarium_schema::sdl::{escaped, unescaped};
-use vivarium_sql_engine::{Error, Result, SqlState, TimeZone, Type, Utc, Value, object_name};
+use vivarium_sql_engine::{Error, Interval, Result, SqlState, TimeZone, Type, Utc, Value, object_name};
 
 /// How deep the expression of a default, a check or a generated column nests. The SDL's parser allows little more.
 pub(super) const DEPTH_MAX: usize = 20;
+
+/// What `@default(plus:)` takes: a thousand years.
+const OFFSET_MICROS_MAX: i128 = 365_000 * 86_400_000_000;
 
 const NOW: [&str; 7] = [
     "now",
@@ -53,10 +56,15 @@ impl Schema {
         }
         drop_default(member);
         let (text, (name, arguments)) = (shown(expr, ty), call(expr).unwrap_or_default());
+        // The writer's time is not that of midnight.
+        let is_time = ty == Type::Date
+            || matches!(ty, Type::Timestamp | Type::TimestampTz)
+                && !text.contains("CURRENT_DATE")
+                && !text.contains("::date");
+        let plus = Self::offset_from_now(expr, ty).filter(|_| is_time);
         let (argument, usual) = match (name.as_str(), ty) {
-            (_, Type::Timestamp | Type::TimestampTz | Type::Date) if is_now(expr) => {
-                ("now", Some("now()").filter(|_| ty == Type::TimestampTz))
-            }
+            _ if plus.is_some() => ("now", None),
+            _ if is_time && is_now(expr) => ("now", Some("now()").filter(|_| ty == Type::TimestampTz)),
             (
                 "gen_random_uuid" | "uuid_generate_v4" | "uuid",
                 Type::Uuid | Type::Text | Type::Varchar | Type::Bpchar,
@@ -65,7 +73,8 @@ impl Schema {
             _ => match constant(expr) {
                 Some(constant) => return self.declare_constant((table, column), &constant, Some(text)),
                 None if is_evaluable(expr, DEPTH_MAX) => {
-                    self.notices.push(format!("the default of \"{column}\" is evaluated by INSERT and COPY only"));
+                    self.notices
+                        .push(format!("only SQL evaluates the default of \"{column}\": other APIs must give a value"));
                     ("", None)
                 }
                 None => {
@@ -75,14 +84,37 @@ impl Schema {
             },
         };
         if argument.is_empty() || self.tables[table].foreign_key(column).is_some() {
-            self.member(table, &field).set_argument("column", "default", Some(Input::String(text)));
+            self.member(table, &field).directives.push(Directive::new("default").with("sql", Input::String(text)));
             return Ok(());
         }
         let mut default = Directive::new("default").with(argument, Input::Bool(true));
+        default.set("plus", plus);
         // `uuid()` is MySQL's.
         default.set("sql", (usual != Some(text.as_str()) && name != "uuid").then_some(Input::String(text)));
         self.member(table, &field).directives.push(default);
         Ok(())
+    }
+
+    /// The Duration that an expression adds to the current time, if that is all it does. Months have no fixed length.
+    fn offset_from_now(expr: &Expr, ty: Type) -> Option<Input> {
+        let Expr::BinaryOp { left, op, right } = bare(expr) else { return None };
+        let (offset, sign): (&Expr, i8) = match op {
+            BinaryOperator::Plus if is_now(right) => (&**left, 1),
+            BinaryOperator::Plus if is_now(left) => (&**right, 1),
+            BinaryOperator::Minus if is_now(left) => (&**right, -1),
+            _ => return None,
+        };
+        let Constant::Text(text) = constant(offset)? else { return None };
+        let is_number = matches!(offset, Expr::Value(value) if matches!(value.value, ast::Value::Number(..)));
+        let text = if is_number && ty == Type::Date { format!("{} days", text.parse::<i32>().ok()?) } else { text };
+        let Ok(Value::Interval(interval)) = Value::from_text(&text, Type::Interval, &Utc) else { return None };
+        let is_fixed = interval.months == 0 && interval.span().abs() <= OFFSET_MICROS_MAX;
+        if !is_fixed || ty == Type::Date && interval.micros != 0 || is_number && ty != Type::Date {
+            return None;
+        }
+        let signed =
+            Interval { months: 0, days: interval.days * i32::from(sign), micros: interval.micros * i64::from(sign) };
+        value::to_input(Type::Interval, &Value::Interval(signed)).ok()
     }
 
     /// The default of a column that is not numbered, for [`Schema::set_default`] once its field has changed.
@@ -91,6 +123,9 @@ impl Schema {
         let member = self.member(table, &field);
         let text = match texts(member.argument("default", "sql").or(member.argument("column", "default"))).pop() {
             Some(text) => text,
+            None if member.argument("default", "plus").is_some() => {
+                format!("now() + {}::interval", literal(&texts(member.argument("default", "plus")).pop()?))
+            }
             None if member.argument("default", "now") == Some(&Input::Bool(true)) => "now()".to_owned(),
             None if member.argument("default", "uuid") == Some(&Input::Bool(true)) => "gen_random_uuid()".to_owned(),
             None => {
@@ -121,7 +156,10 @@ impl Schema {
                     default.set("sql", self.enum_of_key(table, column).is_none().then_some(Input::String(text)));
                     self.member(table, &field).directives.push(default);
                 }
-                None => self.member(table, &field).set_argument("column", "default", Some(Input::String(text))),
+                None => self
+                    .member(table, &field)
+                    .directives
+                    .push(Directive::new("default").with("sql", Input::String(text))),
             }
             return Ok(());
         }
@@ -228,6 +266,11 @@ impl Schema {
             _ => value::to_input(ty, value),
         }
     }
+}
+
+/// Whether a `@default` has only an expression of SQL.
+pub(super) fn is_sql_only(default: &Directive) -> bool {
+    ["value", "json", "key", "now", "uuid"].iter().all(|argument| default.argument(argument).is_none())
 }
 
 /// The expression as a literal, if it is one.

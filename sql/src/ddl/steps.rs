@@ -8,6 +8,7 @@
 //! final ones.
 
 use super::Draft;
+use super::default::is_sql_only;
 use super::schema::{Schema, is_required, named_type};
 use vivarium_schema::sdl::outline::{Directive, Item};
 use vivarium_sql_engine::{Error, Result, SqlState};
@@ -43,8 +44,11 @@ impl Schema {
     /// Backfills a new column's default into a table's existing rows.
     pub(super) fn fill_rows(&mut self, table: &str, column: &str) -> Result<()> {
         let field = self.own_field(table, column)?;
-        let default =
-            self.member(table, &field).directive("default").filter(|it| it.argument("key").is_none()).cloned();
+        let default = self
+            .member(table, &field)
+            .directive("default")
+            .filter(|it| it.argument("key").is_none() && !is_sql_only(it))
+            .cloned();
         // An earlier entry under this name was for a field that a foreign key has replaced, or predates the default.
         self.fills.remove(&(self.tables[table].type_name.clone(), field.clone()));
         self.note_fill(table, &field, default);

@@ -26,7 +26,6 @@ pub(super) struct Column {
     pub(super) comment: Option<String>,
     /// The start of the first value that does not fit its scalar type.
     pub(super) misfit: Option<String>,
-    pub(super) has_json_null: bool,
     /// For `citext`: a hash of each value as it is spelled.
     pub(super) spellings: Option<BTreeSet<u64>>,
 }
@@ -53,7 +52,6 @@ impl SourceSchema {
                 is_generated: false,
                 comment: None,
                 misfit: None,
-                has_json_null: false,
                 spellings,
             }
         });

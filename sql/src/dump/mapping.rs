@@ -7,7 +7,7 @@ use super::decoding::Datum;
 use super::source::{self, SourceSchema};
 use super::tokens::Name;
 use super::translate::quote;
-use super::value::convert;
+use super::value::{convert, sql_texts};
 use super::{excerpt, ids};
 use crate::tables::{self, Start, Tables};
 use serde_json::{Map, Value as Json};
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use vivarium_schema::catalog::{Collection, ColumnType, Field, FieldKind, snake_case};
 use vivarium_schema::database::bulk::{Action, Step};
 use vivarium_schema::scalar::Representation;
-use vivarium_schema::{Catalog, GlobalId};
+use vivarium_schema::{Catalog, GlobalId, spelling};
 use vivarium_sql_engine::{Numeric, TimeZone, Type};
 use vivarium_storage::{CollectionId, DocumentId};
 
@@ -150,12 +150,16 @@ impl Mapping {
     /// The column, and a message about its value.
     pub fn fields(&self, at: usize, cells: &[Datum]) -> Result<Map<String, Json>, (String, String)> {
         let table = &self.tables[at];
-        let mut fields = Map::with_capacity(cells.len() + 1);
+        let (mut fields, mut texts) = (Map::with_capacity(cells.len() + 1), Map::new());
         for (column, cell) in table.columns.iter().zip(cells).filter(|(_, cell)| **cell != Datum::Unchanged) {
             let Some(field) = &column.field else { continue };
             let value = cell.text().map_or(Ok(Json::Null), |text| column.value(text, &self.zone));
             fields.insert(field.clone(), value.map_err(|reason| (column.name.clone(), reason))?);
+            if let (Conversion::Typed, Some(text)) = (&column.conversion, cell.text()) {
+                texts.extend(sql_texts(field, text, column.ty, &self.zone));
+            }
         }
+        fields.extend((!texts.is_empty()).then(|| (spelling::MEMBER.to_owned(), Json::Object(texts))));
         for (number, reference) in table.references.iter().enumerate() {
             let all = |datum: Datum| reference.cells.iter().all(|cell| cells[*cell] == datum);
             let value = match self.target_id(at, number, cells) {

@@ -11,7 +11,7 @@ use super::{Error, excerpt};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeSet, VecDeque};
 use std::io::BufRead;
-use vivarium_sql_engine::{TimeZone, Type};
+use vivarium_sql_engine::TimeZone;
 
 /// A row of a dump.
 #[derive(Debug, PartialEq, Eq)]
@@ -170,12 +170,8 @@ impl<R: BufRead> Reader<R> {
                 spellings.insert(u64::from_be_bytes(hash));
             }
             let (Some((ty, _)), Some(text), None) = (column.ty, text, &column.misfit) else { continue };
-            if !may_misfit(ty) {
-                continue;
-            }
-            match convert(text, ty, &self.zone) {
-                Some(json) => column.has_json_null |= json.is_null() && matches!(ty, Type::Json | Type::Jsonb),
-                None => column.misfit = Some(excerpt(text)),
+            if may_misfit(ty) && convert(text, ty, &self.zone).is_none() {
+                column.misfit = Some(excerpt(text));
             }
         }
     }

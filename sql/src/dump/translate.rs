@@ -178,8 +178,7 @@ impl<'s> Translator<'s> {
 
     /// One reference of a cycle is written after its record, so it cannot be required.
     fn is_required(&self, place: usize, column: &Column) -> bool {
-        let is_relaxed =
-            (column.has_json_null && column.misfit.is_none()) || self.circular(place).contains(&&column.name);
+        let is_relaxed = self.circular(place).contains(&&column.name);
         column.not_null && (!is_relaxed || self.table(place).key.contains(&column.name))
     }
 
@@ -234,10 +233,10 @@ impl<'s> Translator<'s> {
                 Some("timestamps without a zone are taken as UTC; --time-zone names another".to_owned())
             }
             (Some((ty, modifier)), _) if !keeps_limit(ty, modifier) => Some(format!("{declared} loses its limit")),
-            _ => column.has_json_null.then(|| "JSON's null becomes null".to_owned()),
+            _ => None,
         };
         self.remarks.extend(outcome.map(|outcome| Remark::new("column type", &object, outcome)));
-        if column.not_null && !self.is_required(place, column) && !column.has_json_null {
+        if column.not_null && !self.is_required(place, column) {
             self.remark("constraint", format!("NOT NULL of {object}"), "left out: the references form a cycle");
         }
         if column.sequence.is_some() && self.start(place, column).is_none() {

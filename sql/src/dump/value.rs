@@ -1,8 +1,9 @@
 //! Converts PostgreSQL's text form of a value to the importer's JSON. Nothing is rounded or truncated.
 
-use crate::tables::{input_json, value::to_input};
+use crate::tables::{input_json, spelling, value::to_input};
 use serde_json::Value as Json;
 use vivarium_schema::catalog::Scalar;
+use vivarium_schema::spelling::JSON_NULL;
 use vivarium_schema::{Input, scalar};
 use vivarium_sql_engine::{TimeZone, Type, Value};
 
@@ -27,7 +28,7 @@ pub(super) fn convert(text: &str, ty: Type, zone: &TimeZone) -> Option<Json> {
         Type::Array(element) => {
             let Value::Array(array) = Value::from_text(text, Type::Text.array()?, zone).ok()? else { return None };
             let item = |item: &Value| match item {
-                Value::Text(text) => convert(text, *element, zone).filter(|json| !json.is_null()),
+                Value::Text(text) => convert(text, *element, zone),
                 _ => Some(Json::Null),
             };
             array.items.iter().map(item).collect::<Option<Json>>().filter(|_| array.lower == 1)
@@ -43,6 +44,25 @@ pub(super) fn convert(text: &str, ty: Type, zone: &TimeZone) -> Option<Json> {
             value => to_input(ty, &value).ok().as_ref().map(input_json),
         },
     }
+}
+
+/// What the converted value of a field lacks, by path: where it is JSON's `null`, and its spelling.
+pub(super) fn sql_texts(field: &str, text: &str, ty: Type, zone: &TimeZone) -> Vec<(String, Json)> {
+    let is_json = matches!(ty.element().unwrap_or(ty), Type::Json | Type::Jsonb);
+    let is_null = |text: &str| is_json && text.trim_ascii() == JSON_NULL;
+    let mut texts = Vec::new();
+    if is_json
+        && ty.element().is_some()
+        && let Some(Ok(Value::Array(array))) = Type::Text.array().map(|texts| Value::from_text(text, texts, zone))
+    {
+        let nulls =
+            array.items.iter().enumerate().filter(|(_, item)| matches!(item, Value::Text(text) if is_null(text)));
+        texts.extend(nulls.map(|(at, _)| (format!("{field}.{at}"), Json::from(JSON_NULL))));
+    }
+    let value = spelling::is_spelled(ty).then(|| Value::from_text(text, ty, zone).ok()).flatten();
+    let own = value.and_then(|value| spelling::of(ty, &value)).or_else(|| is_null(text).then(|| JSON_NULL.to_owned()));
+    texts.extend(own.map(|own| (field.to_owned(), Json::from(own))));
+    texts
 }
 
 fn is_decimal(digits: &str) -> bool {
@@ -89,6 +109,7 @@ mod tests {
             ("timestamp", "2024-07-01 12:00:00.25", r#""2024-07-01T10:00:00.250000Z""#),
             ("timestamp", "2024-10-27 02:30:00", r#""2024-10-27T01:30:00Z""#),
             ("interval", "-1 days +02:00:00", r#""-PT22H""#),
+            ("interval", "1 mon", r#""P30D""#),
             ("jsonb", r#"{"a": [1.10, null]}"#, r#"{"a":[1.10,null]}"#),
             ("json", "1e+300", "1e+300"),
             ("text[]", r#"{"a,b",NULL,"NULL",""}"#, r#"["a,b",null,"NULL",""]"#),
@@ -108,7 +129,6 @@ mod tests {
             ("date", "infinity"),
             ("date", "0044-03-15 BC"),
             ("timestamptz", "12000-01-01 00:00:00+00"),
-            ("interval", "1 mon"),
             ("jsonb", "[0.12345678901234567890123456789012]"),
             ("jsonb", &deep),
             ("integer[]", "{{1},{2}}"),

@@ -4,7 +4,7 @@ use super::TableSource;
 use super::pushdown::push_down;
 use crate::session::sqlstate::of_failure;
 use crate::tables::value::embedded_list;
-use crate::tables::{Column, Content, Start, Table};
+use crate::tables::{Column, Content, Start, Table, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use vivarium_schema::catalog::{Field, FieldKind};
@@ -95,6 +95,7 @@ impl TableSource {
                 }
                 (Start::Field(path), Content::Value(_), true) => {
                     self.append(&mut rows, column, origins.iter().map(|(record, _)| value_at(record, path)))?;
+                    respell(&mut rows, column, origins.iter().map(|(record, _)| Some(*record)), path);
                 }
                 _ => self.append_reference(&mut rows, column, origins.iter().map(start).collect())?,
             }
@@ -139,7 +140,10 @@ impl TableSource {
             let values =
                 records.iter().map(|each| each.as_ref().map_or(ValueRef::Null, |each| value_at(each, &[step.field])));
             if at + 1 == column.steps.len() && matches!(column.content, Content::Value(_)) {
-                return self.append(rows, column, values).map(|()| replace_last(rows, absent));
+                self.append(rows, column, values)?;
+                respell(rows, column, records.iter().map(Option::as_ref), &[step.field]);
+                replace_last(rows, absent);
+                return Ok(());
             }
             ids = values.map(id_of).collect();
         }
@@ -179,6 +183,19 @@ impl TableSource {
             row.push(column.to_sql(&self.schema.catalog, value)?);
         }
         Ok(())
+    }
+}
+
+/// Gives the last value of each row the spelling that its record keeps for the field at `path`.
+fn respell<'r>(rows: &mut [Row], column: &Column, records: impl Iterator<Item = Option<&'r Record>>, path: &[FieldId]) {
+    if !spelling::is_spelled(column.sql.ty) {
+        return;
+    }
+    for (row, record) in rows.iter_mut().zip(records) {
+        let text = record.and_then(|record| vivarium_schema::spelling::get(record.document(), path));
+        if let Some((value, text)) = row.last_mut().zip(text) {
+            *value = spelling::applied(column.sql.ty, std::mem::take(value), text);
+        }
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod deparse;
 mod indexes;
 pub(crate) mod names;
 mod search_path;
+pub(crate) mod spelling;
 pub(crate) mod value;
 
 pub(crate) use build::can_refer;

@@ -14,7 +14,7 @@ use vivarium_schema::{Catalog, GlobalId, Input};
 use vivarium_sql_engine::{EnumId, Error, Interval, NO_MODIFIER, Numeric, Result, SqlState, Type, Utc, Value};
 use vivarium_storage::{CollectionId, DocumentId, ValueRef};
 
-const DAY_MICROS: i64 = 86_400_000_000;
+pub(super) const DAY_MICROS: i64 = 86_400_000_000;
 /// The years 1 to 9999, in days since 1970.
 const DAYS: std::ops::Range<i64> = -719_162..2_932_897;
 /// What PostgreSQL adds to every modifier of a length or a precision.
@@ -54,8 +54,7 @@ impl Column {
     /// value.
     ///
     /// # Errors
-    /// Class 22 for values that no field can hold: NaN, infinities, years beyond 9999, months in an interval, unknown
-    /// labels.
+    /// 0A000 for values that no field can hold: NaN, infinities, years beyond 9999. 22P02 for unknown labels.
     pub fn to_input(&self, catalog: &Catalog, value: &Value) -> Result<Input> {
         let (Some(id), Value::Text(text) | Value::Enum(_, text)) = (self.enum_type(), value) else {
             return match value {
@@ -181,14 +180,14 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         Json::String(text) => Input::String(text),
         _ => Input::Null,
     };
-    let beyond = |code, what: &str| Error::new(code, format!("{what} cannot be stored"));
-    let beyond_years = || beyond(SqlState::DATETIME_FIELD_OVERFLOW, "a time outside the years 1 to 9999");
+    let beyond = |what: &str| Error::unsupported(format_args!("storing {what}"));
+    let beyond_years = || beyond("a time outside the years 1 to 9999");
     Ok(match value {
         Value::Null => Input::Null,
         Value::Bool(value) => Input::Bool(*value),
         Value::Int(value) => Input::Int(*value),
         Value::Float(value) if !value.is_finite() => {
-            return Err(beyond(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, "NaN or an infinite number"));
+            return Err(beyond("NaN or an infinite number"));
         }
         // The shortest text of a `real` is what its writer meant: 0.1, and not 0.10000000149.
         Value::Float(_) => Input::Number(value.to_text(ty, &Utc)?),
@@ -208,18 +207,14 @@ pub(crate) fn to_input(ty: Type, value: &Value) -> Result<Input> {
         Value::Timestamp(micros) if !DAYS.contains(&micros.div_euclid(DAY_MICROS)) => return Err(beyond_years()),
         Value::Timestamp(micros) => text(Scalar::DateTime, ValueRef::DateTime(*micros)),
         Value::Time(_) => Input::String(value.to_text(Type::Time, &Utc)?),
-        Value::Interval(interval) if interval.months != 0 => {
-            return Err(beyond(SqlState::INTERVAL_FIELD_OVERFLOW, "an interval with months or years")
-                .with_hint("Specify it in days."));
-        }
+        // Its length is the one by which intervals compare: a month counts 30 days.
         Value::Interval(interval) => {
-            let micros = i64::try_from(interval.span())
-                .map_err(|_| beyond(SqlState::INTERVAL_FIELD_OVERFLOW, "an interval that long"))?;
+            let micros = i64::try_from(interval.span()).map_err(|_| beyond("an interval that long"))?;
             text(Scalar::Duration, ValueRef::Duration(micros))
         }
         Value::Jsonb(json) => json_input(json),
         Value::Array(_) | Value::Record(_) => {
-            return Err(beyond(SqlState::DATATYPE_MISMATCH, "a record or an array of arrays"));
+            return Err(Error::new(SqlState::DATATYPE_MISMATCH, "a record or an array of arrays cannot be stored"));
         }
     })
 }
@@ -337,6 +332,7 @@ pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Fille
     match (&field.default, field.auto_increment) {
         (_, Some(start)) => Filled::Numbered(start),
         (Some(Default::Now | Default::Uuid), _) => insert_default(field).map_or_else(now, Filled::Default),
+        (Some(Default::Later(_) | Default::Sql), _) => insert_default(field).map_or(Filled::Otherwise, Filled::Default),
         (Some(Default::Value(_) | Default::Key(_)), _) => {
             let text = default_value(catalog, column, field).and_then(|it| it.to_text(column.sql.ty, &Utc).ok());
             insert_default(field).or(text.map(|text| literal(&text))).map_or(Filled::Otherwise, Filled::Default)
@@ -352,7 +348,11 @@ pub(super) fn filled(catalog: &Catalog, column: &Column, field: &Field) -> Fille
 pub(super) fn insert_default(field: &Field) -> Option<String> {
     match field.default {
         Some(Default::Uuid) => Some("gen_random_uuid()".to_owned()),
-        Some(Default::Now | Default::Key(_)) => field.column.as_ref()?.declared.clone(),
+        Some(Default::Now | Default::Key(_) | Default::Sql) => field.column.as_ref()?.declared.clone(),
+        Some(Default::Later(micros)) => {
+            let declared = field.column.as_ref().and_then(|column| column.declared.clone());
+            declared.or_else(|| Some(format!("(now() + '{micros} microseconds'::interval)")))
+        }
         _ => field.column.as_ref()?.default.clone(),
     }
 }

@@ -5,10 +5,11 @@ use super::deferred::undeferred;
 use super::target::Target;
 use super::violation::dangling;
 use crate::scan::{TableScan, document_id};
-use crate::tables::{Column, ForeignKey, Start};
+use crate::tables::{Column, ForeignKey, Start, spelling};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use vivarium_schema::catalog::{Field, FieldKind, Scalar};
+use vivarium_schema::spelling::{MEMBER, names};
 use vivarium_schema::write::Edit;
 use vivarium_schema::{GlobalId, Input};
 use vivarium_sql_engine::{Comparison, Error, Filter, Result, Row, Scan, SqlState, Value};
@@ -57,6 +58,7 @@ impl Target<'_> {
             }
             members.push(("id".to_owned(), Input::String(text.to_string())));
         }
+        members.extend(self.spellings(cells, None));
         Ok(Input::Object(members))
     }
 
@@ -73,7 +75,8 @@ impl Target<'_> {
         let is_merged = |(name, input): &(String, Input)| {
             *input != Input::Null && self.fields().iter().any(|field| field.name == *name && is_embedded(field))
         };
-        let (merge, data): (Members, Members) = members.into_iter().partition(is_merged);
+        let (merge, mut data): (Members, Members) = members.into_iter().partition(is_merged);
+        data.extend(self.spellings(cells, Some(&Input::Null)));
         let merge = (!merge.is_empty()).then_some(Cow::Owned(Input::Object(merge)));
         Ok(Edit { merge, ..Edit::of(Input::Object(data)) })
     }
@@ -82,6 +85,20 @@ impl Target<'_> {
     pub fn outer_field(&self, column: &Column) -> Option<&Field> {
         let Start::Field(path) = &column.start else { return None };
         self.fields().iter().find(|field| field.id == path[0])
+    }
+
+    /// The member with the spellings of a row's values, if it has any. `plain` stands for a value that needs none.
+    fn spellings(&self, cells: &Cells, plain: Option<&Input>) -> Option<(String, Input)> {
+        let catalog = &self.source.schema.catalog;
+        let spelled = self.table.columns.iter().zip(cells).filter(|(column, _)| spelling::is_spelled(column.sql.ty));
+        let texts = Vec::from_iter(spelled.filter_map(|(column, cell)| {
+            let (Start::Field(path), Some(value), true) = (&column.start, cell, column.steps.is_empty()) else {
+                return None;
+            };
+            let text = spelling::of(column.sql.ty, value).map(Input::String).or_else(|| plain.cloned())?;
+            Some((names(catalog, catalog.collection(self.table.collection)?, path)?, text))
+        }));
+        (!texts.is_empty()).then(|| (MEMBER.to_owned(), Input::Object(texts)))
     }
 
     fn look_up(&self, foreign_key: &ForeignKey, keys: BTreeSet<Row>) -> Result<BTreeMap<Row, DocumentId>> {

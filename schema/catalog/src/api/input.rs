@@ -218,10 +218,13 @@ fn created_field(catalog: &Catalog, field: &Field) -> Member {
         _ => String::new(),
     };
     // Client tools cannot parse object or list defaults of a scalar, so those go into the description.
-    let in_words = field.kind == FieldKind::Scalar(Scalar::Json) && literal.starts_with(['{', '[']);
-    let filled_elsewhere = matches!(field.default, Some(Default::Now | Default::Uuid | Default::Caller(_)))
-        || field.auto_increment.is_some()
-        || in_words;
+    // Nor has a literal the spelling of the default.
+    let in_words = field.kind == FieldKind::Scalar(Scalar::Json) && literal.starts_with(['{', '['])
+        || crate::spelling::of_default(field).is_some();
+    let filled_elsewhere =
+        matches!(field.default, Some(Default::Now | Default::Later(_) | Default::Uuid | Default::Caller(_)))
+            || field.auto_increment.is_some()
+            || in_words;
     let required = if field.required && !filled_elsewhere { "!" } else { "" };
     let mut member = Member::of_field(field, format!("{of}{required}"));
     member.description.clone_from(&field.description);

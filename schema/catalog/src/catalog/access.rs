@@ -1,6 +1,6 @@
 //! `@access`, `@bucket` and `@account`, as the catalog stores them.
 
-use super::{Catalog, Collection, Default, Field};
+use super::{Catalog, Collection, Default, Field, SequenceKind};
 use crate::Input;
 use serde::{Deserialize, Serialize};
 use vivarium_storage::{CollectionId, FieldId};
@@ -118,12 +118,17 @@ impl Field {
 
     /// Whether Create inputs have the field.
     pub fn is_created(&self) -> bool {
-        self.is_written() && !self.restrictions.no_create
+        self.is_written() && !self.restrictions.no_create && !self.is_always_numbered()
     }
 
     /// Whether Update inputs have the field.
     pub fn is_updated(&self) -> bool {
-        self.is_written() && !self.restrictions.no_update
+        self.is_written() && !self.restrictions.no_update && !self.is_always_numbered()
+    }
+
+    /// Whether it is `GENERATED ALWAYS AS IDENTITY`, which only imports and `OVERRIDING SYSTEM VALUE` write.
+    fn is_always_numbered(&self) -> bool {
+        self.sequence().is_some_and(|sequence| sequence.kind == SequenceKind::Always)
     }
 
     /// Whether its default depends on the caller.
@@ -136,7 +141,7 @@ impl Field {
         self.required
             && self.is_stored()
             && self.is_written()
-            && self.default.is_none()
+            && matches!(self.default, None | Some(Default::Sql))
             && self.auto_increment.is_none()
     }
 }

@@ -152,7 +152,9 @@ impl Field {
 
     /// Whether a backfill has a value for the records that lack one.
     pub fn can_be_filled(&self) -> bool {
-        self.default.is_some() && !self.defaults_to_caller() && self.relation().is_none() || self.updated_at
+        !matches!(self.default, None | Some(super::Default::Caller(_) | super::Default::Sql))
+            && self.relation().is_none()
+            || self.updated_at
     }
 
     /// Whether the records that had no value in `old` get one.

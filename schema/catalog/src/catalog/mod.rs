@@ -355,6 +355,10 @@ pub enum Default {
     Key(Input),
     /// A parameter such as `$user.id`. A caller that lacks it has no default.
     Caller(String),
+    /// `now: true` with `plus:`: that many microseconds after the transaction's time.
+    Later(i64),
+    /// `sql:` alone: an expression that only SQL evaluates. Other APIs must give a value.
+    Sql,
 }
 
 /// `@check`.

@@ -2,7 +2,7 @@
 
 use super::{Violation, convert};
 use crate::catalog::{Catalog, Collection, Conversion, Default, EnumType, Field, FieldKind, Owner, Scalar, TypeId};
-use crate::{Code, GlobalId, Input, compute, scalar};
+use crate::{Code, GlobalId, Input, compute, scalar, spelling};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use vivarium_storage::value::RecordRef;
@@ -93,16 +93,18 @@ impl<'a> DocumentMigrator<'a> {
         converted.retain(|(field, value)| !is_identical(stored.field(*field), value));
         let converted = self.changed(stored, cell, converted).map_err(named)?;
         let document = converted.as_deref().map_or(stored, Document::trusted);
-        let mut changes = Vec::new();
+        let (mut changes, mut spellings) = (Vec::new(), Vec::new());
         for field in &collection.fields {
             let value = self.field(field, document.field(field.id), written);
             let value = value.map_err(|problem| self.unconnected(collection, field, stored).unwrap_or(problem));
             let refused = |problem| invalid(Violation::of_value(field, document.field(field.id)), problem);
             if let Some(value) = value.map_err(refused)? {
                 changes.push((field.id, value));
+                spellings.extend(spelling::of_default(field).filter(|_| document.field(field.id).is_null()));
             }
         }
-        let mut replaced = self.changed(document, cell, changes).map_err(named)?.or_else(|| converted.clone());
+        let mut replaced =
+            self.respelled(document, cell, changes, &spellings).map_err(named)?.or_else(|| converted.clone());
         let filled = replaced.as_deref().map_or(stored, Document::trusted);
         let computed = compute::stored(collection, filled).map_err(|(field, fragment)| {
             named(format!("has no {}, which cannot be computed: {fragment}.", field.name))
@@ -155,6 +157,17 @@ impl<'a> DocumentMigrator<'a> {
         cell: &Cell,
         changes: Vec<(FieldId, Value)>,
     ) -> Result<Option<Vec<u8>>, String> {
+        self.respelled(document, cell, changes, &[])
+    }
+
+    /// As [`DocumentMigrator::changed`], with the spellings of the new values.
+    fn respelled(
+        &self,
+        document: Document<'_>,
+        cell: &Cell,
+        changes: Vec<(FieldId, Value)>,
+        spellings: &[spelling::Change],
+    ) -> Result<Option<Vec<u8>>, String> {
         if changes.is_empty() {
             return Ok(None);
         }
@@ -162,6 +175,7 @@ impl<'a> DocumentMigrator<'a> {
         for (field, value) in changes {
             builder.set(field, value);
         }
+        spelling::apply(&mut builder, spellings);
         // A record created in this transaction gets its creation version at commit.
         let created = document.created().or((cell.version != Version::UNCOMMITTED).then_some(cell.version));
         builder.finish(self.catalog.version, created).map(Some).map_err(|error| error.to_string())
@@ -344,11 +358,9 @@ impl<'a> DocumentMigrator<'a> {
             Some(Default::Value(input)) => {
                 self.input(field, input).ok_or_else(|| format!("has no {}, and its default does not fit.", field.name))
             }
-            Some(Default::Now) if field.kind == FieldKind::Scalar(Scalar::Date) => {
-                let days = self.now_micros.div_euclid(MICROS_A_DAY);
-                Ok(Value::Date(i32::try_from(days).unwrap_or(i32::MAX)))
-            }
-            Some(Default::Now) => field.fit(Value::DateTime(self.now_micros)),
+            Some(Default::Now) => time(field, self.now_micros),
+            Some(Default::Later(micros)) => time(field, self.now_micros.saturating_add(*micros)),
+            Some(Default::Sql) => Err(format!("has no {}, and only SQL can evaluate its default.", field.name)),
             Some(Default::Uuid) => self
                 .runtime
                 .as_ref()
@@ -431,4 +443,12 @@ const MICROS_A_DAY: i64 = 24 * 60 * 60 * 1_000_000;
 /// `Customer AAAAA...`: a record's name in messages.
 pub fn record_name(collection: &Collection, id: DocumentId) -> String {
     format!("{} {}", collection.name, GlobalId { collection: collection.id, document: id })
+}
+
+/// An instant in the type of a field.
+fn time(field: &Field, micros: i64) -> Result<Value, String> {
+    if field.kind == FieldKind::Scalar(Scalar::Date) {
+        return Ok(Value::Date(i32::try_from(micros.div_euclid(MICROS_A_DAY)).unwrap_or(i32::MAX)));
+    }
+    field.fit(Value::DateTime(micros))
 }

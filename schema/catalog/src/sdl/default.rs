@@ -13,6 +13,8 @@ use apollo_compiler::Node;
 use apollo_compiler::ast::Value;
 
 const PRECISION_DIGITS_MAX: i64 = DECIMAL_DIGITS_MAX as i64;
+/// A thousand years, so that a default stays within the years of a DateTime.
+const PLUS_MICROS_MAX: u64 = 365_000 * 86_400_000_000;
 
 /// Checks that a field's directives suit its type and each other.
 pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>) {
@@ -22,7 +24,7 @@ pub(super) fn check_behaviour(shapes: &Shapes<'_>, at: FieldAt, report: &mut Rep
     let single = field.list.is_none();
     if matches!(field.kind, Shape::Record(_)) {
         let fillers = ["default", "updatedAt", "autoIncrement", "computed", "precision", "check"];
-        let has_key = uses.one("default").is_some_and(|each| each.value("key").is_some());
+        let has_key = uses.one("default").is_some_and(|each| each.value("key").is_some() || is_sql(each));
         let has_default = has_key || caller_default(shapes, at).is_some();
         let fillers = fillers.iter().filter(|filler| !(has_default && **filler == "default"));
         for (filler, each) in fillers.flat_map(|filler| uses.all(filler).map(move |each| (filler, each))) {
@@ -144,6 +146,11 @@ fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUs
             report.add(each.place(second), "behaviour-conflict", message);
             return;
         }
+        _ if each.value("plus").is_some() && !(each.is_true("now") && plus_micros(each).is_some()) => (
+            "plus",
+            format!("\"plus\" of {name} is a Duration such as \"P7D\", of up to 1,000 years, beside now: true."),
+        ),
+        (None, _) if is_sql(each) => return,
         (None, _) => (
             "",
             format!(
@@ -162,6 +169,20 @@ fn check_default_arguments(field: &FieldShape<'_>, name: &str, each: DirectiveUs
         _ => return,
     };
     report.add(each.place(argument), "default", message);
+}
+
+/// Whether a `@default` has only an expression of SQL.
+fn is_sql(each: DirectiveUse<'_>) -> bool {
+    let others = ["value", "json", "key", "now", "uuid"];
+    each.text("sql").is_some() && others.iter().all(|argument| each.value(argument).is_none())
+}
+
+/// The length of `@default(plus:)`, if it is valid.
+fn plus_micros(each: DirectiveUse<'_>) -> Option<i64> {
+    match scalar::coerce(Scalar::Duration, None, &Input::String(each.text("plus")?.to_owned())) {
+        Ok(vivarium_storage::Value::Duration(micros)) if micros.unsigned_abs() <= PLUS_MICROS_MAX => Some(micros),
+        _ => None,
+    }
 }
 
 /// The value of `@default(json:)`, if it is valid. Unlike a literal, it can have members with any name.
@@ -186,7 +207,10 @@ pub(super) fn default(shapes: &Shapes<'_>, at: FieldAt, report: &mut Report<'_>)
         return Some(Default::Key(input(key)));
     }
     if each.is_true("now") {
-        return Some(Default::Now);
+        return Some(plus_micros(each).map_or(Default::Now, Default::Later));
+    }
+    if is_sql(each) {
+        return Some(Default::Sql);
     }
     if each.is_true("uuid") {
         return Some(Default::Uuid);

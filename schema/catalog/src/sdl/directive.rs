@@ -147,6 +147,7 @@ const RULES: &[Rule] = &[
         &[
             ("value", ArgumentType::Anything, false),
             ("now", ArgumentType::Boolean, false),
+            ("plus", ArgumentType::Text, false),
             ("uuid", ArgumentType::Boolean, false),
             ("json", ArgumentType::Text, false),
             ("key", ArgumentType::Anything, false),

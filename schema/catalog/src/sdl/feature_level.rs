@@ -27,7 +27,7 @@ pub fn is_extended(catalog: &Catalog) -> bool {
 fn has_declaration(field: &Field) -> bool {
     use ColumnType::{Json, Real, SmallInt, Time, Timestamp};
     !matches!(field.column_type(), None | Some((SmallInt | Real | Timestamp | Time | Json, [])))
-        || matches!(field.default, Some(Default::Uuid | Default::Key(_)))
+        || matches!(field.default, Some(Default::Uuid | Default::Key(_) | Default::Later(_)))
         || field.column.as_ref().is_some_and(|column| column.declared.is_some() || column.sequence.is_some())
 }
 

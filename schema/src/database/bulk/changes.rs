@@ -3,11 +3,13 @@
 //! Invariant: the steps of a batch and its position are one commit, so a follower that crashes applies nothing twice.
 
 use super::change_batch::{Action, ChangeBatch, ChangeStep, ChangesWritten, POSITIONS, Position, duplicate};
+use super::sql_texts;
 use super::{read, row};
 use crate::catalog::{Collection, Field, FieldKind};
 use crate::database::transact::{Attempt, TransactOptions};
 use crate::database::{Database, response};
 use crate::input_path::InputPath;
+use crate::spelling;
 use crate::view::View;
 use crate::write::{Deferred, Edit, Origin, Writer};
 use crate::{ApiError, Code, GlobalId, Input, TransactionError, kv};
@@ -102,10 +104,13 @@ impl<'a> Replay<'a> {
             return Err(ApiError::new(Code::NotFound, message).into());
         };
         let mut fields = fields.clone();
+        let mut texts = fields.get(spelling::MEMBER).and_then(Value::as_object).cloned().unwrap_or_default();
         for name in names {
             let field = field_named(collection, name)?;
             fields.insert(name.clone(), read::value(catalog, field, record.document().field(field.id)));
+            sql_texts::of_field(catalog, (collection, field), record.document(), &mut texts);
         }
+        fields.insert(spelling::MEMBER.to_owned(), texts.into());
         let action = Action::Put { id: id.clone(), fields, copied: None };
         Ok(Cow::Owned(ChangeStep { collection: step.collection.clone(), action }))
     }

@@ -1,6 +1,7 @@
 //! Compares an imported row with an existing record. Omitted fields are ignored; a list of related records must be
 //! complete.
 
+use super::sql_texts;
 use crate::catalog::{Catalog, Collection, Embedded, Field, FieldKind};
 use crate::enum_value::enum_value;
 use crate::input_path::InputPath;
@@ -38,7 +39,7 @@ impl Comparison<'_> {
                 None => is_same(self.view.catalog(), field, document.field(field.id), given),
                 Some(_) => self.leads_to(collection, field, (id, document), given).await?,
             };
-            if !same {
+            if !same || sql_texts::differ(self.view.catalog(), (collection, field), document, input) {
                 different.push(name.clone());
             }
         }

@@ -16,6 +16,7 @@ mod references;
 mod row;
 mod run;
 mod source;
+mod sql_texts;
 mod write;
 
 pub use crate::catalog::natural_key;

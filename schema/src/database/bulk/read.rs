@@ -4,12 +4,13 @@
 //! Memory does not grow with the data: lines are written in chunks, even for a record with a million links.
 
 use super::order::in_import_order;
+use super::sql_texts;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, Scalar, foreign_keys, natural_key};
 use crate::database::transact::{self, OpenTransaction};
 use crate::database::{Database, read_catalog, response};
 use crate::field_path::referenced_ids;
 use crate::view::{View, relation_prefix};
-use crate::{ApiError, Code, GlobalId, TransactionError, scalar};
+use crate::{ApiError, Code, GlobalId, TransactionError, scalar, spelling};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -259,7 +260,9 @@ impl BulkRead {
             name("id", out);
             write_id(self.collection, id, out);
         }
+        let mut texts = serde_json::Map::new();
         for field in self.collection().fields.iter().filter(|field| field.is_stored() && field.computed.is_none()) {
+            sql_texts::of_field(&self.catalog, (self.collection(), field), document, &mut texts);
             comma(begin, out);
             name(&field.name, out);
             match (document.field(field.id), reference(field)) {
@@ -268,6 +271,11 @@ impl BulkRead {
                 }
                 (value, _) => write_value(&self.catalog, &self.expired, field, value, out),
             }
+        }
+        if !texts.is_empty() {
+            comma(begin, out);
+            name(spelling::MEMBER, out);
+            serde_json::to_writer(&mut *out, &texts).expect("a Vec takes every write");
         }
         if begin == out.len() {
             out.push(b'{');

@@ -2,9 +2,10 @@
 //!
 //! In a line a relation is a unique key of the other record, its id, or its only unique value; lists of records are lists of these.
 
+use super::sql_texts;
 use crate::catalog::{Catalog, Collection, Field, FieldKind, natural_key};
 use crate::input_path::InputPath;
-use crate::{ApiError, Code, GlobalId, Input};
+use crate::{ApiError, Code, GlobalId, Input, spelling};
 use serde_json::{Map, Value};
 use vivarium_storage::CollectionId;
 
@@ -57,6 +58,7 @@ pub(super) fn members(
                 Value::Null => continue,
                 value => Input::String(id(collection, value).ok_or_else(|| no_id(collection, value, &path))?),
             },
+            None if name == spelling::MEMBER => continue,
             None => return Err(unknown(&collection.name, &collection.fields, name, &path)),
             Some(field) if field.computed.is_some() => {
                 return Err(path.fail(Code::BadUserInput, "The server computes this field. Leave it out."));
@@ -68,7 +70,11 @@ pub(super) fn members(
         };
         fields.push((name.clone(), value));
     }
-    Ok(Input::Object(fields))
+    let mut input = Input::Object(fields);
+    if let Some(texts) = members.get(spelling::MEMBER) {
+        sql_texts::add(&mut input, texts, path)?;
+    }
+    Ok(input)
 }
 
 /// `None` if the value counts as absent.

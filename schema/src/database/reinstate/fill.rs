@@ -10,6 +10,7 @@ use crate::TransactionError;
 use crate::catalog::{Collection, Field, ForeignKey, OnDelete, foreign_keys};
 use crate::field_path::{collect, referenced_ids};
 use crate::reinstate::{Merged, Transfer, merge};
+use crate::spelling;
 use crate::write::delete::clear_below;
 use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, Document, DocumentBuilder, FieldId, Value};
@@ -108,7 +109,7 @@ impl<'a> Copier<'a> {
         merge(&mut current, &value, &paths, &mut merged);
         causes.extend(merged.is_partial.then(|| Cause::new("the embedded values around it have changed")));
         if merged.filled > 0 {
-            match self.replace(root, (record, &cell), current).await? {
+            match self.replace(root, (row, &cell), current).await? {
                 None => self.report.values += merged.filled,
                 Some(cause) => causes.push(cause),
             }
@@ -171,11 +172,12 @@ impl<'a> Copier<'a> {
     async fn replace(
         &mut self,
         root: &Root<'_>,
-        ((_, id), cell): (RecordId, &Cell),
+        (row, cell): (&Row, &Cell),
         value: Value,
     ) -> Result<Option<Cause>, TransactionError> {
-        let mut fields = DocumentBuilder::from_document(Document::trusted(&cell.value));
+        let (id, mut fields) = (row.id, DocumentBuilder::from_document(Document::trusted(&cell.value)));
         fields.set(root.new.id, value);
+        spelling::apply(&mut fields, &spelling::moved(Document::trusted(&row.document), root.old.id, root.new.id));
         let document = match self.transfer.conform((root.collection, id), fields, cell.version, self.now_micros) {
             Ok(document) => document,
             Err(problem) => return Ok(Some(Cause::unfit(&problem))),

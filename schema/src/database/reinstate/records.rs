@@ -11,6 +11,7 @@ use crate::auth::account::Revival;
 use crate::catalog::{Collection, ForeignKey, OnDelete, foreign_keys};
 use crate::field_path::referenced_ids;
 use crate::reinstate::{Reach, absence_tests};
+use crate::spelling;
 use crate::write::delete::clear_below;
 use crate::{GlobalId, TransactionError, compute};
 use vivarium_storage::runtime::{self, mutant};
@@ -89,6 +90,10 @@ impl Copier<'_> {
         let mut fields = DocumentBuilder::new();
         let values = self.transfer.fields(self.objects(new.id), &|id| seen.field(id));
         values.map_err(|problem| Cause::unfit(&problem))?.into_iter().for_each(|(id, value)| fields.set(id, value));
+        let (then, today) = self.objects(new.id);
+        for (from, to) in old.fields.iter().filter_map(|from| Some((from.id, then.counterpart(from, today)?.id))) {
+            spelling::apply(&mut fields, &spelling::moved(stored, from, to));
+        }
         let document = self.transfer.conform((new, row.id), fields, row.written, self.now_micros);
         let document = document.map_err(|problem| Cause::unfit(&problem))?;
         let is_expired = old.expiry(stored).is_some_and(|expiry| expiry <= runtime::micros(self.version))

@@ -17,6 +17,7 @@ use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
+use vivarium_catalog::spelling;
 
 /// Member names whose fields are cached; a file with more has data in its names.
 const NAMES_MAX: usize = 2_000;
@@ -160,7 +161,8 @@ impl Objects {
     /// The members of the next object, as they are written.
     pub fn next_members(&mut self, lines: &mut Lines) -> Option<Result<Map<String, Value>, RowError>> {
         let next = self.next_raw(lines).transpose()?.map_err(RowError::from);
-        Some(next.and_then(|(line, text)| self.parse(lines, line, &text)))
+        let members = next.and_then(|(line, text)| self.parse(lines, line, &text));
+        Some(members.map(|members| members.into_iter().filter(|(name, _)| name != spelling::MEMBER).collect()))
     }
 
     /// Adds the values of an object to the evidence. Most objects need not be built for that.
@@ -197,7 +199,7 @@ impl Objects {
     }
 
     fn add_member(&mut self, name: &str, line: u64, value: impl FnOnce(&CellType) -> Option<Value>) {
-        let Ok(Some(at)) = self.field(name) else { return };
+        let Some(Ok(Some(at))) = (name != spelling::MEMBER).then(|| self.field(name)) else { return };
         let MemberField { target, evidence, filled, .. } = &mut self.fields[at];
         *filled += 1;
         if let Some(evidence) = evidence
@@ -352,6 +354,10 @@ impl Objects {
         let mut filled: Vec<usize> = Vec::with_capacity(members.len());
         let mut record = Map::with_capacity(members.len());
         for (name, value) in members {
+            if name == spelling::MEMBER {
+                record.insert(name, value);
+                continue;
+            }
             let at = match self.field(&name) {
                 Ok(Some(at)) => at,
                 Ok(None) => continue,

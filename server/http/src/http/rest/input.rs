@@ -173,8 +173,7 @@ impl Converter<'_> {
 
 /// Whether `PUT` resets the field when it is omitted. A field that the caller may not have seen is never reset.
 pub fn is_reset(field: &Field) -> bool {
-    let is_filled = field.auto_increment.is_some()
-        || matches!(field.default, Some(Default::Now | Default::Uuid | Default::Key(_) | Default::Caller(_)));
+    let is_filled = field.auto_increment.is_some() || !matches!(field.default, None | Some(Default::Value(_)));
     field.is_updated() && field.is_stored() && field.is_queryable() && !field.restrictions.nullable && !is_filled
 }
 
