@@ -97,7 +97,9 @@ impl Binder<'_> {
             (_, [column]) => column.ty,
             _ => return Err(Error::syntax("subquery must return only one column")),
         };
-        let subquery = Subquery { id: self.count(1)?, plan: bound.plan, kind, tested: 0, volatile };
+        let plan =
+            if kind == SubqueryKind::Exists { bound.plan.for_exists().unwrap_or(bound.plan) } else { bound.plan };
+        let subquery = Subquery { id: self.count(1)?, plan, kind, tested: 0, volatile };
         Ok(Typed::new(Expr::new(Op::Subquery(Arc::new(subquery)), captured), ty))
     }
 

@@ -158,7 +158,11 @@ impl Reservation {
     }
 
     pub fn release(&mut self) {
-        let bytes = std::mem::take(&mut self.bytes);
+        self.shrink(self.bytes);
+    }
+
+    pub fn shrink(&mut self, bytes: usize) {
+        self.bytes -= bytes;
         let total = self.memory.bytes.fetch_sub(bytes, Relaxed) - bytes;
         if total + 2 * GRANT_BYTES < self.memory.granted.load(Relaxed) {
             self.memory.grant(total).expect("an account can always shrink");

@@ -8,10 +8,12 @@ mod explain;
 mod filter;
 mod frame;
 mod join;
+mod prefetch;
 mod pushdown;
 mod scan;
 mod search;
 mod sort;
+mod sorted;
 mod subquery;
 mod window;
 

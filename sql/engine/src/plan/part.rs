@@ -41,31 +41,26 @@ impl Part {
 
     /// Applies conditions on its own slots.
     pub fn restricted(mut self, conditions: Vec<Expr>) -> Self {
-        let (mut rows, is_correlated) = (self.plan.rows, conditions.iter().any(Expr::is_correlated));
-        let probes = if is_correlated && self.is_stable() {
+        let probes = if conditions.iter().any(Expr::is_correlated) && self.is_stable() {
             Probe::all(&conditions, &self.slots, &self.indexed)
         } else {
             vec![]
         };
-        for condition in &conditions {
-            let Some((slot, count)) = listed(condition).filter(|listed| self.indexed.contains(&listed.0)) else {
-                rows *= share(condition);
-                continue;
-            };
-            let found = (count * if self.key == Some(slot) { 1.0 } else { rows_per_value(self.size) }).min(self.size);
-            rows *= found / self.size;
-            self.cost = self.cost.min(count * KEY_COST as f64 + found * FETCH_COST as f64);
-            // A subquery may return too many values for an index.
-            self.is_narrowed |= !matches!(condition.op, Op::Subquery(_));
-        }
+        let (rows, mut cost) = self.estimate(&conditions);
+        // A subquery may return too many values for an index.
+        self.is_narrowed |=
+            conditions.iter().any(|each| self.listed(each).is_some() && !matches!(each.op, Op::Subquery(_)));
         if !probes.is_empty() {
             let narrowing = conditions.iter().filter(|each| !each.is_correlated() && !each.is_volatile());
+            let narrowing: Vec<Expr> = narrowing.cloned().collect();
+            // A copy serves all outer values, so the conditions on them do not make it cheaper.
+            let (copied, read) = self.estimate(&narrowing);
             self.is_narrowed |= probes.iter().all(Probe::is_narrow);
-            let search = Search { narrowing: narrowing.cloned().collect(), is_join: false, ..self.search(probes) };
-            (self.plan, self.cost) = (Node::Search(Arc::new(search)).plan(), self.cost.min(rows.max(1.0)));
+            let search = Search { narrowing, cost: (read + copied) as u64, is_join: false, ..self.search(probes) };
+            (self.plan, cost) = (Node::Search(Arc::new(search)).plan(), cost.min(rows.max(1.0)));
         }
         let filtered = self.filtered(conditions);
-        Self { plan: filtered.plan.estimated(rows), ..filtered }
+        Self { plan: filtered.plan.estimated(rows), cost, ..filtered }
     }
 
     /// Applies conditions row by row. Those that run subqueries come last, each for the rows that are left.
@@ -101,10 +96,13 @@ impl Part {
         }
         let rows = if kind == JoinKind::Inner { step.rows } else { step.rows.max(self.plan.rows) };
         let (slots, filled) = (&self.slots | &right.slots, right.slots.into_iter().collect());
+        // A filter makes the searches of its subqueries for many rows at once, and a join does not.
+        let costly: Vec<Expr> =
+            on.extract_if(.., |each| kind == JoinKind::Inner && each.runs_subquery_per_row()).collect();
         let (left, conditions) = (self.plan, on);
         let join = Join { left, right: right.plan, kind, slots: filled, left_keys, right_keys, conditions, method };
         Part {
-            plan: Node::Join(Arc::new(join)).plan().estimated(rows),
+            plan: Node::Join(Arc::new(join)).plan().filtered(costly).estimated(rows),
             needs: &(&self.needs | &right.needs) - &slots,
             slots,
             indexed: if kind == JoinKind::Full { Slots::new() } else { self.indexed },
@@ -114,6 +112,26 @@ impl Part {
         }
     }
 
+    /// Returns about how many of its rows satisfy `conditions`, and the cost of reading them.
+    fn estimate(&self, conditions: &[Expr]) -> (f64, f64) {
+        let (mut rows, mut cost) = (self.plan.rows, self.cost);
+        for condition in conditions {
+            let Some((slot, count)) = self.listed(condition) else {
+                rows *= share(condition);
+                continue;
+            };
+            let found = (count * if self.key == Some(slot) { 1.0 } else { rows_per_value(self.size) }).min(self.size);
+            rows *= found / self.size;
+            cost = cost.min(count * KEY_COST as f64 + found * FETCH_COST as f64);
+        }
+        (rows, cost)
+    }
+
+    /// If a condition lists the values of an indexed slot, returns the slot and about how many they are.
+    fn listed(&self, condition: &Expr) -> Option<(usize, f64)> {
+        listed(condition).filter(|listed| self.indexed.contains(&listed.0))
+    }
+
     /// Whether it returns the same rows whenever it is opened.
     fn is_stable(&self) -> bool {
         !self.is_correlated && self.needs.is_empty()
@@ -121,7 +139,15 @@ impl Part {
 
     fn search(&self, probes: Vec<Probe>) -> Search {
         let (input, slots) = (self.plan.clone(), self.slots.iter().copied().collect());
-        Search { input, slots, narrowing: Vec::new(), probes, cost: self.cost as u64, is_join: true }
+        Search {
+            input,
+            slots,
+            narrowing: Vec::new(),
+            probes,
+            cost: self.cost as u64,
+            is_join: true,
+            needs_one_row: false,
+        }
     }
 
     /// If a condition equates its rows with those of `right`, returns which operand reads its own.

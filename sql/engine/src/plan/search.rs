@@ -2,13 +2,15 @@
 //! side of a correlated subquery, and of a join on a range or on alternatives. A search may return rows that do not
 //! match, so the conditions that it comes from are always applied after it.
 
-use super::{Expr, Op, Plan, Quantified, Slots};
+use std::sync::Arc;
+
+use super::{Expr, Node, Op, Plan, Quantified, Slots};
 use crate::Comparison;
 
 /// The most arms of an `OR` that a search serves. Each needs a sorted copy of its keys.
 const PROBES_MAX: usize = 16;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Search {
     /// It returns the same rows whenever it is opened.
     pub input: Plan,
@@ -18,14 +20,16 @@ pub(crate) struct Search {
     pub narrowing: Vec<Expr>,
     /// A row is found if it matches one of them.
     pub probes: Vec<Probe>,
-    /// About how many rows it takes to read all of `input`.
+    /// About what it costs to copy all rows that satisfy `narrowing`.
     pub cost: u64,
     /// Whether the values come from the left row of a join, and not from a query around this one.
     pub is_join: bool,
+    /// Whether one row with each key is enough, as in a semi join. There is then one probe, of equalities only.
+    pub needs_one_row: bool,
 }
 
 /// Terms that must all hold: equalities, then bounds on one more key. Or else one list.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Probe {
     pub terms: Vec<Term>,
     /// The term whose key is an indexed column.
@@ -45,6 +49,42 @@ pub(crate) struct Term {
 impl Search {
     pub fn is_indexed(&self) -> bool {
         self.probes.iter().all(|probe| probe.indexed.is_some())
+    }
+
+    /// Returns the equalities of its only probe, by which it can be made for many outer rows at once.
+    pub fn equalities(&self) -> &[Term] {
+        let ([probe], false) = (&self.probes[..], self.is_join) else { return &[] };
+        &probe.terms[..probe.terms.iter().take_while(|term| term.is_equality()).count()]
+    }
+
+    /// Whether all rows that it finds in a copy satisfy `conditions`.
+    fn decides(&self, conditions: &[Expr]) -> bool {
+        let slots: Slots = self.slots.iter().copied().collect();
+        let is_decided = |condition: &Expr| {
+            self.narrowing.contains(condition) || Term::of(condition, &slots).is_some_and(|term| term.is_equality())
+        };
+        !self.equalities().is_empty() && conditions.iter().all(is_decided)
+    }
+}
+
+impl Plan {
+    /// Returns a plan that has a row whenever this one has and whose copies are smaller, if there is one.
+    pub fn for_exists(&self) -> Option<Plan> {
+        let node = match &**self {
+            Node::Project(input, width, outputs) => Node::Project(input.for_exists()?, *width, outputs.clone()),
+            Node::Filter(input, conditions) if conditions.iter().all(Expr::is_fixed) => {
+                Node::Filter(input.for_exists()?, conditions.clone())
+            }
+            Node::Filter(input, conditions) => match &**input {
+                Node::Search(search) if search.decides(conditions) => {
+                    let search = Search { needs_one_row: true, ..Search::clone(search) };
+                    Node::Filter(Node::Search(Arc::new(search)).plan(), conditions.clone())
+                }
+                _ => return None,
+            },
+            _ => return None,
+        };
+        Some(node.plan().estimated(self.rows))
     }
 }
 
@@ -114,6 +154,10 @@ impl Term {
             _ => return None,
         };
         Some(Term { key: key.clone(), comparison, value: value.clone(), is_list })
+    }
+
+    fn is_equality(&self) -> bool {
+        self.comparison == Comparison::Equal && !self.is_list
     }
 
     pub(super) fn is_lower(&self) -> bool {

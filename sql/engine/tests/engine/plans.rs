@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
-use vivarium_sql_engine::{Execution, Value, prepare};
+use vivarium_sql_engine::{Execution, MEMORY_BYTES_MAX, Value, prepare};
 
 use crate::memory::{Memory, Pushdown, query};
 
@@ -10,11 +10,15 @@ const ROWS: i64 = 1500;
 /// The engine checks for cancellation once in this many steps.
 const STEPS_PER_CHECK: u64 = 1024;
 
-/// `id` and `n_id` are indexed; `x` and `g` are not.
 fn memory(pushdown: Pushdown) -> Arc<Memory> {
+    memory_of(ROWS, pushdown)
+}
+
+/// `id` and `n_id` are indexed; `x` and `g` are not.
+fn memory_of(rows: i64, pushdown: Pushdown) -> Arc<Memory> {
     let script = format!(
         "CREATE TABLE n (id int, x int, g int, n_id int);
-        INSERT INTO n SELECT i, i, i % 3, (i + 1) / 2 FROM generate_series(1, {ROWS}) i;
+        INSERT INTO n SELECT i, i, i % 3, (i + 1) / 2 FROM generate_series(1, {rows}) i;
         CREATE TABLE few (id int, name text, n_id int);
         INSERT INTO few SELECT i, i, 7 * i FROM generate_series(1, 40) i"
     );
@@ -23,7 +27,14 @@ fn memory(pushdown: Pushdown) -> Arc<Memory> {
 
 /// Returns the first value of a query, the number of its scans, and the rows that they returned.
 fn run(memory: &Arc<Memory>, sql: &str) -> (Value, usize, usize) {
-    let value = memory.run(sql).unwrap_or_else(|error| panic!("{sql}: {error}")).remove(0).remove(0);
+    run_within(memory, sql, MEMORY_BYTES_MAX)
+}
+
+fn run_within(memory: &Arc<Memory>, sql: &str, bytes_max: usize) -> (Value, usize, usize) {
+    let prepared = prepare(&query(sql).unwrap(), &[], &**memory).unwrap();
+    let rows = Execution::with_memory(memory.clone(), Vec::new(), bytes_max).rows(&prepared.query);
+    let value =
+        rows.and_then(|mut rows| rows.next().unwrap()).unwrap_or_else(|error| panic!("{sql}: {error}")).remove(0);
     let scans = std::mem::take(&mut *memory.scans.lock().unwrap());
     (value, scans.len(), scans.iter().map(|scan| scan.2).sum())
 }
@@ -104,10 +115,62 @@ fn copies_and_hash_tables_that_do_not_fit_leave_the_index_in_use() {
         "n a JOIN n b ON b.id = a.x WHERE a.id <= 400",
         "n a WHERE id <= 400 AND EXISTS (SELECT FROM n b WHERE b.id BETWEEN a.x AND a.x + 1)",
     ] {
-        let prepared = prepare(&query(&format!("SELECT count(*) FROM {from}")).unwrap(), &[], &*memory).unwrap();
-        let mut rows = Execution::with_memory(memory.clone(), Vec::new(), 100_000).rows(&prepared.query).unwrap();
-        assert_eq!(rows.next(), Some(Ok(vec![400.into()])), "{from}");
+        assert_eq!(run_within(&memory, &format!("SELECT count(*) FROM {from}"), 100_000).0, 400.into(), "{from}");
     }
+}
+
+#[test]
+fn a_subquery_keeps_using_its_index_while_that_is_cheaper_than_a_copy() {
+    let memory = memory_of(20_000, Pushdown::Honoured);
+    for (condition, count) in [
+        ("EXISTS (SELECT FROM n b WHERE b.n_id = a.id AND b.g >= 0)", 2000),
+        ("NOT EXISTS (SELECT FROM n b WHERE b.n_id = a.id AND b.x <> a.x)", 0),
+        ("x < (SELECT sum(x) FROM n b WHERE b.n_id = a.id)", 2000),
+    ] {
+        // Each outer row has two matches.
+        let (value, _, rows) = run(&memory, &format!("SELECT count(*) FROM n a WHERE id <= 2000 AND {condition}"));
+        assert_eq!((value, rows), (count.into(), 3 * 2000), "{condition}");
+    }
+}
+
+#[test]
+fn a_subquery_on_both_sides_of_a_join_is_searched_in_batches() {
+    let sql =
+        "SELECT count(*) FROM few a JOIN few b USING (id) WHERE EXISTS (SELECT FROM n WHERE n.id = a.id + b.n_id)";
+    let (value, scans, rows) = run(&memory(Pushdown::Honoured), sql);
+    assert_eq!((value, rows), (40.into(), 3 * 40));
+    assert!(scans <= 5, "{scans} scans");
+}
+
+#[test]
+fn one_scan_serves_many_outer_rows_if_the_relation_does_not_fit_in_memory() {
+    let cases = [
+        ("EXISTS (SELECT FROM n b WHERE b.x = a.x + 1)", ROWS - 1),
+        ("NOT EXISTS (SELECT FROM n b WHERE b.x + 0 = nullif(a.x, 7) AND b.g = a.g AND b.id <> a.n_id)", 2),
+        ("x = (SELECT max(x) FROM n b WHERE b.x / 2 = a.x / 2)", ROWS / 2 + 1),
+        // The rows that a batch finds do not fit either.
+        ("4 = (SELECT count(*) FROM n b WHERE b.x / 4 = a.x)", ROWS / 4 - 1),
+        // Nor do those of the one key that every third outer row has.
+        ("1 = (SELECT count(*) FROM n b WHERE b.x * sign(b.g)::int = a.x * sign(a.g)::int)", 2 * ROWS / 3),
+        // An error belongs to a row that the subquery does not run for.
+        ("CASE WHEN x <> 900 THEN EXISTS (SELECT FROM n b WHERE b.x = a.x + 0 / (a.x - 900)) END", ROWS - 1),
+    ];
+    let memory = memory(Pushdown::Ignored);
+    for (condition, count) in cases {
+        let (value, scans, _) = run_within(&memory, &format!("SELECT count(*) FROM n a WHERE {condition}"), 250_000);
+        assert_eq!(value, count.into(), "{condition}");
+        assert!((6..=40).contains(&scans), "{condition} made {scans} scans");
+    }
+}
+
+#[test]
+fn exists_copies_one_row_for_each_key_unless_another_condition_tells_them_apart() {
+    let memory = memory(Pushdown::Ignored);
+    let sql = |rest| format!("SELECT count(*) FROM n a WHERE EXISTS (SELECT 1 FROM n b WHERE b.x / 10 = a.x {rest})");
+    // The outer scan, three single searches, and the copy, which could not hold all rows.
+    assert_eq!(run_within(&memory, &sql("AND b.g > 0"), 100_000), (149.into(), 5, 5 * ROWS as usize));
+    assert_eq!(run(&memory, &sql("AND b.g <> a.g")).0, 149.into());
+    assert_eq!(run(&memory, &sql("AND b.g = 1 OFFSET 3")).0, 49.into());
 }
 
 #[test]
