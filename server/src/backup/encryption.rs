@@ -7,9 +7,10 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Cursor, Read, Write};
-use std::path::PathBuf;
-use vivarium_http::backup::DecodeError;
+use std::path::{Path, PathBuf};
+use vivarium_backup::{DecodeError, Decryption, Encryption, Error, Plain, Sink};
 use vivarium_http::text_file;
+use vivarium_import::decompress;
 
 const MAGIC: &[u8] = b"age-encryption.org/";
 
@@ -19,11 +20,7 @@ pub struct Recipients(BTreeMap<String, Box<dyn Recipient>>);
 /// The private keys to decrypt a backup with.
 pub struct Identities(Vec<Box<dyn Identity + Send + Sync>>);
 
-/// A writer that encrypts if there are recipients.
-pub enum Sink<W: Write> {
-    Plain(W),
-    Encrypted(StreamWriter<W>),
-}
+struct AgeSink<'a>(StreamWriter<Box<dyn Write + 'a>>);
 
 impl Recipients {
     /// Parses `keys`, and the lines of `files` other than comments.
@@ -53,38 +50,38 @@ impl Recipients {
         Ok(recipients)
     }
 
-    /// Identifies the set of keys, if there are any.
-    pub fn digest(&self) -> Option<String> {
+    fn encryptor(&self) -> Result<Option<Encryptor>, EncryptError> {
+        (!self.0.is_empty()).then(|| Encryptor::with_recipients(self.0.values().map(Box::as_ref))).transpose()
+    }
+}
+
+impl Encryption for Recipients {
+    fn digest(&self) -> Option<String> {
         let digest = self.0.keys().fold(Sha256::new(), |digest, key| digest.chain_update(key)).finalize();
         (!self.0.is_empty()).then(|| BASE64_STANDARD.encode(digest))
     }
 
-    fn encryptor(&self) -> Result<Option<Encryptor>, EncryptError> {
-        (!self.0.is_empty()).then(|| Encryptor::with_recipients(self.0.values().map(Box::as_ref))).transpose()
-    }
-
-    pub(super) fn sink<W: Write>(&self, to: W) -> io::Result<Sink<W>> {
+    fn sink<'a>(&self, to: Box<dyn Write + 'a>) -> io::Result<Box<dyn Sink + 'a>> {
         match self.encryptor().map_err(io::Error::other)? {
-            Some(encryptor) => encryptor.wrap_output(to).map(Sink::Encrypted),
-            None => Ok(Sink::Plain(to)),
+            Some(encryptor) => Ok(Box::new(AgeSink(encryptor.wrap_output(to)?))),
+            None => Plain.sink(to),
         }
     }
 }
 
-impl<W: Write> Sink<W> {
-    pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
-        match self {
-            Sink::Plain(to) => to.write_all(bytes),
-            Sink::Encrypted(to) => to.write_all(bytes),
-        }
+impl Write for AgeSink<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
     }
 
-    /// Writes the final chunk and flushes.
-    pub fn finish(self) -> io::Result<()> {
-        match self {
-            Sink::Plain(mut to) => to.flush(),
-            Sink::Encrypted(to) => to.finish()?.flush(),
-        }
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+impl Sink for AgeSink<'_> {
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        self.0.finish()?.flush()
     }
 }
 
@@ -104,12 +101,17 @@ impl Identities {
         }
         Ok(Identities(identities))
     }
+}
 
-    /// Decrypts the input if it is encrypted.
-    ///
-    /// # Errors
-    /// When no identity matches, or the age header is damaged.
-    pub fn decrypt(&self, mut input: Box<dyn Read + Send>) -> Result<Box<dyn Read + Send>, DecodeError> {
+impl Decryption for Identities {
+    /// Also reads standard input for `-`, and decompresses.
+    fn open(&self, path: &Path) -> Result<Box<dyn Read + Send>, Error> {
+        let bytes: Box<dyn Read + Send> = if path == Path::new("-") { Box::new(io::stdin()) } else { Plain.open(path)? };
+        let plain = self.decrypt(bytes).map_err(|fault| Error::unusable(path, &fault))?;
+        decompress(plain).map_err(|error| Error::unusable(path, &DecodeError::of_read(error, 0, 0)))
+    }
+
+    fn decrypt(&self, mut input: Box<dyn Read + Send>) -> Result<Box<dyn Read + Send>, DecodeError> {
         let mut magic = Vec::new();
         let failed = |error: io::Error| DecodeError::of_read(error, 0, 0);
         input.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic).map_err(failed)?;

@@ -1,12 +1,9 @@
-//! Backup files on the command line's side: writing, encrypting and verifying them, and the folder of a continuous backup.
+//! What only the command line knows of backups: their encryption with age, and where they are written.
 //!
-//! Their formats and the server's side are in [`vivarium_http::backup`].
+//! Their formats, continuous backups and restores are in [`vivarium_backup`].
 
-pub mod archive;
-mod contents;
+mod destination;
 mod encryption;
-mod writer;
 
-pub use contents::Contents;
+pub use destination::open_destination;
 pub use encryption::{Identities, Recipients};
-pub use writer::BackupWriter;

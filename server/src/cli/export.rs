@@ -3,7 +3,8 @@
 use super::export_csv::{self, Audience, Written};
 use super::import::{fetch_catalog, unknown_collection};
 use super::server_args::ServerArgs;
-use crate::atomic_file::AtomicFile;
+use crate::atomic_file::delete_unfinished_at_signal;
+use vivarium_backup::atomic_file::AtomicFile;
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;
@@ -161,6 +162,7 @@ impl Export {
                 .map_err(|broken| broken.into_failure(&path.display().to_string()))?
         } else {
             let mode = path.metadata().map_or(0o666, |metadata| metadata.permissions().mode());
+            delete_unfinished_at_signal()?;
             let unfinished = AtomicFile::begin(path, mode)?;
             let copied = self.copy(lines, &mut unfinished.file(), (catalog, collection));
             let count = copied.map_err(|broken| broken.into_failure(&path.display().to_string()))?;

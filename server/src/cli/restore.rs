@@ -1,20 +1,18 @@
 //! `vivarium restore`.
 
-use super::backup::recovery_point::{self, LATEST};
-use super::backup::{BackupInput, offline_settings, open, runtime, unusable};
+use super::backup::{BackupInput, key_table, offline_settings, runtime, warn};
 use super::restore_collections::{CollectionArgs, Verbosity};
 use super::undrop::fail_for_losses;
-use crate::backup::archive::Commits;
-use crate::backup::{Contents, Identities};
+use crate::backup::Identities;
 use crate::terminal::{CliError, Exit, output};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args};
-use std::iter;
 use std::path::{Path, PathBuf};
-use vivarium_consensus::{Error, LoggedCommit, Node, restore_and_replay};
-use vivarium_http::backup::{DecodeError, Decoder, Header};
-use vivarium_storage::{Error as Storage, Result as StorageResult, Version};
+use vivarium_backup::archive::LogReader;
+use vivarium_backup::{Contents, Error as BackupError, Header, recovery_point, restore_archive, restore_file};
+use vivarium_consensus::{Error, Node};
+use vivarium_storage::Version;
 
 /// Restore a backup into a new data folder, or chosen collections into a running database.
 #[derive(Args)]
@@ -83,57 +81,18 @@ impl Restore {
             return self.restore_continuous(&identities);
         }
         if !self.quiet {
-            recovery_point::suggest_folder(path);
+            suggest_folder(path);
         }
-        self.restore(path, &identities, |_| Ok(()), iter::empty())
+        Ok(runtime()?.block_on(restore_file(&offline_settings(&self.data)?.node(), path, &identities))?)
     }
 
     fn restore_continuous(&self, identities: &Identities) -> Result<Contents, CliError> {
-        let generation = recovery_point::locate(&self.input.file, self.at)?;
-        let (head, mut log) = (recovery_point::open_log(&generation)?, recovery_point::open_log(&generation)?);
-        let check = |snapshot: &Contents| recovery_point::check_pair(&generation, snapshot, &head);
-        let commits = Commits::new(&mut log, identities, self.at.unwrap_or(LATEST));
-        let commits = commits.map(|commit| commit.map_err(|fault| unusable(&generation.log(), &fault)));
-        let snapshot = self.restore(&generation.snapshot(), identities, check, commits)?;
-        if self.at.is_none() {
-            recovery_point::warn_if_cut(&generation, &log);
-        }
-        let version = self.at.unwrap_or(log.through());
+        let (dir, options) = (&self.input.file, offline_settings(&self.data)?.node());
+        warn(recovery_point::missing_logs(dir)?);
+        let restored = runtime()?.block_on(restore_archive(&options, dir, self.at, identities))?;
+        warn(restored.warning);
         // The log may have changed the snapshot's counts and keys.
-        Ok(Contents { version, database: snapshot.database, ..summarize(&self.data)? })
-    }
-
-    /// Restores a snapshot that passes `check`, and replays commits on it. Returns the snapshot's contents.
-    fn restore(
-        &self,
-        path: &Path,
-        identities: &Identities,
-        check: impl Fn(&Contents) -> Result<(), CliError> + Sync,
-        commits: impl Iterator<Item = Result<LoggedCommit, CliError>> + Send,
-    ) -> Result<Contents, CliError> {
-        let aborted = |CliError { exit, message }| CliError::new(exit, format!("{message} Nothing was restored."));
-        let failed = |fault: DecodeError| unusable(path, &fault);
-        let (head, mut decoder) = Decoder::begin(open(path, identities)?).map_err(failed).map_err(aborted)?;
-        let mut reading = Contents::begin(head, decoder.raw().len());
-        let mut next_chunk = || {
-            let chunk = decoder.next_chunk().map_err(failed)?;
-            match &chunk {
-                Some(chunk) => reading.take(chunk, decoder.raw().len()).map_err(failed)?,
-                None => check(&reading.end().map_err(failed)?)?,
-            }
-            Ok(chunk)
-        };
-        let (mut snapshot_failure, mut log_failure) = (None, None);
-        let restored = runtime()?.block_on(restore_and_replay(
-            &offline_settings(&self.data)?.node(),
-            &mut divert(iter::from_fn(|| next_chunk().transpose()), &mut snapshot_failure),
-            &mut divert(commits, &mut log_failure),
-        ));
-        if let Some(failure) = snapshot_failure.or(log_failure) {
-            return Err(aborted(failure));
-        }
-        restored.map_err(|error| folder_failure(&self.data, &error))?;
-        reading.end().map_err(failed)
+        Ok(Contents { version: restored.version, database: restored.snapshot.database, ..summarize(&self.data)? })
     }
 }
 
@@ -151,12 +110,24 @@ pub(super) fn refuse_unused_connection(matches: &ArgMatches) -> Result<(), clap:
     Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, message))
 }
 
+/// Points to the folder if `path` is a file of a continuous backup.
+fn suggest_folder(path: &Path) {
+    if LogReader::open(&path.with_extension("log")).is_ok() {
+        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        output::print_info(&format!(
+            "{} is part of a continuous backup. To get the snapshot and the commits after it, specify the folder {}.",
+            path.display(),
+            dir.display()
+        ));
+    }
+}
+
 /// Explains which credentials are valid in the restored folder.
 fn describe_access(contents: &Contents, dir: &Path) {
     if !contents.keys.is_empty() {
         output::print_info(&format!(
             "\nThese keys were restored, including any that were revoked after the backup. Revoke those again:\n\n{}",
-            contents.key_table()
+            key_table(contents)
         ));
     }
     let advice = match contents.database {
@@ -170,20 +141,6 @@ fn describe_access(contents: &Contents, dir: &Path) {
     ));
 }
 
-/// Keeps a failure of the input in `slot`, and aborts the restore with a storage error in its place.
-fn divert<T>(
-    items: impl Iterator<Item = Result<T, CliError>>,
-    slot: &mut Option<CliError>,
-) -> impl Iterator<Item = StorageResult<T>> {
-    items.map(move |item| {
-        item.map_err(|failure| Storage::Corrupt {
-            what: "backup",
-            path: PathBuf::new(),
-            detail: slot.insert(failure).message.clone(),
-        })
-    })
-}
-
 /// The contents of a data folder.
 fn summarize(dir: &Path) -> Result<Contents, CliError> {
     let failed = |error: Error| crate::serve::folder_failure(dir, &error);
@@ -191,29 +148,8 @@ fn summarize(dir: &Path) -> Result<Contents, CliError> {
     let node = runtime.block_on(Node::open(offline_settings(dir)?.node())).map_err(failed)?;
     let mut reading = Contents::begin(Header::default(), 0);
     for chunk in node.store().map_err(failed)?.snapshot().export_newest() {
-        reading.take(&chunk.map_err(|error| failed(error.into()))?, 0).map_err(|fault| unusable(dir, &fault))?;
+        reading.take(&chunk.map_err(|error| failed(error.into()))?, 0).map_err(|fault| BackupError::unusable(dir, &fault))?;
     }
     runtime.block_on(node.close()).map_err(failed)?;
-    reading.end().map_err(|fault| unusable(dir, &fault))
-}
-
-/// Converts an error of the target folder to a failure with advice.
-fn folder_failure(dir: &Path, error: &Error) -> CliError {
-    let name = dir.display();
-    match error {
-        Error::Storage(Storage::Foreign { detail, .. }) => {
-            let message = format!(
-                "A restore needs a new or empty folder, and {name} is neither: {detail}. Nothing was changed. Choose \
-                 another folder with --data."
-            );
-            CliError::new(Exit::Folder, message)
-        }
-        Error::Storage(Storage::Locked { .. }) => {
-            CliError::new(Exit::Folder, format!("The folder {name} is in use by another process. Nothing was changed."))
-        }
-        error => {
-            let message = format!("Cannot restore to {name}: {error}. The partial restore was deleted.");
-            CliError::new(Exit::File, message)
-        }
-    }
+    Ok(reading.end().map_err(|fault| BackupError::unusable(dir, &fault))?)
 }

@@ -6,7 +6,7 @@ use super::backup::{offline_settings, runtime};
 use super::progress::ProgressDisplay;
 use super::server_args::ServerArgs;
 use super::undrop::{counts, render};
-use crate::backup::Contents;
+use vivarium_backup::Contents;
 use crate::client::Client;
 use crate::terminal::{CliError, Exit, output};
 use clap::Args;

@@ -4,23 +4,20 @@ use super::{AdminResponse, Client};
 use crate::terminal::{CliError, Exit};
 use std::io::Read;
 use std::time::Duration;
+use vivarium_backup::{Error, ErrorKind, FetchError};
 
 /// Longer than the server waits for a leader.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Why a continuous backup made no progress.
-pub enum FetchError {
-    /// The node's log does not continue the backup, for this reason.
-    Gap(String),
-    /// The node is busy or has no leader.
-    Postponed(String),
-    /// The exit code is [`Exit::Unreachable`] if trying again may help.
-    Failed(CliError),
-}
-
 impl From<CliError> for FetchError {
     fn from(failure: CliError) -> FetchError {
-        FetchError::Failed(failure)
+        let kind = match failure.exit {
+            Exit::Unreachable => ErrorKind::Unreachable,
+            Exit::Refused => ErrorKind::Refused,
+            Exit::Usage => ErrorKind::Usage,
+            Exit::Found | Exit::Folder | Exit::Address | Exit::Stopped | Exit::File => ErrorKind::File,
+        };
+        FetchError::Failed(Error::new(kind, failure.message))
     }
 }
 

@@ -6,7 +6,6 @@ mod restore;
 mod subscription;
 mod target;
 
-pub use backup::FetchError;
 pub use credential::Credential;
 
 use crate::local_servers;

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::Path;
 use std::process::ExitCode;
+use vivarium_backup::{Error as BackupError, ErrorKind};
 use vivarium_http::config::SettingsError;
 use vivarium_import::InferError;
 
@@ -66,6 +67,20 @@ impl From<SettingsError> for CliError {
             SettingsError::Invalid(message) => CliError::new(Exit::Usage, message),
             SettingsError::Unreadable(message) => CliError::new(Exit::File, message),
         }
+    }
+}
+
+impl From<BackupError> for CliError {
+    fn from(error: BackupError) -> CliError {
+        let exit = match error.kind {
+            ErrorKind::Incomplete => Exit::Found,
+            ErrorKind::Usage => Exit::Usage,
+            ErrorKind::Unreachable => Exit::Unreachable,
+            ErrorKind::Refused => Exit::Refused,
+            ErrorKind::Folder => Exit::Folder,
+            ErrorKind::File => Exit::File,
+        };
+        CliError::new(exit, error.message)
     }
 }
 

@@ -1,13 +1,8 @@
-//! The server's side of backups: the formats of a snapshot and of the commits after it, and their streams.
+//! The server's side of backups: the stream of a snapshot. The formats are in [`vivarium_backup`].
 
-mod file;
-pub mod frame;
-mod log_request;
 mod send;
 mod stream;
 
-pub use file::{DecodeError, Decoder, Header};
-pub use log_request::LogRequest;
-pub use send::BackupRefusal;
 pub(crate) use send::send;
-pub use stream::{BackupSource, BackupStream, snapshot};
+pub use stream::{BackupSource, BackupStream};
+pub use vivarium_backup::{BackupRefusal, DecodeError, Decoder, Header, LogRequest, frame, snapshot};

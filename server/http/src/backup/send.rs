@@ -2,7 +2,7 @@
 //!
 //! Invariant: a slow or vanished client blocks no commit, and pins the store's old files for a bounded time.
 
-use super::{BackupSource, BackupStream, snapshot};
+use super::{BackupSource, BackupStream};
 use bytes::Bytes;
 use futures_util::Stream;
 use futures_util::stream::poll_fn;
@@ -14,12 +14,10 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Semaphore, mpsc};
-use vivarium_consensus::{LogGap, Node};
-use vivarium_storage::engine::ShardSet;
+use vivarium_backup::{BACKUPS_MAX, BackupRefusal, snapshot};
+use vivarium_consensus::Node;
 use vivarium_storage::{DatabaseId, runtime};
 
-/// Concurrent backups: each pins its snapshot's files on disk.
-const BACKUPS_MAX: usize = 2;
 /// Buffered pieces: a few megabytes, unless records are very large.
 const PIECES_MAX: usize = 4;
 
@@ -43,39 +41,6 @@ const TIMEOUTS: Timeouts = Timeouts {
 static TURNS: Semaphore = Semaphore::const_new(BACKUPS_MAX);
 /// Separate, so that the admins of single databases cannot block a backup of the cluster.
 static SINGLE_DATABASE_TURNS: Semaphore = Semaphore::const_new(BACKUPS_MAX);
-
-/// Why no backup is sent.
-#[derive(Debug, thiserror::Error)]
-pub enum BackupRefusal {
-    /// The limit of concurrent backups is reached.
-    #[error("{BACKUPS_MAX} backups of this node are already running. Retry when one finishes, or use another node.")]
-    Busy,
-    /// The node cannot serve a linearizable read now.
-    #[error("This node cannot be backed up now: {0}. Try another node, or retry later.")]
-    Unavailable(vivarium_consensus::Error),
-    /// The backup would lack these shards.
-    #[error(
-        "A backup needs all shards, and no replica of {0} is reachable. Start one: `vivarium cluster shards` lists the nodes."
-    )]
-    ShardsUnavailable(ShardSet),
-    /// A continuous backup connected to the wrong server, or with a key of another scope.
-    #[error(
-        "The backup was started for another cluster or database. Use the same server, --database and kind of key, or a new folder."
-    )]
-    OtherSource,
-    /// The log does not continue a continuous backup.
-    #[error("The backup cannot be continued: {0}.")]
-    Gap(#[from] LogGap),
-}
-
-impl From<vivarium_consensus::Error> for BackupRefusal {
-    fn from(error: vivarium_consensus::Error) -> BackupRefusal {
-        match error {
-            vivarium_consensus::Error::ShardsUnavailable(shards) => BackupRefusal::ShardsUnavailable(shards),
-            error => BackupRefusal::Unavailable(error),
-        }
-    }
-}
 
 /// Streams a backup of every commit acknowledged so far. An error truncates the stream, which the decoder detects.
 /// `only` selects one database; `may_continue` is called before each piece, may block, and returns a reason to abort.

@@ -1,12 +1,13 @@
 //! Verifies a continuous backup, and lists the periods that it covers.
 
-use super::recovery_point::{LATEST, check_pair, generations, open_log, timestamp, unusable_log, warn_if_cut};
-use super::{open, read, unusable};
-use crate::backup::archive::{Commits, Generation};
-use crate::backup::{Contents, Identities};
+use super::warn;
+use crate::backup::Identities;
 use crate::terminal::{self, CliError, Exit};
 use serde::{Serialize, Serializer};
 use std::path::Path;
+use vivarium_backup::Contents;
+use vivarium_backup::archive::{Commits, Generation};
+use vivarium_backup::recovery_point::{LATEST, check_pair, cut_warning, generations, missing_logs, open_log, timestamp, unusable_log};
 use vivarium_storage::Version;
 
 /// What can be restored from a folder.
@@ -42,6 +43,7 @@ impl Coverage {
     /// # Errors
     /// The first file that is unusable.
     pub fn verify(dir: &Path, identities: &Identities) -> Result<Coverage, CliError> {
+        warn(missing_logs(dir)?);
         let generations: Vec<_> =
             generations(dir)?.iter().map(|each| verify(each, identities)).collect::<Result<_, _>>()?;
         let between = generations.windows(2).map(|pair| Period { from: pair[0].period.to, to: pair[1].period.from });
@@ -77,13 +79,12 @@ impl Coverage {
 }
 
 fn verify(generation: &Generation, identities: &Identities) -> Result<Verified, CliError> {
-    let path = generation.snapshot();
-    let snapshot = read(open(&path, identities)?, |_| Ok(()), |fault| unusable(&path, &fault))?;
+    let snapshot = Contents::of_file(&generation.snapshot(), identities)?;
     let mut log = open_log(generation)?;
     check_pair(generation, &snapshot, &log)?;
     let counted = Commits::new(&mut log, identities, LATEST).try_fold(0, |count, commit| commit.map(|_| count + 1));
     let commits = counted.map_err(|fault| unusable_log(generation, &log, &fault))?;
-    warn_if_cut(generation, &log);
+    warn(cut_warning(generation, &log));
     Ok(Verified {
         log: generation.log().display().to_string(),
         commits,

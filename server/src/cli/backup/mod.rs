@@ -2,28 +2,26 @@
 
 mod coverage;
 mod follow;
-pub(super) mod recovery_point;
 mod series;
 
 use super::quantity::{self, Limit};
 use super::server_args::ServerArgs;
 use super::survivors::{self, Survivors};
-use crate::backup::{BackupWriter, Contents, Identities, Recipients};
+use crate::backup::{Identities, Recipients, open_destination};
 use crate::serve::folder_failure;
-use crate::terminal::{CliError, Exit, output};
+use crate::terminal::{self, CliError, Exit, output};
 use clap::{Args, Subcommand};
 use coverage::Coverage;
 use follow::Follow;
 use series::Series;
-use std::fs::File;
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tempfile::TempDir;
+use vivarium_backup::{BackupWriter, Contents, DecodeError, Error as BackupError, ErrorKind, KeySummary};
 use vivarium_consensus::{Error, Node, recover_with};
-use vivarium_http::backup::{BackupSource, BackupStream, DecodeError, Decoder};
+use vivarium_http::backup::{BackupSource, BackupStream};
 use vivarium_http::config::{ServeFlags, Settings};
-use vivarium_import::decompress;
 use vivarium_schema::database::Databases;
 use vivarium_storage::engine::ShardSet;
 use vivarium_storage::{DataFolder, DatabaseId, Error as Storage};
@@ -120,9 +118,9 @@ impl Backup {
             Some((dir, keep)) => Some(Series::open(dir, keep, self.database()?.as_deref(), &recipients)?),
             None => None,
         };
-        let writer = BackupWriter::open(series.as_ref().map(Series::next).or(self.out.as_deref()), &recipients)?;
+        let writer = open_destination(series.as_ref().map(Series::next).or(self.out.as_deref()), &recipients)?;
         series.as_ref().map_or(Ok(()), Series::check_next_is_free)?;
-        let (_, mut made) = match self.data.is_empty() {
+        let mut made = match self.data.is_empty() {
             false => back_up_folders(&self.data, self.server.database.as_deref(), writer)?,
             true => {
                 let client = self.server.client()?;
@@ -132,7 +130,7 @@ impl Backup {
                         "The backup of {} was aborted: {fault}. See the server's log. {failure_note}",
                         client.url()
                     );
-                    CliError::new(Exit::Unreachable, message)
+                    BackupError::new(ErrorKind::Unreachable, message)
                 })?
             }
         };
@@ -166,7 +164,7 @@ fn back_up_folders(
     dirs: &[PathBuf],
     database: Option<&str>,
     writer: BackupWriter,
-) -> Result<(Contents, String), CliError> {
+) -> Result<String, CliError> {
     let folders = Survivors::of(dirs)?;
     let folder = folders.first;
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
@@ -215,7 +213,7 @@ async fn back_up_node(
     folder: &Path,
     only: Option<DatabaseId>,
     writer: BackupWriter,
-) -> Result<(Contents, String), CliError> {
+) -> Result<String, CliError> {
     let snapshot = node.store().map_err(|error| folder_failure(folder, &error))?.snapshot();
     let missing = ShardSet::ALL - snapshot.holdings().held;
     if !missing.is_empty() {
@@ -235,7 +233,7 @@ async fn back_up_node(
             "{} cannot be backed up: {fault}. `vivarium check` reports the damage. {failure_note}",
             folder.display()
         );
-        CliError::new(Exit::Folder, message)
+        BackupError::new(ErrorKind::Folder, message)
     })
 }
 
@@ -275,37 +273,16 @@ async fn recover_shadow(dirs: &[PathBuf], folders: &Survivors<'_>) -> Result<(Te
     Ok((copy, folder))
 }
 
-/// Verifies and saves a backup as it arrives. Returns its contents and a one-sentence summary.
+/// Verifies and saves a backup as it arrives. Returns a one-sentence summary.
 fn save(
     copy: impl Read,
     mut writer: BackupWriter,
     series: Option<&Series>,
-    failure: impl Fn(DecodeError, &str) -> CliError,
-) -> Result<(Contents, String), CliError> {
-    let failure_note = writer.failure_note();
-    let contents = read(copy, |raw| writer.take(raw), |fault| failure(fault, failure_note))?;
+    failure: impl Fn(DecodeError, &str) -> BackupError,
+) -> Result<String, CliError> {
+    let contents = writer.copy(copy, failure)?;
     series.map_or(Ok(()), |series| series.admit(&contents))?;
-    let name = writer.name().to_owned();
-    let encrypted = if writer.is_encrypted() { ", encrypted with age" } else { "" };
-    writer.end()?;
-    let summary = format!("{}, {} bytes to {name}{encrypted}.", contents.summary(), contents.bytes);
-    Ok((contents, summary))
-}
-
-/// Reads a whole backup and passes its raw bytes to a callback.
-fn read(
-    from: impl Read,
-    mut take: impl FnMut(&[u8]) -> Result<(), CliError>,
-    failure: impl Fn(DecodeError) -> CliError,
-) -> Result<Contents, CliError> {
-    let (head, mut decoder) = Decoder::begin(from).map_err(&failure)?;
-    let mut reading = Contents::begin(head, decoder.raw().len());
-    take(decoder.raw())?;
-    while let Some(chunk) = decoder.next_chunk().map_err(&failure)? {
-        reading.take(&chunk, decoder.raw().len()).map_err(&failure)?;
-        take(decoder.raw())?;
-    }
-    reading.end().map_err(&failure)
+    Ok(writer.end(&contents)?)
 }
 
 impl Verify {
@@ -320,8 +297,7 @@ impl Verify {
             }
             return coverage.check_gaps();
         }
-        let contents =
-            read(open(&self.input.file, &identities)?, |_| Ok(()), |fault| unusable(&self.input.file, &fault))?;
+        let contents = Contents::of_file(&self.input.file, &identities)?;
         if self.quiet {
             return Ok(());
         }
@@ -338,7 +314,7 @@ impl Verify {
         ));
         output::data(&contents.table())?;
         if !contents.keys.is_empty() {
-            output::print_info(&format!("\n{}", contents.key_table()));
+            output::print_info(&format!("\n{}", key_table(&contents)));
         }
         Ok(())
     }
@@ -360,24 +336,18 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, CliError> {
     runtime.map_err(|error| CliError::new(Exit::File, format!("Cannot start threads: {error}.")))
 }
 
-/// Opens a backup file, decrypting and decompressing it as needed.
-pub(super) fn open(path: &Path, identities: &Identities) -> Result<Box<dyn Read + Send>, CliError> {
-    let failed = |error: io::Error| CliError::file("read", path, &error);
-    let bytes: Box<dyn Read + Send> =
-        if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(failed)?) };
-    let plain = identities.decrypt(bytes).map_err(|fault| unusable(path, &fault))?;
-    decompress(plain).map_err(|error| unusable(path, &DecodeError::of_read(error, 0, 0)))
+/// A table of a backup's keys.
+pub(super) fn key_table(contents: &Contents) -> String {
+    let row = |KeySummary { name, database, roles, rotated }: &KeySummary| {
+        let name = if *rotated { format!("{name} (old token)") } else { name.clone() };
+        [name, database.as_deref().unwrap_or("(cluster)").to_owned(), roles.join(",")]
+    };
+    terminal::table(["key", "database", "roles"], contents.keys.iter().map(row))
 }
 
-/// The failure for a file that is not an intact backup.
-pub(super) fn unusable(path: &Path, fault: &DecodeError) -> CliError {
-    let exit = match fault {
-        DecodeError::Truncated { .. } | DecodeError::Damaged { .. } => Exit::Found,
-        DecodeError::Foreign
-        | DecodeError::Encrypted(_)
-        | DecodeError::Wrapped { .. }
-        | DecodeError::Newer(_)
-        | DecodeError::Unreadable(_) => Exit::File,
-    };
-    CliError::new(exit, format!("{} cannot be used: {fault}.", path.display()))
+/// Prints warnings, also with `--quiet`.
+pub(super) fn warn(warnings: impl IntoIterator<Item = String>) {
+    for warning in warnings {
+        output::print_info(&warning);
+    }
 }

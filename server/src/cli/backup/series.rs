@@ -2,8 +2,7 @@
 //!
 //! Invariant: a backup is deleted only after a new one is complete, and only if this series could have named it.
 
-use super::{open, read, unusable};
-use crate::backup::{Contents, Identities, Recipients};
+use crate::backup::{Identities, Recipients};
 use crate::terminal::{CliError, Exit};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -11,6 +10,7 @@ use std::fs::{DirBuilder, File};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use vivarium_backup::{Contents, Decryption, Encryption, Error};
 use vivarium_schema::counted;
 use vivarium_storage::runtime::{Runtime, mutant};
 
@@ -113,10 +113,10 @@ impl Series {
     pub fn finish(self) -> Result<String, CliError> {
         // An encrypted backup was verified as it arrived; there is no key here to read it back.
         if self.next.to_string_lossy().ends_with(PLAIN) {
-            let file = open(&self.next, &Identities::load(&[])?)?;
-            if let Err(failure) = read(file, |_| Ok(()), |fault| unusable(&self.next, &fault)) {
+            let file = Identities::load(&[])?.open(&self.next)?;
+            if let Err(failure) = Contents::read(file, |_| Ok(()), |fault| Error::unusable(&self.next, &fault)) {
                 delete(&self.next)?;
-                return Err(failure);
+                return Err(failure.into());
             }
         }
         // The new one stays even if the clock went back.

@@ -1,11 +1,11 @@
 //! Summarizes a backup by reading all of it.
 
-use crate::terminal;
+use crate::{DecodeError, Decoder, Decryption, Error, Header};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::io::Read;
 use std::path::Path;
-use vivarium_http::backup::{DecodeError, Header};
 use vivarium_schema::auth::KeyInfo;
 use vivarium_schema::counted;
 use vivarium_schema::database::{DatabaseInfo, MAIN, MAIN_NAME};
@@ -91,6 +91,31 @@ struct NamedCollection {
 }
 
 impl Contents {
+    /// Reads and verifies a whole backup, and passes its raw bytes to `take`.
+    ///
+    /// # Errors
+    /// Those of `take`, and a fault of the input as `failure` words it.
+    pub fn read(
+        from: impl Read,
+        mut take: impl FnMut(&[u8]) -> Result<(), Error>,
+        failure: impl Fn(DecodeError) -> Error,
+    ) -> Result<Contents, Error> {
+        let (head, mut decoder) = Decoder::begin(from).map_err(&failure)?;
+        let mut reading = Contents::begin(head, decoder.raw().len());
+        take(decoder.raw())?;
+        while let Some(chunk) = decoder.next_chunk().map_err(&failure)? {
+            reading.take(&chunk, decoder.raw().len()).map_err(&failure)?;
+            take(decoder.raw())?;
+        }
+        reading.end().map_err(&failure)
+    }
+    /// Reads and verifies a backup file.
+    ///
+    /// # Errors
+    /// When it is not an intact backup.
+    pub fn of_file(path: &Path, decryption: &dyn Decryption) -> Result<Contents, Error> {
+        Contents::read(decryption.open(path)?, |_| Ok(()), |fault| Error::unusable(path, &fault))
+    }
     /// Starts a summary from a backup's header and the header's length.
     pub fn begin(head: Header, bytes: usize) -> ContentsBuilder {
         let chunks = Chunks::new(Path::new(""));
@@ -117,14 +142,6 @@ impl Contents {
             writeln!(table, "{name:<width$}  {records:>12}").expect("a string takes everything");
         }
         table
-    }
-    /// A table of the keys.
-    pub fn key_table(&self) -> String {
-        let row = |KeySummary { name, database, roles, rotated }: &KeySummary| {
-            let name = if *rotated { format!("{name} (old token)") } else { name.clone() };
-            [name, database.as_deref().unwrap_or("(cluster)").to_owned(), roles.join(",")]
-        };
-        terminal::table(["key", "database", "roles"], self.keys.iter().map(row))
     }
     /// The record count and snapshot time, as a sentence fragment.
     pub fn summary(&self) -> String {

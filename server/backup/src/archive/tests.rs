@@ -1,10 +1,10 @@
 //! The bytes of a log, and how torn writes differ from damage.
 
 use super::*;
-use crate::backup::{Identities, Recipients};
+use crate::Plain;
 use vivarium_consensus::LoggedCommit;
-use vivarium_http::backup::DecodeError;
-use vivarium_http::backup::frame::{self, Frame, FrameHeader};
+use crate::DecodeError;
+use crate::frame::{self, Frame, FrameHeader};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 
@@ -33,11 +33,10 @@ fn only_the_last_frame_may_be_torn() {
     let head = [&log_reader::MAGIC[..], &manifest.encode()].concat();
     let whole = [head.clone(), frame(1).encode(), frame(2).encode()].concat();
     let last = whole.len() - frame(2).encode().len();
-    let identities = Identities::load(&[]).unwrap();
-    let versions = |bytes: &[u8], until| -> Result<Vec<u64>, DecodeError> {
+    let versions = |bytes: &[u8], until| -> std::result::Result<Vec<u64>, DecodeError> {
         std::fs::write(&path, bytes).unwrap();
         let mut log = LogReader::open(&path)?;
-        Commits::new(&mut log, &identities, Version(until)).map(|commit| Ok(commit?.version().0)).collect()
+        Commits::new(&mut log, &Plain, Version(until)).map(|commit| Ok(commit?.version().0)).collect()
     };
     assert_eq!(versions(&whole, 9).unwrap(), [1, 2]);
     assert_eq!(versions(&whole, 1).unwrap(), [1]);
@@ -54,6 +53,6 @@ fn only_the_last_frame_may_be_torn() {
 
     let mut log = LogReader::open(&path).unwrap();
     log.skip_to(Version(u64::MAX)).unwrap();
-    LogWriter::resume(&path, log).unwrap().append(frame(2), &Recipients::load(&[], &[]).unwrap()).unwrap();
+    LogWriter::resume(&path, log).unwrap().append(frame(2), &Plain).unwrap();
     assert_eq!(std::fs::read(&path).unwrap(), whole);
 }

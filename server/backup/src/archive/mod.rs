@@ -12,7 +12,7 @@ pub use commits::Commits;
 pub use log_reader::{LogReader, Manifest};
 pub use log_writer::LogWriter;
 
-use crate::terminal::{CliError, Exit};
+use crate::{Error, ErrorKind, Result};
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -30,7 +30,7 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn list(dir: &Path) -> Result<Vec<Generation>, CliError> {
+    pub fn list(dir: &Path) -> Result<Vec<Generation>> {
         Generation::with_file(dir, Generation::log)
     }
 
@@ -38,14 +38,14 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn without_log(dir: &Path) -> Result<Vec<Generation>, CliError> {
+    pub fn without_log(dir: &Path) -> Result<Vec<Generation>> {
         let mut generations = Generation::with_file(dir, Generation::snapshot)?;
         generations.retain(|generation| !generation.log().exists());
         Ok(generations)
     }
 
-    fn with_file(dir: &Path, file: fn(&Generation) -> PathBuf) -> Result<Vec<Generation>, CliError> {
-        let failed = |error: io::Error| CliError::file("read", dir, &error);
+    fn with_file(dir: &Path, file: fn(&Generation) -> PathBuf) -> Result<Vec<Generation>> {
+        let failed = |error: io::Error| Error::file("read", dir, &error);
         let mut generations = Vec::new();
         for entry in std::fs::read_dir(dir).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
@@ -61,7 +61,7 @@ impl Generation {
     ///
     /// # Errors
     /// When the folder is unreadable.
-    pub fn next(dir: &Path) -> Result<Generation, CliError> {
+    pub fn next(dir: &Path) -> Result<Generation> {
         let number = Generation::list(dir)?.last().map_or(1, |last| last.number + 1);
         let mut next = Generation { number, dir: dir.into() };
         while next.snapshot().exists() {
@@ -79,10 +79,10 @@ impl Generation {
     ///
     /// # Errors
     /// When the file is unreadable.
-    pub fn checksum(&self) -> Result<u32, CliError> {
+    pub fn checksum(&self) -> Result<u32> {
         let (path, mut sink) = (self.snapshot(), crc32c::Crc32cWriter::new(io::sink()));
         let copied = File::open(&path).and_then(|mut file| io::copy(&mut file, &mut sink));
-        copied.map(|_| sink.crc32c()).map_err(|error| CliError::file("read", &path, &error))
+        copied.map(|_| sink.crc32c()).map_err(|error| Error::file("read", &path, &error))
     }
 
     /// The path of the log.
@@ -95,14 +95,14 @@ impl Generation {
 ///
 /// # Errors
 /// When the path is a file, the folder is locked, or I/O fails.
-pub fn lock(dir: &Path) -> Result<[File; 2], CliError> {
+pub fn lock(dir: &Path) -> Result<[File; 2]> {
     if dir == Path::new("-") || (dir.exists() && !dir.is_dir()) {
-        return Err(CliError::new(
-            Exit::Usage,
+        return Err(Error::new(
+            ErrorKind::Usage,
             format!("With --follow, --out must be a folder, but {} is not.", dir.display()),
         ));
     }
-    let failed = |error: io::Error| CliError::file("write to", dir, &error);
+    let failed = |error: io::Error| Error::file("write to", dir, &error);
     if !dir.exists() {
         DirBuilder::new().mode(0o700).create(dir).map_err(failed)?;
         File::open(dir.join("..")).and_then(|parent| parent.sync_all()).map_err(failed)?;
@@ -114,7 +114,7 @@ pub fn lock(dir: &Path) -> Result<[File; 2], CliError> {
             "Another `vivarium backup --follow` is writing to {}. Stop it, or choose another folder.",
             dir.display()
         );
-        return Err(CliError::new(Exit::File, message));
+        return Err(Error::new(ErrorKind::File, message));
     }
     Ok([folder, file])
 }

@@ -4,15 +4,15 @@
 
 use super::log_reader::{LogReader, MAGIC, Manifest};
 use crate::atomic_file::AtomicFile;
-use crate::backup::Recipients;
-use crate::terminal::{CliError, Exit};
+use crate::{Encryption, Error, ErrorKind, Result};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use vivarium_http::backup::LogRequest;
-use vivarium_http::backup::frame::{Frame, FrameHeader};
+use crate::LogRequest;
+use crate::frame::{Frame, FrameHeader};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
+use vivarium_storage::runtime::{mutant, sometimes};
 
 /// How often the log of an idle database records that it is still complete.
 const HEARTBEAT_MICROS: u64 = 5_000_000;
@@ -30,13 +30,13 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error.
-    pub fn create(path: &Path, manifest: Manifest, start: Position) -> Result<LogWriter, CliError> {
+    pub fn create(path: &Path, manifest: Manifest, start: Position) -> Result<LogWriter> {
         let header = FrameHeader { after: start.index, end: start, through: start.version, has_more: true };
         let body = serde_json::to_vec(&manifest).expect("a manifest has a JSON form");
         let bytes = [&MAGIC[..], &Frame { header, body }.encode()].concat();
         let file = AtomicFile::begin(path, 0o600)?;
         let written = file.file().write_all(&bytes);
-        written.and_then(|()| file.finish()).map_err(|error| CliError::file("write", path, &error))?;
+        written.and_then(|()| file.finish()).map_err(|error| Error::file("write", path, &error))?;
         LogWriter::open(path, manifest, header, bytes.len() as u64)
     }
 
@@ -44,12 +44,15 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error.
-    pub fn resume(path: &Path, read: LogReader) -> Result<LogWriter, CliError> {
+    pub fn resume(path: &Path, read: LogReader) -> Result<LogWriter> {
+        if read.remaining_bytes() > 0 {
+            sometimes("a continuous backup cuts off a torn frame");
+        }
         LogWriter::open(path, read.manifest, read.last, read.offset)
     }
 
-    fn open(path: &Path, manifest: Manifest, last: FrameHeader, length: u64) -> Result<LogWriter, CliError> {
-        let failed = |error: io::Error| CliError::file("write", path, &error);
+    fn open(path: &Path, manifest: Manifest, last: FrameHeader, length: u64) -> Result<LogWriter> {
+        let failed = |error: io::Error| Error::file("write", path, &error);
         let file = OpenOptions::new().append(true).open(path).map_err(failed)?;
         file.set_len(length).and_then(|()| file.sync_all()).map_err(failed)?;
         Ok(LogWriter { manifest, last, path: path.into(), file })
@@ -71,10 +74,10 @@ impl LogWriter {
     ///
     /// # Errors
     /// An I/O error, or a frame that does not continue the log. The writer must not be used afterwards.
-    pub fn append(&mut self, mut frame: Frame, recipients: &Recipients) -> Result<(), CliError> {
+    pub fn append(&mut self, mut frame: Frame, encryption: &dyn Encryption) -> Result<()> {
         if frame.header.after != self.last.end.index {
-            return Err(CliError::new(
-                Exit::File,
+            return Err(Error::new(
+                ErrorKind::File,
                 format!("The server's answer does not continue {}.", self.path.display()),
             ));
         }
@@ -84,20 +87,23 @@ impl LogWriter {
         if is_idle && frame.header.through.0 - self.last.through.0 < HEARTBEAT_MICROS {
             return Ok(());
         }
-        self.write(frame, recipients).map_err(|error| CliError::file("write", &self.path, &error))
+        self.write(frame, encryption).map_err(|error| Error::file("write", &self.path, &error))
     }
 
-    fn write(&mut self, mut frame: Frame, recipients: &Recipients) -> io::Result<()> {
+    fn write(&mut self, mut frame: Frame, encryption: &dyn Encryption) -> io::Result<()> {
         // Writes to a deleted file would succeed.
         std::fs::metadata(&self.path)?;
         if !frame.body.is_empty() {
             let plain = std::mem::take(&mut frame.body);
-            let mut sink = recipients.sink(&mut frame.body)?;
+            let mut sink = encryption.sink(Box::new(&mut frame.body))?;
             sink.write_all(&plain)?;
             sink.finish()?;
         }
         self.file.write_all(&frame.encode())?;
-        self.file.sync_data()?;
+        // A planted bug: the server is told of a frame that a power failure can still take.
+        if !mutant("backup-frame-not-synced") {
+            self.file.sync_data()?;
+        }
         self.last = frame.header;
         Ok(())
     }

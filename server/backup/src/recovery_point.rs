@@ -1,19 +1,16 @@
 //! Selects the point in time to restore from a continuous backup, and the generation that covers it.
 
-use super::unusable;
-use crate::backup::Contents;
-use crate::backup::archive::{Generation, LogReader};
-use crate::terminal::{CliError, Exit, output};
+use crate::archive::{Generation, LogReader};
+use crate::{Contents, DecodeError, Error, ErrorKind, Result};
 use jiff::Timestamp;
 use std::path::Path;
-use vivarium_http::backup::DecodeError;
 use vivarium_storage::{Version, runtime};
 
 /// Later than every commit.
 pub const LATEST: Version = Version(u64::MAX);
 
 /// Parses an RFC 3339 time, one that ends in ` UTC`, or a commit version.
-pub fn parse(text: &str) -> Result<Version, &'static str> {
+pub fn parse(text: &str) -> std::result::Result<Version, &'static str> {
     let time = || u64::try_from(text.replace(" UTC", "Z").parse::<Timestamp>().ok()?.as_microsecond()).ok();
     text.parse()
         .ok()
@@ -28,43 +25,42 @@ pub fn timestamp(version: Version) -> String {
 }
 
 /// The generations of a folder, oldest first; at least one.
-pub fn generations(dir: &Path) -> Result<Vec<Generation>, CliError> {
-    warn_of_missing_logs(dir)?;
+pub fn generations(dir: &Path) -> Result<Vec<Generation>> {
     let generations = Generation::list(dir)?;
     if generations.is_empty() {
         let message = format!(
             "{} is a folder without a continuous backup. Specify a backup file, or the folder of `backup --follow`.",
             dir.display()
         );
-        return Err(CliError::new(Exit::File, message));
+        return Err(Error::new(ErrorKind::File, message));
     }
     Ok(generations)
 }
 
-/// Warns of each snapshot whose log is missing, which the folder's periods do not include.
-pub fn warn_of_missing_logs(dir: &Path) -> Result<(), CliError> {
-    for generation in Generation::without_log(dir)? {
+/// A warning for each snapshot whose log is missing, which the folder's periods do not include.
+pub fn missing_logs(dir: &Path) -> Result<Vec<String>> {
+    let warning = |generation: Generation| {
         let (log, snapshot) = (generation.log(), generation.snapshot());
-        output::print_info(&format!(
+        format!(
             "WARNING: {} IS MISSING, and with it any commits that it had. It was lost, or the backup stopped before creating it. \
              {} is therefore not used: specify that file to restore its snapshot, or move it away.",
             log.display(),
             snapshot.display()
-        ));
-    }
-    Ok(())
+        )
+    };
+    Ok(Generation::without_log(dir)?.into_iter().map(warning).collect())
 }
 
 /// Opens the log of a generation.
-pub fn open_log(generation: &Generation) -> Result<LogReader, CliError> {
-    LogReader::open(&generation.log()).map_err(|fault| unusable(&generation.log(), &fault))
+pub fn open_log(generation: &Generation) -> Result<LogReader> {
+    LogReader::open(&generation.log()).map_err(|fault| Error::unusable(&generation.log(), &fault))
 }
 
 /// The newest generation that covers `at`; without it, the one that reaches furthest.
 ///
 /// # Errors
 /// When the moment is before the first snapshot, in a gap, or after the end.
-pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, CliError> {
+pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation> {
     let (mut generations, target) = (generations(dir)?, at.unwrap_or(LATEST));
     let uncovered = |reason: String| {
         let message = format!(
@@ -73,7 +69,7 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, CliError> {
             timestamp(target),
             target.0
         );
-        CliError::new(Exit::Found, message)
+        Error::new(ErrorKind::Incomplete, message)
     };
     let mut next_start = None;
     while let Some(mut generation) = generations.pop() {
@@ -105,8 +101,8 @@ pub fn locate(dir: &Path, at: Option<Version>) -> Result<Generation, CliError> {
 }
 
 /// The failure for a log that was read up to a fault.
-pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeError) -> CliError {
-    let mut failure = unusable(&generation.log(), fault);
+pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeError) -> Error {
+    let mut failure = Error::unusable(&generation.log(), fault);
     if matches!(fault, DecodeError::Damaged { .. }) {
         failure.message +=
             &format!(" `restore --at {}` restores the commits before the damage.", timestamp(log.last_version()));
@@ -114,37 +110,25 @@ pub fn unusable_log(generation: &Generation, log: &LogReader, fault: &DecodeErro
     failure
 }
 
-/// Warns if a log that was read to its end stops inside a frame.
-pub fn warn_if_cut(generation: &Generation, log: &LogReader) {
-    if log.remaining_bytes() > 0 {
-        output::print_info(&format!(
+/// A warning if a log that was read to its end stops inside a frame.
+pub fn cut_warning(generation: &Generation, log: &LogReader) -> Option<String> {
+    (log.remaining_bytes() > 0).then(|| {
+        format!(
             "Warning: {} ends inside a frame: a write was interrupted, or this copy is truncated. It reaches {}; any later commits are missing.",
             generation.log().display(),
             timestamp(log.through())
-        ));
-    }
-}
-
-/// Points to the folder if `path` is a file of a continuous backup.
-pub fn suggest_folder(path: &Path) {
-    if LogReader::open(&path.with_extension("log")).is_ok() {
-        let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        output::print_info(&format!(
-            "{} is part of a continuous backup. To get the snapshot and the commits after it, specify the folder {}.",
-            path.display(),
-            dir.display()
-        ));
-    }
+        )
+    })
 }
 
 /// Fails unless the log continues this snapshot.
-pub fn check_pair(generation: &Generation, snapshot: &Contents, log: &LogReader) -> Result<(), CliError> {
+pub fn check_pair(generation: &Generation, snapshot: &Contents, log: &LogReader) -> Result<()> {
     if log.manifest.has_source_of(snapshot) && log.start == snapshot.position {
         return Ok(());
     }
     let (log, snapshot) = (generation.log(), generation.snapshot());
-    Err(CliError::new(
-        Exit::Found,
+    Err(Error::new(
+        ErrorKind::Incomplete,
         format!("{} does not continue {}: one of them is from another backup.", log.display(), snapshot.display()),
     ))
 }

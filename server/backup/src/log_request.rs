@@ -45,7 +45,7 @@ impl LogRequest {
     ///
     /// # Errors
     /// [`BackupRefusal`].
-    pub(crate) async fn answer(self, node: &Node, only: Option<DatabaseId>) -> Result<(Frame, Version), BackupRefusal> {
+    pub async fn answer(self, node: &Node, only: Option<DatabaseId>) -> Result<(Frame, Version), BackupRefusal> {
         if self.cluster != node.status().cluster || self.database.map(DatabaseId) != only {
             return Err(BackupRefusal::OtherSource);
         }

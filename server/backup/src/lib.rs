@@ -1,0 +1,30 @@
+//! Backups without HTTP, encryption or a terminal, so that the server, the command line and the simulator run the same code.
+//!
+//! A node encodes a snapshot ([`SnapshotEncoder`]) and answers [`LogRequest`]s. A [`Follower`] keeps both in an [`archive`],
+//! from which [`restore_archive`] makes a data folder.
+
+pub mod archive;
+pub mod atomic_file;
+mod cipher;
+mod contents;
+mod error;
+mod file;
+mod follower;
+pub mod frame;
+mod log_request;
+pub mod recovery_point;
+mod refusal;
+mod restore;
+mod snapshot;
+mod writer;
+
+pub use cipher::{Decryption, Encryption, Plain, Sink};
+pub use contents::{CollectionCount, Contents, ContentsBuilder, KeySummary};
+pub use error::{Error, ErrorKind, Result};
+pub use file::{DecodeError, Decoder, Header};
+pub use follower::{Fetch, FetchError, FollowOptions, Follower, Notice};
+pub use log_request::LogRequest;
+pub use refusal::{BACKUPS_MAX, BackupRefusal};
+pub use restore::{RestoredArchive, restore_archive, restore_file};
+pub use snapshot::{SnapshotEncoder, SnapshotSource, snapshot};
+pub use writer::BackupWriter;
