@@ -154,14 +154,16 @@ async fn change(
             transaction.put(Space::Meta, member_key(changed), row.encode());
         }
         if let Some(level) = new_member_level {
-            if level < transaction.required_level()? {
+            // A planted bug: an older release joins a cluster whose data it would misread.
+            if level < transaction.required_level()? && !mutant("join-ignores-required-level") {
+                sometimes("a node of an older release is not admitted");
                 let reason =
                     "the cluster holds data that this release would misread; join with the release of its members";
                 return Err(Error::Refused(reason.into()));
             }
             transaction.put(Space::Meta, FeatureLevel::key(id), level.encode());
             // The founder never joined, so its level is first recorded here.
-            transaction.put(Space::Meta, FeatureLevel::key(node.identity.node), FeatureLevel::CURRENT.encode());
+            transaction.put(Space::Meta, FeatureLevel::key(node.identity.node), FeatureLevel::running().encode());
         }
         match transaction.commit(CommitOptions::default(), deadline).await {
             Ok(_) => return Ok(id),

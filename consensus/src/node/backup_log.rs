@@ -12,6 +12,7 @@ use crate::state_machine::{Decision, FeatureLevel, idempotency};
 use crate::{Error, Result};
 use bytes::Bytes;
 use vivarium_storage::engine::Position;
+use vivarium_storage::runtime::{mutant, sometimes};
 use vivarium_storage::wal::GROUP;
 use vivarium_storage::{Error as StorageError, Snapshot, Space, Wal};
 
@@ -77,6 +78,11 @@ impl Node {
             (end.index, end.term) = (index, term);
             let commit = match decode(payload)? {
                 Some(Command::Commit(commit)) => commit,
+                // A planted bug: only the entries that carry their values are backed up.
+                Some(Command::Decision(decision)) if mutant("backup-omits-two-phase-commits") => {
+                    end.version = decision.commit.version;
+                    continue;
+                }
                 Some(Command::Decision(decision)) => match complete(&running, decision).await? {
                     Some(commit) => commit,
                     None => return Ok(Err(LogGap::Purged)),
@@ -123,6 +129,7 @@ fn decode(payload: Bytes) -> Result<Option<Command>> {
 
 /// Rebuilds a decision's commit with the values of all shards; `None` if no node still has them.
 async fn complete(running: &RunningNode, decision: Decision) -> Result<Option<Commit>> {
+    sometimes("a continuous backup gathers a two-phase commit");
     let shards = decision.shards();
     let mut part = running.shards.parts.find(decision.prepared, shards)?;
     let (fetched, have_all_responded) = running.shards.fetch_part(decision.prepared, shards - part.shards).await;

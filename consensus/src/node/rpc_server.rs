@@ -96,7 +96,7 @@ impl InboundHandler for RpcServer {
                     serve_shards(&lifecycle, &limiter, &body, now() + wait.min(RESPONSE_TIME_MAX)).await
                 }
                 // The level is a property of the binary: it is reported even while the node opens.
-                (_, Ok((Request::FeatureLevel, _))) => Ok(Response::FeatureLevel(FeatureLevel::CURRENT.0)),
+                (_, Ok((Request::FeatureLevel, _))) => Ok(Response::FeatureLevel(FeatureLevel::running().0)),
                 // An alarm must not expire because this node reopens.
                 (_, Ok((Request::Disk(state), _))) => {
                     if let Some(lifecycle) = lifecycle.upgrade().filter(|_| from != 0) {

@@ -15,6 +15,9 @@ pub struct FeatureLevel(pub(crate) u8);
 
 const _: () = assert!(FeatureLevel::CURRENT.0 as u32 == FORMAT_MAX, "a store's format is its required level");
 
+#[cfg(madsim)]
+static SIMULATED: std::sync::OnceLock<fn() -> Option<u8>> = std::sync::OnceLock::new();
+
 impl FeatureLevel {
     /// Releases that predate feature negotiation.
     pub const BASELINE: FeatureLevel = FeatureLevel(0);
@@ -30,6 +33,21 @@ impl FeatureLevel {
     pub const EXTENDED_SDL: FeatureLevel = FeatureLevel(5);
     /// This release.
     pub const CURRENT: FeatureLevel = FeatureLevel::EXTENDED_SDL;
+
+    /// The level that this node announces: [`FeatureLevel::CURRENT`], unless it simulates an older release.
+    pub(crate) fn running() -> FeatureLevel {
+        #[cfg(madsim)]
+        if let Some(level) = SIMULATED.get().and_then(|level_of_caller| level_of_caller()) {
+            return FeatureLevel(level);
+        }
+        FeatureLevel::CURRENT
+    }
+
+    /// Installs the process-wide function that tells the level of the calling node; it returns `None` for this release.
+    #[cfg(madsim)]
+    pub fn simulate_releases(level_of_caller: fn() -> Option<u8>) {
+        SIMULATED.get_or_init(|| level_of_caller);
+    }
 
     /// The key of the row with the level that a joining node must have. No member has the id 0.
     pub(crate) fn required_key() -> Key {

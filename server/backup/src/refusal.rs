@@ -38,4 +38,3 @@ impl From<vivarium_consensus::Error> for BackupRefusal {
         }
     }
 }
-

@@ -109,9 +109,10 @@ fn folder_failure(dir: &Path, error: &NodeError) -> Error {
             );
             Error::new(ErrorKind::Folder, message)
         }
-        NodeError::Storage(Storage::Locked { .. }) => {
-            Error::new(ErrorKind::Folder, format!("The folder {name} is in use by another process. Nothing was changed."))
-        }
+        NodeError::Storage(Storage::Locked { .. }) => Error::new(
+            ErrorKind::Folder,
+            format!("The folder {name} is in use by another process. Nothing was changed."),
+        ),
         error => {
             let message = format!("Cannot restore to {name}: {error}. The partial restore was deleted.");
             Error::new(ErrorKind::File, message)

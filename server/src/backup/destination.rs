@@ -22,7 +22,8 @@ pub fn open_destination(out: Option<&Path>, recipients: &Recipients) -> Result<B
     };
     // Devices and pipes are written directly under the given path: a pipe's path cannot be canonicalized.
     if path.exists() && !path.is_file() && !path.is_dir() {
-        let device = OpenOptions::new().write(true).open(path).map_err(|error| CliError::file("write", path, &error))?;
+        let device =
+            OpenOptions::new().write(true).open(path).map_err(|error| CliError::file("write", path, &error))?;
         return Ok(BackupWriter::to_stream(path, Box::new(device), recipients)?);
     }
     delete_unfinished_at_signal()?;

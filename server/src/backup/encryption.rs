@@ -106,7 +106,8 @@ impl Identities {
 impl Decryption for Identities {
     /// Also reads standard input for `-`, and decompresses.
     fn open(&self, path: &Path) -> Result<Box<dyn Read + Send>, Error> {
-        let bytes: Box<dyn Read + Send> = if path == Path::new("-") { Box::new(io::stdin()) } else { Plain.open(path)? };
+        let bytes: Box<dyn Read + Send> =
+            if path == Path::new("-") { Box::new(io::stdin()) } else { Plain.open(path)? };
         let plain = self.decrypt(bytes).map_err(|fault| Error::unusable(path, &fault))?;
         decompress(plain).map_err(|error| Error::unusable(path, &DecodeError::of_read(error, 0, 0)))
     }

@@ -148,7 +148,9 @@ fn summarize(dir: &Path) -> Result<Contents, CliError> {
     let node = runtime.block_on(Node::open(offline_settings(dir)?.node())).map_err(failed)?;
     let mut reading = Contents::begin(Header::default(), 0);
     for chunk in node.store().map_err(failed)?.snapshot().export_newest() {
-        reading.take(&chunk.map_err(|error| failed(error.into()))?, 0).map_err(|fault| BackupError::unusable(dir, &fault))?;
+        reading
+            .take(&chunk.map_err(|error| failed(error.into()))?, 0)
+            .map_err(|fault| BackupError::unusable(dir, &fault))?;
     }
     runtime.block_on(node.close()).map_err(failed)?;
     Ok(reading.end().map_err(|fault| BackupError::unusable(dir, &fault))?)

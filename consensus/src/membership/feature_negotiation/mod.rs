@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_storage::Space;
-use vivarium_storage::runtime::now;
+use vivarium_storage::runtime::{mutant, now, sometimes};
 
 /// How long a connected member may take to respond to a probe. All members are probed concurrently.
 const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
@@ -31,7 +31,17 @@ pub(crate) async fn members_below(node: &Arc<RunningNode>, required: FeatureLeve
     }
     let probed = join_all(members.iter().map(|member| probe(node, member))).await;
     let (_, recorded) = read_levels(node, &members).await?;
-    let levels = probed.into_iter().zip(recorded).map(|(probed, recorded)| probed.unwrap_or(recorded));
+    let level = |(probed, recorded): (Option<FeatureLevel>, FeatureLevel)| match probed {
+        Some(level) => level,
+        None if recorded >= required => recorded,
+        // A planted bug: only the members that answer are counted.
+        None if mutant("unreachable-member-counts-as-upgraded") => required,
+        None => {
+            sometimes("an unreachable member holds a feature level back");
+            recorded
+        }
+    };
+    let levels = probed.into_iter().zip(recorded).map(level);
     let outdated = members.iter().zip(levels).filter(|(_, level)| *level < required);
     Ok(outdated.map(|(member, _)| member.node).collect())
 }
@@ -95,7 +105,7 @@ fn is_alone(node: &RunningNode, members: &[Member]) -> bool {
 /// The level that a member runs now; `None` if it is unreachable.
 async fn probe(node: &RunningNode, member: &Member) -> Option<FeatureLevel> {
     if member.node == node.identity.node {
-        return Some(FeatureLevel::CURRENT);
+        return Some(FeatureLevel::running());
     }
     member.connection.as_ref().filter(|connection| connection.connected)?;
     node.leader.probe_feature_level(member.node, PROBE_TIME_MAX).await

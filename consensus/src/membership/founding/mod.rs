@@ -159,7 +159,7 @@ impl Search<'_> {
         let ProbeResult::State(SeedState::Member { holder }) = probe::ask(&self.client, member).await else {
             return Err("it stopped responding".to_owned());
         };
-        let (join_id, level) = (self.join_id, FeatureLevel::CURRENT);
+        let (join_id, level) = (self.join_id, FeatureLevel::running());
         let address = self.client.options.address().to_owned();
         let request = match holder {
             None => Request::Join { join_id, address, level },

@@ -101,7 +101,7 @@ pub async fn join(
         )));
     }
     let join_id = folder.join_id(|| runtime.document_id().0)?;
-    let request = Request::Join { join_id, address: options.address().to_owned(), level: FeatureLevel::CURRENT };
+    let request = Request::Join { join_id, address: options.address().to_owned(), level: FeatureLevel::running() };
     let assignment = JoinClient { options, token, runtime }.request_id(&request, member, deadline).await?;
     adopt(&folder, token, &assignment)?;
     Ok(assignment.node)

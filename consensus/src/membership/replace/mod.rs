@@ -69,7 +69,7 @@ pub(crate) async fn replace(
             node: old,
             join_id,
             address: cluster.address().to_owned(),
-            level: FeatureLevel::CURRENT,
+            level: FeatureLevel::running(),
         };
         let NodeAssignment { node, epoch, mut peers } =
             request_id(folder, old, &request, JoinClient { options: cluster, token, runtime }).await?;

@@ -9,6 +9,7 @@ use crate::{Session, TransactionError};
 use vivarium_consensus::Consistency;
 use vivarium_storage::engine::Scan;
 use vivarium_storage::key::successor;
+use vivarium_storage::runtime::{buggify, mutant};
 use vivarium_storage::{Key, KeyRange, Space};
 
 /// Cells per commit: few enough not to delay other commits, and to fit into one even with the longest keys.
@@ -53,10 +54,15 @@ impl Hosted {
     /// read of it suffices.
     pub(super) async fn purge(&self) -> Result<(), TransactionError> {
         let mut purging = self.list()?;
-        purging.retain(|info| info.purging);
+        // A planted bug: a database that can still be undropped is purged with another.
+        let takes_dropped = purging.iter().any(|info| info.purging) && mutant("purge-takes-other-dropped-databases");
+        purging.retain(|info| info.purging || (takes_dropped && !info.is_live()));
         for info in &purging {
             for (space, range) in registry::ranges(info.id) {
-                self.delete_range(space, range).await?;
+                // A planted bug: the records go, and their index entries stay.
+                if space != Space::Index || !mutant("purge-leaves-index-entries") {
+                    self.delete_range(space, range).await?;
+                }
             }
             self.main
                 .transact(self.main.control_options(), |attempt| {
@@ -89,7 +95,8 @@ impl Hosted {
     }
 
     async fn delete_range(&self, space: Space, range: KeyRange) -> Result<(), TransactionError> {
-        let (node, mut scan) = (self.main.node(), Scan { range, reverse: false, limit: BATCH });
+        let limit = if buggify("buggify: a purge deletes one cell per commit") { 1 } else { BATCH };
+        let (node, mut scan) = (self.main.node(), Scan { range, reverse: false, limit });
         loop {
             let (options, batch) = (TransactOptions::until(self.main.default_deadline()).unqueued(), &scan);
             let last = transact_internal(node, options, |InternalAttempt { node, transaction }| {

@@ -6,6 +6,7 @@ use crate::{ApiError, Code, TransactionError};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use vivarium_consensus::{Error, Node, Transaction};
+use vivarium_storage::runtime::mutant;
 use vivarium_storage::{Cell, DatabaseId, Key, Space, Version};
 
 pub(crate) struct Registration {
@@ -34,7 +35,8 @@ impl Registration {
             return Ok(());
         }
         transaction.depend_on(Space::Meta, &self.key);
-        if self.state_in(transaction)?.dropped {
+        // A planted bug: a node that has the database open goes on serving it.
+        if self.state_in(transaction)?.dropped && !mutant("dropped-database-keeps-serving") {
             return Err(ApiError::new(Code::NotFound, "This database was dropped.").into());
         }
         Ok(())

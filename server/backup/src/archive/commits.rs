@@ -1,9 +1,9 @@
 //! The commits in the log of a generation, decrypted one frame at a time.
 
 use super::LogReader;
+use crate::{DecodeError, Decryption, frame};
 use std::io::Cursor;
 use vivarium_consensus::LoggedCommit;
-use crate::{DecodeError, Decryption, frame};
 use vivarium_storage::Version;
 use vivarium_storage::runtime::mutant;
 

@@ -3,13 +3,13 @@
 //! Each frame is synced before the next is written. A bad last frame is therefore a torn write; any other is damage.
 
 use crate::Contents;
+use crate::DecodeError;
+use crate::frame::{BODY_BYTES_MAX, Frame, FrameHeader, HEADER_BYTES, decode_header};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{BufReader, Read, Take};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use crate::DecodeError;
-use crate::frame::{BODY_BYTES_MAX, Frame, FrameHeader, HEADER_BYTES, decode_header};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 

@@ -3,13 +3,13 @@
 //! Invariant: a position is sent to the server, which then may purge up to it, only when all commits before it are synced.
 
 use super::log_reader::{LogReader, MAGIC, Manifest};
+use crate::LogRequest;
 use crate::atomic_file::AtomicFile;
+use crate::frame::{Frame, FrameHeader};
 use crate::{Encryption, Error, ErrorKind, Result};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use crate::LogRequest;
-use crate::frame::{Frame, FrameHeader};
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 use vivarium_storage::runtime::{mutant, sometimes};

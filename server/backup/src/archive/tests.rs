@@ -1,10 +1,10 @@
 //! The bytes of a log, and how torn writes differ from damage.
 
 use super::*;
-use crate::Plain;
-use vivarium_consensus::LoggedCommit;
 use crate::DecodeError;
+use crate::Plain;
 use crate::frame::{self, Frame, FrameHeader};
+use vivarium_consensus::LoggedCommit;
 use vivarium_storage::Version;
 use vivarium_storage::engine::Position;
 

@@ -7,7 +7,9 @@ use serde::{Serialize, Serializer};
 use std::path::Path;
 use vivarium_backup::Contents;
 use vivarium_backup::archive::{Commits, Generation};
-use vivarium_backup::recovery_point::{LATEST, check_pair, cut_warning, generations, missing_logs, open_log, timestamp, unusable_log};
+use vivarium_backup::recovery_point::{
+    LATEST, check_pair, cut_warning, generations, missing_logs, open_log, timestamp, unusable_log,
+};
 use vivarium_storage::Version;
 
 /// What can be restored from a folder.

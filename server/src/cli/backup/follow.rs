@@ -32,7 +32,8 @@ impl Follow {
         let _lock = archive::lock(&dir)?;
         let signal = defer_signal(STOP_TIME_MAX)?;
         let nodes = clients.iter().map(|client| client.url().to_string()).collect();
-        let mut follower = Follower::new(FollowOptions { dir, nodes, snapshot_interval }, recipients, Runtime::system());
+        let mut follower =
+            Follower::new(FollowOptions { dir, nodes, snapshot_interval }, recipients, Runtime::system());
         let report = |follower: &mut Follower<Recipients>| {
             for notice in follower.take_notices() {
                 match notice {

@@ -160,11 +160,7 @@ fn suggest_offline_backup(mut failure: CliError) -> CliError {
 }
 
 /// Opens a folder as a server would, and copies it. Several folders are first merged, as by a recovery.
-fn back_up_folders(
-    dirs: &[PathBuf],
-    database: Option<&str>,
-    writer: BackupWriter,
-) -> Result<String, CliError> {
+fn back_up_folders(dirs: &[PathBuf], database: Option<&str>, writer: BackupWriter) -> Result<String, CliError> {
     let folders = Survivors::of(dirs)?;
     let folder = folders.first;
     let looked = DataFolder::inspect(folder).map_err(|error| folder_failure(folder, &error.into()))?;
