@@ -7,7 +7,7 @@ use super::revision::Revision;
 use super::violation;
 use super::working_set::WorkingSet;
 use crate::TransactionError;
-use crate::catalog::{Catalog, Collection, Field, FieldKind, ForeignKey, ReferentialAction, foreign_keys};
+use crate::catalog::{Catalog, Collection, Field, ForeignKey, ReferentialAction, foreign_keys};
 use crate::input_path::InputPath;
 use crate::view::IndexRef;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,9 +29,9 @@ pub(super) fn is_guarded(catalog: &Catalog, collection: CollectionId, changed: &
 }
 
 /// Whether a revision, which changes the fields `changed`, has a key that a reference to it could not show.
-pub(super) fn is_lost(catalog: &Catalog, revision: &Revision<'_>, changed: &[FieldId]) -> bool {
-    referring(catalog, revision.collection.id, changed)
-        .any(|(_, field)| !can_show(catalog, field, revision.collection, revision.document()))
+pub(super) fn is_lost(working_set: &WorkingSet<'_>, revision: &Revision<'_>, changed: &[FieldId]) -> bool {
+    referring(working_set.catalog, revision.collection.id, changed)
+        .any(|(_, field)| !is_fit(working_set, field, revision.document()))
 }
 
 /// Whether a reference shows a key that some record might have no value for, or a wider one than its columns hold.
@@ -48,19 +48,24 @@ pub(super) async fn check_connected(
     for (field, target, id) in revision.connected.iter().copied() {
         let is_itself = (target, id) == (revision.collection.id, revision.id);
         let cell = if is_itself { Some(revision.cell()) } else { working_set.document(target, id).await? };
-        let (catalog, target) = (working_set.catalog, working_set.collection(target));
-        if cell.is_some_and(|cell| !can_show(catalog, field, target, Document::trusted(&cell.value))) {
+        let target = working_set.collection(target);
+        if cell.is_some_and(|cell| !is_fit(working_set, field, Document::trusted(&cell.value))) {
             return Err(path.blame(violation::unfit_key(revision.collection, field, target)).into());
         }
     }
     Ok(())
 }
 
-/// Whether the columns of a reference can hold the key of a record. Parts that are references are not followed.
-fn can_show(catalog: &Catalog, field: &Field, target: &Collection, record: Document<'_>) -> bool {
+/// Whether a reference may lead to a record. Without `@foreignKey` it says nothing of keys, except to SQL.
+fn is_fit(working_set: &WorkingSet<'_>, field: &Field, record: Document<'_>) -> bool {
+    let needs_key = field.foreign_key().is_some() || working_set.deferred.is_for_sql();
+    !needs_key || can_show(working_set.catalog, field, record)
+}
+
+/// Whether the columns of a reference can hold the key of a record. A part that is a reference need only be set.
+fn can_show(catalog: &Catalog, field: &Field, record: Document<'_>) -> bool {
     let (key, types) = (field.referenced_key(catalog), own_types(field));
-    let is_reference = |id| target.field(id).is_some_and(|part| matches!(part.kind, FieldKind::ToOne { .. }));
-    key.iter().enumerate().filter(|(_, id)| !is_reference(**id)).all(|(at, id)| {
+    key.iter().enumerate().all(|(at, id)| {
         let ty = if types.len() == key.len() { types[at].as_str() } else { "" };
         match (record.field(*id), ty) {
             (ValueRef::Null, _) => false,
@@ -98,7 +103,7 @@ pub(super) fn plan<'f>(
                 let holder = key.collection.id;
                 let loses_key = target == revision.collection.id
                     && ids == [revision.id]
-                    && !can_show(catalog, field, revision.collection, revision.document());
+                    && !is_fit(working_set, field, revision.document());
                 let action = match field.on_update() {
                     ReferentialAction::Cascade if loses_key => ReferentialAction::Restrict,
                     action => action,

@@ -172,7 +172,7 @@ impl<'a> WorkingSet<'a> {
         let changed = if self.keeps_keys { Vec::new() } else { revision.changed_keys.clone() };
         let is_guarded = !changed.is_empty()
             && (key_change::is_guarded(self.catalog, revision.collection.id, &changed)
-                || key_change::is_lost(self.catalog, &revision, &changed));
+                || key_change::is_lost(self, &revision, &changed));
         let cleared = if is_guarded { key_change::plan(self, &revision, changed, path).await? } else { Vec::new() };
         for (holder, field) in self.displaced(&revision) {
             sometimes("a record is let go by the one that refers to its place");

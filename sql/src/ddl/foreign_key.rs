@@ -15,6 +15,7 @@ impl Schema {
     pub(super) fn add_foreign_key(&mut self, table: &str, constraint: &ForeignKeyConstraint) -> Result<()> {
         let key = self.reference(table, constraint)?;
         self.refuse_constraint(table, &key.name)?;
+        self.refuse_narrow_chain(table, &key)?;
         let has_values = self.begin_replacement(table, &key.columns)?;
         let checks = self.take_checks(table, &key.columns);
         let fields = self.replaced_fields(table, &key)?;
@@ -84,13 +85,6 @@ impl Schema {
         let [old, there] = [(table, column), (key.target.as_str(), key.target_columns[at].as_str())]
             .map(|(table, column)| self.column(table, column).map(|slot| (slot.sql.ty, slot.sql.modifier)));
         let (old, there) = (old?, there?);
-        let holds = |new: (Type, i32), (ty, modifier): (Type, i32)| match new.0 {
-            Type::Int2 | Type::Int4 | Type::Int8 => ty.is_integer() && ty.length() <= new.0.length(),
-            Type::Text | Type::Varchar => {
-                matches!(ty, Type::Text | Type::Varchar) && (new.1 == NO_MODIFIER || (0..=new.1).contains(&modifier))
-            }
-            _ => new == (ty, modifier),
-        };
         let new =
             Type::from_ast(data_type).ok().filter(|new| holds(*new, old) || holds(*new, there)).ok_or_else(|| {
                 Error::unsupported(format_args!("this change of the type of \"{column}\", which is a foreign key,"))
@@ -112,6 +106,19 @@ impl Schema {
                 set_foreign_key_argument(self.member(&from, &field), "types", Some(one_or_list(&types)));
             }
         }
+    }
+
+    /// Writes check the width of a key only where it is stored, and a key that is itself a foreign key is not.
+    fn refuse_narrow_chain(&self, table: &str, key: &ReferenceEntry) -> Result<()> {
+        for (column, target_column) in key.columns.iter().zip(&key.target_columns) {
+            let (here, there) = (&self.column(table, column)?.sql, &self.column(&key.target, target_column)?.sql);
+            let is_narrower = !holds((here.ty, here.modifier), (there.ty, there.modifier));
+            if is_narrower && self.tables[&key.target].foreign_key(target_column).is_some() {
+                return Err(Error::unsupported("a foreign key to a foreign key of a wider type")
+                    .with_hint(format!("Give \"{column}\" the type of \"{target_column}\".")));
+            }
+        }
+        Ok(())
     }
 
     /// `None` where the reference says it all.
@@ -143,7 +150,11 @@ impl Schema {
         let order: Vec<i64> = constraint.columns.iter().filter_map(position).collect();
         directive.set("order", (!order.is_sorted()).then(|| Input::List(order.into_iter().map(Input::Int).collect())));
         directive.set("types", self.own_types(table, key)?);
-        Ok((directive != following() || constraint.on_delete == Some(ReferentialAction::Restrict)).then_some(directive))
+        // Another key than the primary one may be null, which only the directive guards in every API.
+        let is_needed = directive != following()
+            || constraint.on_delete == Some(ReferentialAction::Restrict)
+            || self.referenced_fields(key)?.is_some();
+        Ok(is_needed.then_some(directive))
     }
 
     /// `types` of `@foreignKey`, unless they are those of the key.
@@ -320,6 +331,17 @@ impl Schema {
             return Err(Error::unsupported("a foreign key to the columns of an embedded value"));
         }
         Ok(Some(one_or_list(&paths)))
+    }
+}
+
+/// Whether a type with its modifier holds every value of another.
+fn holds(new: (Type, i32), (ty, modifier): (Type, i32)) -> bool {
+    match new.0 {
+        Type::Int2 | Type::Int4 | Type::Int8 => ty.is_integer() && ty.length() <= new.0.length(),
+        Type::Text | Type::Varchar => {
+            matches!(ty, Type::Text | Type::Varchar) && (new.1 == NO_MODIFIER || (0..=new.1).contains(&modifier))
+        }
+        _ => new == (ty, modifier),
     }
 }
 

@@ -105,3 +105,29 @@ fn violations_show_no_hidden_value() {
         assert!(["pin", "4711", "vault"].iter().all(|hidden| !all.contains(hidden)), "{all}");
     }
 }
+
+#[test]
+fn a_reference_without_the_directive_lets_graphql_clear_the_key_that_it_shows() {
+    let server = SqlServer::with(
+        r#"type Team @collection { id: ID! no: Int! @unique code: String @unique }
+           type Fan @collection { id: ID! team: Team! @column(references: "code") }"#,
+        "",
+    );
+    let mut session = server.session("INSERT INTO teams (no, code) VALUES (1, 'a')");
+    assert_eq!(code(&server, "createFan(data: { team: { connect: { no: 1 } } })"), "");
+    session.fails("UPDATE teams SET code = NULL", "23503");
+    assert_eq!(code(&server, "updateTeam(by: { no: 1 }, data: { code: null })"), "");
+    assert_eq!(code(&server, "createFan(data: { team: { connect: { no: 1 } } })"), "");
+}
+
+#[test]
+fn a_key_that_is_a_foreign_key_stays_one_that_can_be_shown() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE a (n bigint PRIMARY KEY); CREATE TABLE b (n bigint UNIQUE REFERENCES a);
+         CREATE TABLE c (n bigint NOT NULL REFERENCES b (n) ON UPDATE CASCADE);
+         INSERT INTO a VALUES (1); INSERT INTO b VALUES (1); INSERT INTO c VALUES (1)",
+    );
+    session.fails("UPDATE b SET n = NULL", "23503");
+    session.fails("CREATE TABLE d (n int REFERENCES b (n))", "0A000");
+}
