@@ -110,6 +110,8 @@ pub(super) fn check_key(
 
 fn check_default(field: &Field) -> Result<(), String> {
     match (&field.default, field.kind) {
+        // As in PostgreSQL, a `real` is fitted by the write that takes the default. Earlier releases accepted any.
+        (Some(Default::Value(_)), _) if matches!(field.column_type(), Some((ColumnType::Real, _))) => Ok(()),
         (Some(Default::Value(input)), FieldKind::Scalar(scalar)) => {
             let items = match input {
                 Input::List(items) if field.list.is_some() => items.as_slice(),

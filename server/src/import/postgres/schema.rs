@@ -145,7 +145,7 @@ fn map(source: &SourceSchema, catalog: &Catalog, settings: &PostgresOptions) -> 
 
 fn fetch(client: &Client) -> Result<(Catalog, u32), CliError> {
     let Declared { sdl, version } = client.admin_field("{ schema { sdl version } }", &json!({}))?;
-    let catalog = if sdl.trim().is_empty() { Ok(Catalog::default()) } else { sdl::declare(&sdl, None) };
+    let catalog = if sdl.trim().is_empty() { Ok(Catalog::default()) } else { sdl::declare_stored(&sdl) };
     let unknown =
         |_| CliError::new(Exit::Refused, "The server's schema uses syntax that this release does not support.");
     Ok((catalog.map_err(unknown)?, version))

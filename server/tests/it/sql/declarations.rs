@@ -132,3 +132,12 @@ fn an_enum_of_the_sdl_stays_text_and_has_its_order() {
         assert_eq!(answer.rows(), "MEDIUM");
     }
 }
+
+#[test]
+fn a_default_beyond_a_real_fails_only_the_write_that_takes_it() {
+    let schema = r#"type Sample @collection { id: ID! n: Int r: Float @column(type: "real") @default(value: 1e300) }"#;
+    let server = SqlServer::with(schema, "");
+    let mut session = server.session("ALTER TABLE samples ADD note text; INSERT INTO samples (n, r) VALUES (1, 2)");
+    assert_ne!(session.query("INSERT INTO samples (n) VALUES (2)").code(), "");
+    assert_eq!(session.rows("SELECT n, r FROM samples"), "1|2");
+}
