@@ -73,6 +73,8 @@ pub(crate) struct Session<'w> {
     output_memory: Held,
     /// When the credential was last checked.
     confirmed_at: Instant,
+    /// How many of its transactions in a row have migrated rows, and then conflicted.
+    schema_conflicts: u32,
 }
 
 /// A unit of work.
@@ -119,6 +121,7 @@ impl<'w> Session<'w> {
             statement_limit: context.guard.allowance().timeout,
             output_memory: context.hold(),
             confirmed_at: runtime::now(),
+            schema_conflicts: 0,
             portals: Portals::new(context.memory.clone()),
             context: Arc::new(context),
             credential: session,

@@ -23,6 +23,9 @@ use vivarium_storage::runtime;
 const ROWS_MAX: usize = 100_000;
 /// The same for a statement that is a transaction of its own. It loses nothing online, where it yields to other clients.
 const ROWS_ALONE_MAX: usize = 10_000;
+/// After this many conflicts in a row, a session's DDL over rows is refused, so that a retry loop ends on a busy table.
+const CONFLICTS_MAX: u32 = 10;
+const ONLINE_HINT: &str = "Run the DDL outside a transaction block, or in one that has only DDL: it then runs online.";
 
 /// The DDL of a transaction.
 #[derive(Clone)]
@@ -100,12 +103,14 @@ impl Session<'_> {
             // Online, other sessions' writes are migrated too instead of conflicting, and no limit of a commit applies.
             let may_repeat = online.is_some() && !open.has_used_records() && !open.has_moved_own_sequence();
             let helped = [SqlState::SERIALIZATION_FAILURE, SqlState::PROGRAM_LIMIT_EXCEEDED, SqlState::DISK_FULL];
+            let (has_migrated, earlier_conflicts) = (open.has_migrated(), std::mem::take(&mut self.schema_conflicts));
             match self.commit_writes(open) {
                 Err(error) if may_repeat && helped.contains(&error.code) => {}
-                Err(error) if error.code == SqlState::SERIALIZATION_FAILURE => {
-                    return Err(error.with_detail(
-                        "DDL that reads a table conflicts with every write to it, except in a transaction of its own.",
-                    ));
+                Err(error) if has_migrated && error.code == SqlState::SERIALIZATION_FAILURE => {
+                    self.schema_conflicts = (earlier_conflicts + 1) % CONFLICTS_MAX;
+                    let error = if self.schema_conflicts == 0 { too_busy() } else { error };
+                    let reason = "DDL that reads a table conflicts with every write to it.";
+                    return Err(error.with_detail(reason).with_hint(ONLINE_HINT));
                 }
                 committed => return committed,
             }
@@ -285,7 +290,11 @@ fn unless_not_valid(statement: &ast::Statement, error: Error) -> Error {
 fn too_large(reason: &str) -> Error {
     Error::unsupported("a schema change of this size in one transaction with queries or writes")
         .with_detail(reason)
-        .with_hint("Run the DDL outside a transaction block, or in one that has only DDL: it then runs online.")
+        .with_hint(ONLINE_HINT)
+}
+
+fn too_busy() -> Error {
+    Error::unsupported("a schema change of a table this busy in one transaction with queries or writes")
 }
 
 fn of_violation(violation: Violation, sentence: String) -> Error {

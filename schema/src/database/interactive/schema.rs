@@ -38,6 +38,11 @@ impl Interactive {
         self.change.is_some()
     }
 
+    /// Whether it has migrated a collection of its snapshot, and so conflicts with every write to that.
+    pub fn has_migrated(&self) -> bool {
+        self.change.as_ref().is_some_and(|change| change.has_migrated())
+    }
+
     /// Whether it has read or written a record, other than to migrate it.
     pub fn has_used_records(&self) -> bool {
         self.has_used_records

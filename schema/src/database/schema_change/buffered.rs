@@ -109,6 +109,11 @@ impl BufferedChange {
         })
     }
 
+    /// Whether an edit has read the records of a collection that others can write.
+    pub(in crate::database) fn has_migrated(&self) -> bool {
+        !self.migrations.is_empty()
+    }
+
     /// Makes an edit. After a failure, the transaction has a part of its writes.
     pub(in crate::database) async fn edit(
         &mut self,

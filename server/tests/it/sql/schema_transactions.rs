@@ -160,3 +160,18 @@ fn a_column_that_a_transaction_has_replaced_can_be_undropped() {
     data(&undrop("Note.body"));
     assert_eq!(session.rows("SELECT body, n FROM notes"), "keep me|1");
 }
+
+#[test]
+fn a_migration_that_a_busy_table_starves_is_told_the_way_out() {
+    let server = SqlServer::start();
+    let (mut session, mut other) = (server.session(ACCOUNTS), server.session("CREATE TABLE log (n int)"));
+    for attempt in 1..=10 {
+        session.run("BEGIN; INSERT INTO log VALUES (1); CREATE INDEX ON accounts (balance)");
+        other.run("UPDATE accounts SET balance = balance + 1");
+        let answer = session.query("COMMIT");
+        assert_eq!(answer.code(), if attempt < 10 { "40001" } else { "0A000" });
+        assert!(answer.report(b'E', b'H').contains("outside a transaction block"));
+    }
+    session.run("CREATE INDEX ON accounts (balance)");
+    assert_eq!(session.rows("SELECT count(*) FROM log"), "0");
+}
