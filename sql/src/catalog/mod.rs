@@ -14,7 +14,7 @@ mod pg_index;
 mod pg_type;
 mod state;
 
-pub use state::{Cursor, SessionState};
+pub use state::{Cursor, LockEntry, SessionEntry, SessionState};
 
 use crate::tables::{PG_CATALOG, SearchPath, Tables};
 use layout::{Layout, Rows};

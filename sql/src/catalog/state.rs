@@ -2,9 +2,10 @@
 
 use super::SystemCatalog;
 use super::layout::Rows;
-use super::objects::Kind;
+use super::objects::{DATABASE_OID, Kind};
 use crate::tables::Table;
 use std::sync::Arc;
+use vivarium_schema::database::interactive::{AdvisoryLock, LockOwner};
 use vivarium_sql_engine::{Result, Value};
 
 /// What a transaction knows beside the schema.
@@ -14,6 +15,15 @@ pub trait SessionState {
 
     /// The open cursors.
     fn cursors(&self) -> Vec<Arc<Cursor>>;
+
+    /// The sessions that the role may see.
+    fn sessions(&self) -> Vec<SessionEntry>;
+
+    /// The advisory locks that are held or awaited.
+    ///
+    /// # Errors
+    /// Those of a read.
+    fn locks(&self) -> Result<Vec<LockEntry>>;
 
     /// The last number that the sequence of a column has given, if it has given one and the role may know it.
     ///
@@ -35,6 +45,31 @@ pub struct Cursor {
     pub created_micros: i64,
 }
 
+/// A row of `pg_stat_activity`. Times are microseconds since 1970.
+#[derive(Debug)]
+pub struct SessionEntry {
+    pub(crate) pid: u32,
+    pub(crate) user: String,
+    pub(crate) application: String,
+    pub(crate) address: String,
+    pub(crate) state: &'static str,
+    /// Its type and its name.
+    pub(crate) wait_event: Option<(&'static str, &'static str)>,
+    pub(crate) query: String,
+    pub(crate) began_micros: i64,
+    pub(crate) transaction_micros: Option<i64>,
+    pub(crate) query_micros: Option<i64>,
+    pub(crate) state_micros: i64,
+}
+
+/// A row of `pg_locks`.
+#[derive(Debug)]
+pub struct LockEntry {
+    pub(crate) lock: AdvisoryLock,
+    pub(crate) owner: LockOwner,
+    pub(crate) is_granted: bool,
+}
+
 /// Adds the rows of a table. Returns false if the table is not one of these.
 pub(super) fn fill(catalog: &SystemCatalog, table: &str, state: &dyn SessionState, rows: &mut Rows) -> Result<bool> {
     match table {
@@ -51,9 +86,31 @@ pub(super) fn fill(catalog: &SystemCatalog, table: &str, state: &dyn SessionStat
             }
         }
         "pg_sequences" => sequences(catalog, state, rows)?,
+        "pg_stat_activity" => state.sessions().into_iter().for_each(|session| add_session(catalog, session, rows)),
+        "pg_locks" => state.locks()?.iter().for_each(|entry| add_lock(entry, rows)),
         _ => return Ok(false),
     }
     Ok(true)
+}
+
+fn add_session(catalog: &SystemCatalog, session: SessionEntry, rows: &mut Rows) {
+    let (wait_type, wait_event) = session.wait_event.unzip();
+    rows.add().set("datid", DATABASE_OID).set("datname", &*catalog.session_user.database).set("pid", session.pid);
+    rows.set("usename", session.user).set("application_name", session.application).set("client_addr", session.address);
+    rows.set("wait_event_type", wait_type).set("wait_event", wait_event).set("state", session.state);
+    rows.set("query", session.query).set("backend_type", "client backend");
+    rows.set("backend_start", Value::Timestamp(session.began_micros));
+    rows.set("xact_start", session.transaction_micros.map(Value::Timestamp));
+    rows.set("query_start", session.query_micros.map(Value::Timestamp));
+    rows.set("state_change", Value::Timestamp(session.state_micros));
+}
+
+fn add_lock(LockEntry { lock, owner, is_granted }: &LockEntry, rows: &mut Rows) {
+    let half = |shift: u32| (lock.key >> shift) & 0xffff_ffff;
+    rows.add().set("database", DATABASE_OID).set("classid", half(32)).set("objid", half(0));
+    rows.set("objsubid", if lock.is_pair { 2_i16 } else { 1 }).set("pid", owner.session);
+    rows.set("virtualtransaction", format!("{}/{}", owner.node, owner.session)).set("granted", *is_granted);
+    rows.set("mode", if lock.is_shared { "ShareLock" } else { "ExclusiveLock" });
 }
 
 fn sequences(catalog: &SystemCatalog, state: &dyn SessionState, rows: &mut Rows) -> Result<()> {

@@ -1,9 +1,10 @@
 //! The part of a connection that other threads can access: they can describe it, cancel its statement and end it.
 
-use super::{Socket, lock};
-use std::sync::Mutex;
+use super::{RunningStatement, Socket, lock};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
+use vivarium_schema::database::interactive::AdvisoryLock;
 use vivarium_storage::runtime::{self, Instant};
 
 /// A connection.
@@ -16,8 +17,23 @@ pub struct Backend {
     pub(crate) is_idle: AtomicBool,
     is_terminated: AtomicBool,
     activity: Mutex<(Activity, Instant)>,
+    report: Mutex<Report>,
     /// `None` for a script.
     socket: Option<Socket>,
+}
+
+/// What a session publishes for `pg_stat_activity`. Times are microseconds since 1970.
+#[derive(Clone, Default)]
+pub(crate) struct Report {
+    pub user: String,
+    pub application: String,
+    pub began_micros: i64,
+    /// When its last transaction began.
+    pub transaction_micros: Option<i64>,
+    /// Its last statement, and when that began.
+    pub statement: Option<(Arc<RunningStatement>, i64)>,
+    /// The lock that it waits for.
+    pub awaited: Option<AdvisoryLock>,
 }
 
 /// What a session is doing.
@@ -54,6 +70,7 @@ impl Backend {
             is_idle: AtomicBool::new(true),
             is_terminated: AtomicBool::new(false),
             activity: Mutex::new((Activity::Idle, runtime::now())),
+            report: Mutex::default(),
             socket,
         }
     }
@@ -69,6 +86,11 @@ impl Backend {
         (activity, runtime::now().saturating_duration_since(since))
     }
 
+    /// Makes its statement fail with 57014, if it is running one.
+    pub fn cancel(&self) {
+        self.cancelled.store(true, SeqCst);
+    }
+
     /// Ends the session with 57P01. A commit that is in flight, and a schema change, take their course.
     pub fn terminate(&self) {
         self.is_terminated.store(true, SeqCst);
@@ -78,6 +100,10 @@ impl Backend {
     /// Whether it was told to end.
     pub fn is_terminated(&self) -> bool {
         self.is_terminated.load(SeqCst)
+    }
+
+    pub(crate) fn report(&self) -> MutexGuard<'_, Report> {
+        lock(&self.report)
     }
 
     pub(crate) fn set_activity(&self, activity: Activity) {

@@ -2,6 +2,7 @@
 
 use super::{Backend, RunningStatement, Socket};
 use std::io::{self, Read, Write};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use vivarium_schema::auth::Identity;
@@ -43,6 +44,15 @@ pub struct Allowance {
     pub cost_max: Option<(u64, &'static str)>,
 }
 
+/// What one session asks of another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// To stop its statement.
+    Cancel,
+    /// To end.
+    Terminate,
+}
+
 /// The server's side of one connection. A trait, because the server crate depends on this one. Calls may block.
 pub trait Guard: Send + Sync {
     /// Where the connection comes from.
@@ -80,6 +90,15 @@ pub trait Guard: Send + Sync {
 
     /// Frees the place of the session, if there is one.
     fn close_session(&self);
+
+    /// The sessions of this node and database that the caller may see, with the addresses of their clients.
+    fn sessions(&self) -> Vec<(Arc<Backend>, IpAddr)>;
+
+    /// Sends a signal to a session. False if this node and database have none with the id.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` if it is not among [`Guard::sessions`].
+    fn signal(&self, id: u32, signal: Signal) -> Result<bool, ApiError>;
 
     /// The session's share of the node's memory budget.
     fn memory(&self) -> MemoryBudget;

@@ -13,7 +13,7 @@ pub(crate) mod startup;
 pub(crate) mod wire;
 
 pub use backend::{Activity, Backend};
-pub use guard::{Allowance, Client, Guard, Handshake, Permit, Stream};
+pub use guard::{Allowance, Client, Guard, Handshake, Permit, Signal, Stream};
 pub use running::RunningStatement;
 pub(crate) use running::StatementText;
 pub use script::{Script, ScriptAnswer};
@@ -144,7 +144,7 @@ impl Port {
 
     fn cancel(&self, id: u32, secret: u32) {
         if let Some(backend) = self.backends().get(&id).filter(|backend| backend.secret == secret) {
-            backend.cancelled.store(true, SeqCst);
+            backend.cancel();
         }
     }
 

@@ -1,7 +1,7 @@
 //! One transaction as the engine sees it: tables, catalogs, and the functions of the session.
 
 use super::{Schema, TableScan, sequence};
-use crate::catalog::{Cursor, SessionState, SystemCatalog};
+use crate::catalog::{Cursor, LockEntry, SessionEntry, SessionState, SystemCatalog};
 use crate::port::lock;
 use crate::session::memory::Held;
 use crate::session::{Context, functions};
@@ -137,6 +137,14 @@ impl SessionState for TableSource {
 
     fn cursors(&self) -> Vec<Arc<Cursor>> {
         self.context.cursors()
+    }
+
+    fn sessions(&self) -> Vec<SessionEntry> {
+        self.context.sessions()
+    }
+
+    fn locks(&self) -> Result<Vec<LockEntry>> {
+        self.context.advisory_locks()
     }
 
     fn last_value(&self, table: &tables::Table, column: usize) -> Result<Option<i64>> {

@@ -96,7 +96,11 @@ impl Context {
         };
         let wanted = AdvisoryLock { key, is_pair, is_shared: function.is_shared };
         Ok(Some(match function.action {
-            Action::Lock => self.wait_for(wanted, function).map(|()| Value::text(""))?,
+            Action::Lock => {
+                let waited = self.wait_for(wanted, function);
+                self.backend.report().awaited = None;
+                waited.map(|()| Value::text(""))?
+            }
             Action::TryLock => Value::Bool(self.try_lock(wanted, function)?),
             Action::Unlock | Action::UnlockAll => Value::Bool(self.unlock(wanted)),
         }))
@@ -149,6 +153,7 @@ impl Context {
             if deadline.is_some_and(|deadline| runtime::now() > deadline) {
                 return Err(Error::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"));
             }
+            self.backend.report().awaited = Some(wanted);
             // The holder may need a slot to finish.
             self.pause();
             self.port.handle.block_on(async { runtime::sleep(pause).await });
@@ -166,8 +171,8 @@ impl Context {
                 let message = format!("a session has at most {LOCKS_MAX} advisory locks");
                 return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
             }
-            let holder = &mut locks.holder;
-            let held = async { holder.get_or_insert_with(|| LockHolder::new(&self.database)).hold(all).await };
+            let (holder, new) = (&mut locks.holder, || LockHolder::new(&self.database, self.backend.id));
+            let held = async { holder.get_or_insert_with(new).hold(all).await };
             if !self.port.handle.block_on(held).map_err(of_abort)? {
                 return if locks.holder.as_ref().is_some_and(LockHolder::is_evicted) {
                     Err(evicted())

@@ -258,7 +258,9 @@ impl Context {
     pub(super) fn start(&self, text: &StatementText) {
         let mut turn = lock(&self.turn);
         if turn.running.is_none() {
-            self.guard.started(Arc::clone(turn.running.insert(Arc::new(RunningStatement::new(text.clone())))));
+            let running = Arc::new(RunningStatement::new(text.clone()));
+            self.backend.report().statement = Some((Arc::clone(&running), turn.began_micros));
+            self.guard.started(Arc::clone(turn.running.insert(running)));
         }
     }
 

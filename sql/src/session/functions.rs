@@ -2,6 +2,7 @@
 
 use super::Context;
 use super::settings::{SERVER_VERSION, Scope};
+use crate::port::Signal;
 use std::time::Duration;
 use vivarium_sql_engine::{Error, Result, Returns, Session, Signature, SqlState, Type, Value};
 use vivarium_storage::runtime;
@@ -20,10 +21,11 @@ pub(crate) fn signatures(name: &str) -> Vec<Signature> {
         "pg_backend_pid" => (&[&[]], Type::Int4),
         "clock_timestamp" | "statement_timestamp" => (&[&[]], Type::TimestampTz),
         "pg_is_in_recovery" => (&[&[]], Type::Bool),
+        "pg_cancel_backend" | "pg_terminate_backend" => (&[&[Type::Int4]], Type::Bool),
         "pg_sleep" => (&[&[Type::Float8]], Type::Void),
         _ => return super::advisory::signatures(name),
     };
-    let volatile = matches!(name, "set_config" | "clock_timestamp" | "pg_sleep");
+    let volatile = matches!(name, "set_config" | "clock_timestamp" | "pg_sleep" | "pg_cancel_backend" | "pg_terminate_backend");
     let signature =
         |arguments: &&[Type]| Signature { arguments: arguments.to_vec(), returns: Returns::Value(returns), volatile };
     overloads.iter().map(signature).collect()
@@ -55,7 +57,9 @@ impl Context {
             ("statement_timestamp", _) => Value::Timestamp(self.now()),
             ("pg_is_in_recovery", _) => Value::Bool(false),
             ("pg_sleep", [Value::Float(seconds)]) => self.sleep(*seconds).map(|()| Value::text(""))?,
-            ("current_setting" | "pg_sleep", _) => Value::Null,
+            ("pg_cancel_backend", [Value::Int(pid)]) => Value::Bool(self.signal(*pid, Signal::Cancel)?),
+            ("pg_terminate_backend", [Value::Int(pid)]) => Value::Bool(self.signal(*pid, Signal::Terminate)?),
+            ("current_setting" | "pg_sleep" | "pg_cancel_backend" | "pg_terminate_backend", _) => Value::Null,
             _ => return self.call_advisory(name, arguments),
         }))
     }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: an implicit transaction is retried after a conflict only if none of its output has been sent.
 
+mod activity;
 mod advisory;
 mod block;
 mod client;
@@ -115,6 +116,8 @@ impl<'w> Session<'w> {
             memory: guard.memory(),
             guard,
         };
+        backend.report().user.clone_from(&context.user);
+        backend.report().began_micros = port.runtime.now_micros().cast_signed();
         wire.input_memory = Some(context.hold());
         Ok(Session {
             wire,
@@ -343,6 +346,9 @@ impl<'w> Session<'w> {
             if reported.as_deref() != Some(value) {
                 self.wire.output.texts(b'S', &[name, value]);
                 *reported = Some(value.to_owned());
+                if name == "application_name" {
+                    value.clone_into(&mut self.context.backend.report().application);
+                }
             }
         }
     }

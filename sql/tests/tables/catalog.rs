@@ -4,7 +4,7 @@ use super::{declare, read};
 use sqlparser::ast::Statement;
 use std::sync::Arc;
 use vivarium_schema::Catalog;
-use vivarium_sql::catalog::{Cursor, SessionState, SessionUser, SystemCatalog};
+use vivarium_sql::catalog::{Cursor, LockEntry, SessionEntry, SessionState, SessionUser, SystemCatalog};
 use vivarium_sql::tables::{self, SearchPath, Tables};
 use vivarium_sql_engine::{
     DataSource, Explained, Result, Scan, Scanned, Session, Signature, Table, TimeZone, Type, Value, parse, prepare,
@@ -33,6 +33,12 @@ impl SessionState for Catalogs {
     }
     fn cursors(&self) -> Vec<Arc<Cursor>> {
         Vec::new()
+    }
+    fn sessions(&self) -> Vec<SessionEntry> {
+        Vec::new()
+    }
+    fn locks(&self) -> Result<Vec<LockEntry>> {
+        Ok(Vec::new())
     }
     fn last_value(&self, _: &tables::Table, _: usize) -> Result<Option<i64>> {
         Ok(None)

@@ -5,7 +5,7 @@
 
 use super::Interactive;
 use crate::database::Database;
-use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, transact_internal};
+use crate::database::transact::{InternalAttempt, OnUnknownOutcome, TransactOptions, begin, transact_internal};
 use crate::{TransactionError, meta};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 use tokio::sync::Mutex;
-use vivarium_consensus::{Error, Node, Transaction};
-use vivarium_storage::runtime::{self, BoxFuture, Task, mutant};
-use vivarium_storage::{DatabaseId, Key, Space};
+use vivarium_consensus::{Consistency, Error, Node, Transaction};
+use vivarium_storage::runtime::{self, BoxFuture, Instant, Task, mutant};
+use vivarium_storage::{DatabaseId, Key, KeyRange, Space};
 
 /// How long the locks of a holder that has crashed or is cut off stay taken.
 const LEASE: Duration = Duration::from_secs(10);
@@ -35,6 +35,15 @@ pub struct AdvisoryLock {
     pub is_shared: bool,
 }
 
+/// Where an operator finds the holder of a lock.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LockOwner {
+    /// The id of its node.
+    pub node: u64,
+    /// The id of its session there.
+    pub session: u32,
+}
+
 /// Holds locks of one database. Once it is dropped, those that it has not released expire.
 pub struct LockHolder {
     holder: Arc<Holder>,
@@ -45,6 +54,7 @@ struct Holder {
     node: Node,
     database: DatabaseId,
     id: u64,
+    owner: LockOwner,
     /// Locked during each change of the grants.
     held: Mutex<BTreeSet<AdvisoryLock>>,
     is_evicted: AtomicBool,
@@ -53,6 +63,8 @@ struct Holder {
 #[derive(Serialize, Deserialize)]
 struct Grant {
     holder: u64,
+    #[serde(default)]
+    owner: LockOwner,
     lock: AdvisoryLock,
     expires_micros: u64,
 }
@@ -64,12 +76,37 @@ enum Outcome {
     Evicted,
 }
 
+impl Database {
+    /// The advisory locks that are held now, on all nodes.
+    ///
+    /// # Errors
+    /// Node errors.
+    pub fn advisory_locks(
+        &self,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Vec<(AdvisoryLock, LockOwner)>, TransactionError>> {
+        Box::pin(async move {
+            let mut transaction = begin(self.node(), Consistency::Strong, deadline).await?;
+            let range = KeyRange::prefix(&meta::key(meta::ADVISORY_LOCKS, self.id(), &[0]));
+            let cells: Vec<Vec<Grant>> = meta::get_all(&mut transaction, range).await?;
+            let now = self.node().runtime().now_micros();
+            let held = cells.into_iter().flatten().filter(|grant| now <= grant.expires_micros);
+            Ok(held.map(|grant| (grant.lock, grant.owner)).collect())
+        })
+    }
+
+    /// The owner of the locks that a session of this node takes.
+    pub fn lock_owner(&self, session: u32) -> LockOwner {
+        LockOwner { node: self.node().status().node, session }
+    }
+}
+
 impl LockHolder {
     /// A holder without locks. Must be called inside the runtime.
-    pub fn new(database: &Database) -> LockHolder {
-        let node = database.node().clone();
+    pub fn new(database: &Database, session: u32) -> LockHolder {
+        let (node, owner) = (database.node().clone(), database.lock_owner(session));
         let (id, held, is_evicted) = (node.runtime().random(), Mutex::default(), AtomicBool::new(false));
-        let holder = Arc::new(Holder { node, database: database.id(), id, held, is_evicted });
+        let holder = Arc::new(Holder { node, database: database.id(), id, owner, held, is_evicted });
         LockHolder { _renewal: runtime::spawn("advisory-locks", holder.clone().renew()), holder }
     }
 
@@ -179,7 +216,7 @@ impl Holder {
                 meta::put(transaction, self.eviction_key(grant.holder), &grant.holder);
             }
             let own = wanted.iter().filter(|lock| self.grants_key(lock) == key);
-            grants.extend(own.map(|lock| Grant { holder: self.id, lock: *lock, expires_micros }));
+            grants.extend(own.map(|lock| Grant { holder: self.id, owner: self.owner, lock: *lock, expires_micros }));
             if grants.is_empty() {
                 transaction.delete(Space::Meta, key);
             } else {

@@ -17,7 +17,7 @@ pub use super::transact::Attempts;
 pub use crate::migrate::Violation;
 pub use crate::sequence::SequenceState;
 pub use deferred::{AbsentKey, ConstraintModes, Dangling, DeferredReferences, Placeholder};
-pub use locks::{AdvisoryLock, LockHolder};
+pub use locks::{AdvisoryLock, LockHolder, LockOwner};
 pub use scan::{Query, Scan, SortKey};
 pub use write::Inserted;
 

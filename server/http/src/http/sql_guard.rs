@@ -25,7 +25,7 @@ use vivarium_schema::database::{Databases, MAIN_NAME};
 use vivarium_schema::memory::MemoryBudget;
 use vivarium_schema::{ApiError, Code, Database, Session};
 use vivarium_sql::port::{
-    Allowance, Backend, Client, Guard, Handshake, Permit, RunningStatement, Socket, SqlState, Stream,
+    Allowance, Backend, Client, Guard, Handshake, Permit, RunningStatement, Signal, Socket, SqlState, Stream,
 };
 
 /// The guard of one connection.
@@ -216,6 +216,14 @@ impl Guard for SqlGuard {
 
     fn close_session(&self) {
         self.session().take();
+    }
+
+    fn sessions(&self) -> Vec<(Arc<Backend>, IpAddr)> {
+        self.service.metrics().sessions.open_to(&self.caller().0, &self.id)
+    }
+
+    fn signal(&self, id: u32, signal: Signal) -> Result<bool, ApiError> {
+        self.service.metrics().sessions.signal((&self.caller().0, &self.id), id, signal)
     }
 
     fn memory(&self) -> MemoryBudget {

@@ -11,9 +11,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
-use vivarium_schema::Database;
 use vivarium_schema::memory::{Limit, MemoryBudget};
-use vivarium_sql::port::{Activity, Backend};
+use vivarium_schema::{ApiError, Code, Database};
+use vivarium_sql::port::{Activity, Backend, Signal};
 use vivarium_storage::DatabaseId;
 
 /// The sessions of a node.
@@ -88,6 +88,31 @@ impl SqlSessions {
         true
     }
 
+    /// The sessions that a caller may see in SQL, with their addresses. `own` is the id of its own.
+    pub(crate) fn open_to(&self, caller: &Caller, own: &str) -> Vec<(Arc<Backend>, IpAddr)> {
+        let open = lock(&self.open);
+        let visible = open.iter().filter(|(id, session)| *id == own || session.is_open_to(caller));
+        visible.map(|(_, session)| (Arc::clone(&session.backend), session.address)).collect()
+    }
+
+    /// Signals one of those. False if the caller's database has no session with this `pid`.
+    pub(crate) fn signal(&self, (caller, own): (&Caller, &str), pid: u32, signal: Signal) -> Result<bool, ApiError> {
+        let open = lock(&self.open);
+        let found = open.iter().find(|(_, session)| session.backend.id() == pid && session.is_beside(caller));
+        let Some((id, session)) = found else { return Ok(false) };
+        if id != own && !session.is_open_to(caller) {
+            return Err(ApiError::new(Code::Forbidden, "only an admin may cancel or end this session"));
+        }
+        match signal {
+            Signal::Cancel => session.backend.cancel(),
+            Signal::Terminate => session.backend.terminate(),
+        }
+        let (sender, caller) = (name_of(&caller.principal), name_of(&session.caller.principal));
+        let (database, request_id) = (&*session.caller.database_name, id.as_str());
+        tracing::warn!(sender, database, caller, request_id, ?signal, "an SQL session was signalled");
+        Ok(true)
+    }
+
     /// What all sessions hold of the node's memory budget.
     pub(crate) fn memory_bytes(&self) -> usize {
         lock(&self.shares).as_ref().map_or(0, |shares| shares.all.bytes())
@@ -158,6 +183,13 @@ impl SqlSessions {
 impl SqlSession {
     fn is_beside(&self, other: &Caller) -> bool {
         self.caller.database.as_ref().map(Database::id) == other.database.as_ref().map(Database::id)
+    }
+
+    /// Strangers share a key that has only the role `public`, so it gives no right over its other sessions.
+    fn is_open_to(&self, other: &Caller) -> bool {
+        let has_same_key =
+            self.caller.principal.name == other.principal.name && self.caller.cluster_wide == other.cluster_wide;
+        self.is_beside(other) && (other.has(Privilege::Admin) || has_same_key && !self.is_public)
     }
 
     fn describe(&self, id: &str) -> SessionDescription {

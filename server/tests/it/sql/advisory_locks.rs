@@ -69,6 +69,8 @@ fn long_a_lock_holds_on_every_node_and_a_holder_that_was_paused_too_long_commits
     let (paused, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     let [mut holder, mut waiter] = [paused, other].map(connect);
     holder.run("SELECT pg_advisory_lock(1)");
+    let owner = format!("{paused}/{}", holder.rows("SELECT pg_backend_pid()"));
+    assert_eq!(waiter.rows("SELECT virtualtransaction FROM pg_locks"), owner);
     // Longer than a lease.
     waiter.fails("SET lock_timeout = '12s'; SELECT pg_advisory_lock(1)", "55P03");
     holder.run("BEGIN; INSERT INTO notes (text) VALUES ('late')");

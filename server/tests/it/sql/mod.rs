@@ -1,6 +1,7 @@
 //! The SQL port, against real servers. Real drivers are tested in `sql/tests/clients`.
 
 mod access;
+mod activity;
 mod advisory_locks;
 mod blocks;
 mod bounds;
