@@ -255,7 +255,6 @@ impl Binder<'_> {
             || !query.pipe_operators.is_empty();
         refuse([
             (foreign, "a clause of another dialect after a query"),
-            (query.locks.iter().any(|lock| lock.nonblock.is_some()), "NOWAIT or SKIP LOCKED"),
             (query.fetch.as_ref().is_some_and(|fetch| fetch.percent), "FETCH with PERCENT"),
         ])?;
         let order = match &query.order_by {
