@@ -18,6 +18,7 @@ mod links;
 mod namespace;
 mod naming;
 mod numbering;
+mod passes;
 mod print;
 mod reference_fields;
 mod retype;

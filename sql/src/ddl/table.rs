@@ -6,7 +6,7 @@ use super::numbering::Numbering;
 use super::schema::{Entry, Schema, Slot, has_dependents, list};
 use crate::tables::names;
 use sqlparser::ast::{
-    self, AlterTableOperation as Operation, ColumnOption, CommentDef, CommentObject, DropBehavior, ObjectName,
+    self, AlterTableOperation as Operation, CommentDef, CommentObject, DropBehavior, ObjectName,
     SqlOption,
 };
 use vivarium_schema::Input;
@@ -56,6 +56,16 @@ impl Schema {
             return Ok(());
         }
         self.table(&table)?;
+        // PostgreSQL takes a rename only alone. With other actions it is MySQL's, which runs them as they are written.
+        let is_rename = |operation: &Operation| {
+            matches!(
+                operation,
+                Operation::RenameTable { .. } | Operation::RenameColumn { .. } | Operation::RenameConstraint { .. }
+            )
+        };
+        if !alter.operations.iter().any(is_rename) {
+            return self.alter_in_passes(&table, &alter.operations);
+        }
         for operation in &alter.operations {
             match operation {
                 Operation::RenameTable {
@@ -63,7 +73,7 @@ impl Schema {
                 } => {
                     table = self.rename_table(&table, names::key(names::split(&table).0, &own_name(name)?))?;
                 }
-                other => self.alter(&table, other)?,
+                other => self.alter_in_passes(&table, std::slice::from_ref(other))?,
             }
         }
         Ok(())
@@ -148,32 +158,13 @@ impl Schema {
         Ok(())
     }
 
-    fn alter(&mut self, table: &str, operation: &Operation) -> Result<()> {
+    /// Runs any action but `ADD COLUMN` and `RENAME TO`.
+    pub(super) fn alter(&mut self, table: &str, operation: &Operation) -> Result<()> {
         let dropping = |if_exists: &bool, behavior: &Option<DropBehavior>| Dropping {
             if_exists: *if_exists,
             cascade: *behavior == Some(DropBehavior::Cascade),
         };
         match operation {
-            Operation::AddColumn { if_not_exists, column_def, column_position: None, .. } => {
-                let name = identifier(&column_def.name);
-                if *if_not_exists && self.column(table, &name).is_ok() {
-                    self.notices.push(format!("column \"{name}\" of relation \"{table}\" already exists, skipping"));
-                    return Ok(());
-                }
-                self.add_column(table, column_def, Numbering::default())?;
-                // A foreign key converts the values that the rows have by then.
-                self.fill_rows(table, &name)?;
-                self.add_constraints(table, std::slice::from_ref(column_def), &[])?;
-                let is_harmless = |option: &ColumnOption| match option {
-                    ColumnOption::NotNull => self.column(table, &name).is_ok_and(|slot| !slot.is_empty),
-                    ColumnOption::Null | ColumnOption::Default(_) | ColumnOption::ForeignKey(_) => true,
-                    _ => false,
-                };
-                if !column_def.options.iter().all(|option| is_harmless(&option.option)) {
-                    self.note_refusable(table);
-                }
-                self.fill_rows(table, &name)
-            }
             Operation::DropColumn { column_names, if_exists, drop_behavior, .. } => column_names
                 .iter()
                 .try_for_each(|name| self.drop_column(table, &identifier(name), dropping(if_exists, drop_behavior))),

@@ -34,8 +34,9 @@ fn rows_get_the_default_that_a_column_is_added_with() {
     let server = SqlServer::start();
     let mut session = server.session("CREATE TABLE t (id int PRIMARY KEY, a text); INSERT INTO t VALUES (1, 'x')");
     session.run(
-        "ALTER TABLE t ADD b int NOT NULL DEFAULT 2, ALTER b DROP DEFAULT, ADD c int DEFAULT 3, ALTER c SET DEFAULT 4;
-         ALTER TABLE t ADD d int, ALTER d SET DEFAULT 5, ADD e int DEFAULT 6, ALTER e TYPE text, DROP a, ADD a int DEFAULT 7",
+        "ALTER TABLE t ADD b int NOT NULL DEFAULT 2, ADD c int DEFAULT 3, ALTER c SET DEFAULT 4;
+         ALTER TABLE t ALTER b DROP DEFAULT, ADD d int, ALTER d SET DEFAULT 5, ADD e int DEFAULT 6;
+         ALTER TABLE t ALTER e TYPE text, DROP a, ADD a int DEFAULT 7",
     );
     session.run("INSERT INTO t (id, b) VALUES (2, 0)");
     let rows = "SELECT string_agg(concat_ws(' ', id, b, c, coalesce(d, -1), e, a), '; ' ORDER BY id) FROM t";
@@ -137,4 +138,17 @@ fn a_new_column_is_filled_whatever_had_its_name_before() {
          ALTER TABLE t RENAME up_id TO parent; ALTER TABLE t ADD up_id int DEFAULT 5",
     );
     assert_eq!(session.rows("SELECT up_id FROM t"), "5");
+}
+
+#[test]
+fn the_actions_of_one_statement_run_in_the_passes_of_postgresql() {
+    let server = SqlServer::start();
+    let mut session = server.session("CREATE TABLE t (a int, b int DEFAULT 1); INSERT INTO t VALUES (1, 1)");
+    session.run("ALTER TABLE t ADD a int DEFAULT 7, DROP a, ALTER b SET DEFAULT 2, ALTER b DROP DEFAULT");
+    session.run("ALTER TABLE t ADD CHECK (c < d), ALTER c SET DEFAULT 4, ADD c int DEFAULT 3, ADD d int DEFAULT 5");
+    session.run("ALTER TABLE t ADD up int REFERENCES t (e), ADD UNIQUE (e), ADD e int; INSERT INTO t DEFAULT VALUES");
+    assert_eq!(session.rows("SELECT b, a, c, d FROM t ORDER BY b"), "1|7|3|5 2|7|4|5");
+    session.fails("ALTER TABLE t ADD f int, DROP f", "42703");
+    session.fails("ALTER TABLE t ADD f int DEFAULT 1, ALTER f DROP DEFAULT", "42703");
+    session.fails("ALTER TABLE t ADD f int, ALTER f TYPE text", "42703");
 }
