@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use vivarium_sql::dump::{Name, Selection};
 
 /// For each table: its id, schema, name and quoted name; the last three of its partitioned table, or its own again; why
-/// it cannot be followed; what kind of partition it is; the shape as earlier releases hashed it; the members of [`Table`].
+/// it cannot be followed; what kind of partition it is; the shape as earlier releases hashed it; the ids of its
+/// constraints, defaults and indexes; the members of [`Table`].
 const TABLES: &str = "
 SELECT c.oid, n.nspname, c.relname, c.oid::regclass, rn.nspname, r.relname,
   CASE WHEN r.relkind = 'p' THEN '' ELSE 'ONLY ' END || r.oid::regclass,
@@ -31,6 +32,9 @@ SELECT c.oid, n.nspname, c.relname, c.oid::regclass, rn.nspname, r.relname,
     ELSE 'altered'
   END,
   left(encode(sha256(convert_to(concat_ws(';', c.oid, pg_partition_root(c.oid)::oid, a.columns, o.inherited), 'UTF8')), 'hex'), 16),
+  concat(ARRAY(SELECT (oid, convalidated) FROM pg_constraint WHERE conrelid = c.oid ORDER BY oid),
+    ARRAY(SELECT oid FROM pg_attrdef WHERE adrelid = c.oid ORDER BY 1),
+    ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = c.oid AND indisvalid ORDER BY 1)),
   left(encode(sha256(convert_to(concat_ws(';', c.oid, pg_partition_root(c.oid)::oid, a.columns, o.own), 'UTF8')), 'hex'), 16),
   c.relfilenode, a.version, CASE WHEN c.relkind <> 'p' THEN c.xmin::text END, y.xmin, c.relowner
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_type y ON y.oid = c.reltype
@@ -100,6 +104,7 @@ struct Facts {
     /// For a partition: whether it has had one name and one file.
     is_as_created: Option<bool>,
     earlier_shape: String,
+    declarations: String,
 }
 
 impl Survey {
@@ -109,8 +114,8 @@ impl Survey {
     /// When the WAL does not identify a followed table's changed rows, or psql fails.
     pub fn read(psql: &mut Psql, selection: &Selection) -> Result<Survey, CliError> {
         let (mut survey, mut obstacles) = (Survey::default(), Vec::new());
-        for [id, schema, name, written, root_schema, root_name, from, kind, partition, earlier_shape, members @ ..] in
-            psql.query::<16>(TABLES)?
+        for [id, schema, name, written, root_schema, root_name, from, kind, partition, rest @ ..] in
+            psql.query::<17>(TABLES)?
         {
             let root = Name { schema: root_schema, name: root_name };
             if kind == "ignored" || !selection.includes(&root) {
@@ -126,11 +131,11 @@ impl Survey {
                 }
                 _ => None,
             });
-            let [shape, file, columns, row, version, owner] = members;
+            let [earlier_shape, declarations, shape, file, columns, row, version, owner] = rest;
             let name = (!selection.is_all()).then_some([version, owner]);
             survey.layout.tables.insert(written.clone(), Table { shape, file, columns, row, name, is_suspect: false });
             let is_as_created = (!partition.is_empty()).then(|| partition == "as created");
-            survey.facts.insert(written, Facts { id, root: (root, from), is_as_created, earlier_shape });
+            survey.facts.insert(written, Facts { id, root: (root, from), is_as_created, earlier_shape, declarations });
         }
         if obstacles.is_empty() {
             return Ok(survey);
@@ -173,6 +178,12 @@ impl Survey {
         Err(CliError::new(Exit::Refused, message))
     }
 
+    /// A value that changes with the number of tables, and with any constraint, default or index.
+    pub fn declarations(&self) -> Vec<[&str; 2]> {
+        let tables = self.layout.tables.values().zip(self.facts.values());
+        tables.map(|(table, facts)| [table.columns.as_str(), facts.declarations.as_str()]).collect()
+    }
+
     /// The suspect tables, each with how to write it after `FROM`. A partition counts as its table.
     pub fn suspects(&self) -> BTreeMap<Name, String> {
         let tables = self.layout.tables.values().zip(self.facts.values());
@@ -194,13 +205,6 @@ impl Survey {
     /// Marks every table as suspect.
     pub fn suspect_all(&mut self) {
         self.layout.tables.values_mut().for_each(|table| table.is_suspect = true);
-    }
-}
-
-impl Layout {
-    /// How many tables and partitions are followed.
-    pub fn count(&self) -> usize {
-        self.tables.len()
     }
 }
 

@@ -35,6 +35,8 @@ pub struct Replay<'a> {
     /// While rows are recounted: the tables of the mapping that have changed since.
     pub(super) touched: Option<BTreeSet<usize>>,
     pub(super) recounts: Schedule,
+    /// The last report of the source's declarations that the schema here lacks.
+    lacks: Option<String>,
     stream: Stream,
     history: History,
     overlap: Overlap,
@@ -58,13 +60,15 @@ impl<'a> Replay<'a> {
         let mut connection = follower.open_connection()?;
         let history = History::continuing(history, lsn, &mut connection)?;
         let survey = follower.first_survey()?;
-        let mapping = follower.mapping()?;
+        let (mapping, lacks) = follower.mapping()?;
+        lacks.iter().for_each(|report| output::print_info(report));
         let [encoding] = follower.psql.row("SELECT current_setting('server_encoding')")?;
         Ok(Replay {
             stream: Stream::start(connection, follower.slot.name())?,
             follower,
             mapping,
             survey,
+            lacks,
             touched: None,
             recounts: Schedule::new(),
             overlap: Overlap::new(&history, lsn, confirmed),
@@ -96,7 +100,15 @@ impl<'a> Replay<'a> {
         }
         self.follow_sequences()?;
         self.report()?;
-        self.stream.close()
+        self.stream.close()?;
+        // This may be the cut-over, after which only the schema here guards the rows.
+        let Some(report) = self.follower.mapping()?.1 else { return Ok(()) };
+        output::print_info(&report);
+        if self.follower.settings.strict {
+            let message = "All earlier commits are imported, but --strict refuses a schema that lacks these.";
+            return Err(CliError::new(Exit::Refused, message));
+        }
+        Ok(())
     }
 
     /// Skips the numbers that the source has given out, also those that no row has kept. The WAL does not show them.
@@ -149,8 +161,14 @@ impl<'a> Replay<'a> {
 
     fn check_layout(&mut self) -> Result<(), CliError> {
         let survey = self.follower.survey()?;
-        if survey.layout.count() != self.survey.layout.count() {
-            self.mapping = self.follower.mapping()?;
+        if survey.declarations() != self.survey.declarations() {
+            let (mapping, lacks) = self.follower.mapping()?;
+            lacks.iter().filter(|_| lacks != self.lacks).for_each(|report| output::print_info(report));
+            self.lacks = lacks;
+            // It may be newer than the survey, so it is taken only for a new partition.
+            if survey.declarations().len() != self.survey.declarations().len() {
+                self.mapping = mapping;
+            }
         }
         self.survey = survey;
         Ok(())

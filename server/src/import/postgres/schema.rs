@@ -103,6 +103,19 @@ pub fn check(client: &Client, source: &SourceSchema, settings: &PostgresOptions)
     Ok(has_tables)
 }
 
+/// A report of the source's defaults, constraints and indexes that a schema lacks; `None` if it has them all.
+pub fn lacks(source: &SourceSchema, here: &Catalog, settings: &PostgresOptions) -> Option<String> {
+    match translation(source, &Catalog::default(), settings).and_then(|it| missing(&it.sdl, here)) {
+        Ok(remarks) => (!remarks.is_empty()).then(|| report(&remarks)),
+        Err(failure) => Some(format!("The schemas cannot be compared. {failure}")),
+    }
+}
+
+fn missing(translated: &str, here: &Catalog) -> Result<Vec<Remark>, CliError> {
+    let invalid = |_| CliError::new(Exit::Refused, "The source's schema cannot be declared. --dry-run writes it.");
+    Ok(lacking(&sdl::declare(translated, None).map_err(invalid)?, here))
+}
+
 /// The catalog of an [`extension`], or else the present one.
 fn extended(sdl: Option<&str>, catalog: &Catalog) -> Catalog {
     sdl.and_then(|sdl| sdl::declare(sdl, None).ok()).unwrap_or_else(|| catalog.clone())
@@ -112,8 +125,7 @@ fn extended(sdl: Option<&str>, catalog: &Catalog) -> Catalog {
 fn remarks(source: &SourceSchema, here: &Catalog, settings: &PostgresOptions) -> Result<Vec<Remark>, CliError> {
     let Translation { sdl, mut remarks } = translation(source, &Catalog::default(), settings)?;
     if settings.restart {
-        let invalid = |_| CliError::new(Exit::Refused, "The source's schema cannot be declared. --dry-run writes it.");
-        remarks.extend(lacking(&sdl::declare(&sdl, None).map_err(invalid)?, here));
+        remarks.extend(missing(&sdl, here)?);
     }
     Ok(remarks)
 }

@@ -67,14 +67,17 @@ impl Follower<'_> {
         })
     }
 
-    /// Maps the source's current tables to the server's.
+    /// Maps the source's current tables to the server's, and describes the declarations that those lack, if any.
     ///
     /// # Errors
     /// When they do not match, or either server fails.
-    pub fn mapping(&self) -> Result<Mapping, CliError> {
+    pub fn mapping(&self) -> Result<(Mapping, Option<String>), CliError> {
         let gone = "The imported tables no longer exist in this database. --follow --restart copies them again.";
-        schema::existing(self.client, &self.declarations()?, self.settings)?
-            .ok_or_else(|| CliError::new(Exit::Refused, gone))
+        let source = self.declarations()?;
+        let mapping = schema::existing(self.client, &source, self.settings)?;
+        let mapping = mapping.ok_or_else(|| CliError::new(Exit::Refused, gone))?;
+        let lacks = schema::lacks(&source, mapping.catalog(), self.settings);
+        Ok((mapping, lacks))
     }
 
     /// Compares the source's tables with the stored layout, and stores theirs.

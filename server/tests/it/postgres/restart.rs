@@ -65,6 +65,22 @@ fn a_strict_restart_refuses_what_the_schema_lacks_and_keeps_the_slot() {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn a_follower_reports_new_declarations_and_strict_refuses_them_at_the_end() {
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run("CREATE TABLE t (id int PRIMARY KEY, a int);");
+    let declarations = "ALTER TABLE t ADD UNIQUE (a), ADD CHECK (a > 0), ALTER a SET DEFAULT 2;";
+    let follower = Follower::following(&postgres, &target, &[]);
+    postgres.run(declarations);
+    follower.after("check (1), default (1), unique key (1).").stop();
+    postgres.run("INSERT INTO t VALUES (1);");
+    Follower::start(&postgres, &target, &["--strict"]).interrupted().end(4, "--strict refuses a schema that lacks");
+    assert_eq!(target.sql("SELECT * FROM t;"), "1|2\n");
+    target.sql(declarations);
+    Follower::following(&postgres, &target, &["--strict"]).stop();
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn long_a_restart_adds_what_the_source_has_gained() {
     let (postgres, target) = (Postgres::start("logical"), Target::start());
     postgres.run(
