@@ -177,6 +177,7 @@ impl Connection {
             3 => "password",
             5 => "md5",
             10 if data.starts_with(b"SCRAM") => "scram-sha-256",
+            7 | 9 => return Err(unsupported("GSSAPI or SSPI: let pg_hba.conf ask for a password or a certificate")),
             _ => return Err(unsupported("this authentication method: use a password or a certificate")),
         };
         let needs_binding = parameters.text("channel_binding").as_deref() == Some("require");
