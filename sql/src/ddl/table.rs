@@ -6,8 +6,7 @@ use super::numbering::Numbering;
 use super::schema::{Entry, Schema, Slot, has_dependents, list};
 use crate::tables::names;
 use sqlparser::ast::{
-    self, AlterTableOperation as Operation, CommentDef, CommentObject, DropBehavior, ObjectName,
-    SqlOption,
+    self, AlterTableOperation as Operation, CommentDef, CommentObject, DropBehavior, ObjectName, SqlOption,
 };
 use vivarium_schema::Input;
 use vivarium_schema::catalog::snake_case;

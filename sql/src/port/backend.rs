@@ -1,8 +1,8 @@
 //! The part of a connection that other threads can access: they can describe it, cancel its statement and end it.
 
 use super::{RunningStatement, Socket, lock};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use vivarium_schema::database::interactive::AdvisoryLock;
 use vivarium_storage::runtime::{self, Instant};

@@ -25,7 +25,8 @@ pub(crate) fn signatures(name: &str) -> Vec<Signature> {
         "pg_sleep" => (&[&[Type::Float8]], Type::Void),
         _ => return super::advisory::signatures(name),
     };
-    let volatile = matches!(name, "set_config" | "clock_timestamp" | "pg_sleep" | "pg_cancel_backend" | "pg_terminate_backend");
+    let volatile =
+        matches!(name, "set_config" | "clock_timestamp" | "pg_sleep" | "pg_cancel_backend" | "pg_terminate_backend");
     let signature =
         |arguments: &&[Type]| Signature { arguments: arguments.to_vec(), returns: Returns::Value(returns), volatile };
     overloads.iter().map(signature).collect()

@@ -15,7 +15,7 @@ use sqlparser::ast;
 use std::rc::Rc;
 use vivarium_schema::ApiError;
 use vivarium_schema::database::interactive::{Interactive, Mode, Query, SchemaEdit, SchemaRefusal, Violation};
-use vivarium_schema::database::{ApplyOptions, Safety};
+use vivarium_schema::database::{ApplyOptions, Error as SchemaError, Safety};
 use vivarium_sql_engine::{Error, Result, SqlState};
 use vivarium_storage::runtime;
 
@@ -199,6 +199,10 @@ impl Session<'_> {
             match source.wait(async |open| Ok(open.change_schema(edit).await))? {
                 Ok(()) => {}
                 Err(SchemaRefusal::TooLarge(reason)) => return Ok(Some(reason)),
+                // No row is the cause: members run an older release, or the database is dropped.
+                Err(SchemaRefusal::Invalid(SchemaError::Refused(reason))) => {
+                    return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, reason));
+                }
                 Err(SchemaRefusal::Invalid(error)) => return Err(of_schema_change(error)),
                 Err(SchemaRefusal::Violated(violation, sentence)) => {
                     let named = match (violation, step.unconvertible.clone()) {

@@ -41,11 +41,12 @@ fn a_session_sees_and_signals_only_those_of_its_key_unless_it_is_an_admins() {
         let token = create_key(&server, &format!("/db/{database}"), Some(&root), &arguments);
         [(); 2].map(|()| server.sign_in(name, database, &token).unwrap())
     };
-    let ([mut app, mut twin], [mut site, mut stranger]) = (pair("app", "staff", "main"), pair("site", "public", "main"));
+    let ([mut app, mut twin], [mut site, mut stranger]) =
+        (pair("app", "staff", "main"), pair("site", "public", "main"));
     let ([mut owner, _], [mut tenant, _]) = (pair("owner", "admin", "main"), pair("app2", "admin", "other"));
     let users = "SELECT usename FROM pg_stat_activity WHERE usename IN ('app', 'site') ORDER BY 1";
-    let [end_twin, end_stranger] =
-        [&mut twin, &mut stranger].map(|each| format!("SELECT pg_terminate_backend({})", each.rows("SELECT pg_backend_pid()")));
+    let [end_twin, end_stranger] = [&mut twin, &mut stranger]
+        .map(|each| format!("SELECT pg_terminate_backend({})", each.rows("SELECT pg_backend_pid()")));
     let seen = [&mut app, &mut site, &mut owner, &mut tenant].map(|each| each.rows(users));
     assert_eq!(seen, ["app app", "site", "app app site site", ""]);
 

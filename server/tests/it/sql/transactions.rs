@@ -179,7 +179,8 @@ fn of_two_takers_of_a_job_one_commits_and_the_other_gets_the_next() {
     let server = SqlServer::start();
     let mut first = server.session("CREATE TABLE jobs (id int PRIMARY KEY); INSERT INTO jobs VALUES (1), (2)");
     let mut second = server.session("SELECT id FROM jobs FOR SHARE NOWAIT");
-    let take = "DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id";
+    let take =
+        "DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id";
     assert_eq!([&mut first, &mut second].map(|taker| taker.rows(&format!("BEGIN; {take}"))), ["1", "1"]);
     first.run("COMMIT");
     second.fails("COMMIT", "40001");

@@ -65,7 +65,9 @@ fn identity(parameters: &Parameters, provider: &CryptoProvider) -> Result<Option
         let key = PrivateKeyDer::from_pem_file(&key).ok().or_else(|| std::fs::read(&key).ok()?.try_into().ok());
         provider.key_provider.load_private_key(key?).ok()
     });
-    let key = key.ok_or_else(|| unsupported("this sslkey: it needs a file with a key that is not encrypted, as `openssl pkey` writes one"))?;
+    let key = key.ok_or_else(|| {
+        unsupported("this sslkey: it needs a file with a key that is not encrypted, as `openssl pkey` writes one")
+    })?;
     Ok(Some(CertifiedKey::new(read(&file)?, key)))
 }
 
