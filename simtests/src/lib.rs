@@ -4,6 +4,7 @@
 //! seed.
 
 pub mod answer;
+pub mod application;
 #[cfg(madsim)]
 pub mod audit;
 pub mod check;

@@ -1,5 +1,6 @@
 //! The result of a run. Only `pass` is green; a run that exercised too little or did not finish is not.
 
+use crate::application::Record;
 use crate::check::Violation;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -129,6 +130,9 @@ pub struct Report {
     pub marks: BTreeMap<String, u64>,
     /// Planted bugs that were reached.
     pub mutants: BTreeMap<String, u64>,
+    /// What the run of an application recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<Record>,
 }
 
 impl Report {
@@ -146,6 +150,7 @@ impl Report {
             last: Vec::new(),
             marks: BTreeMap::new(),
             mutants: BTreeMap::new(),
+            application: None,
         }
     }
 }

@@ -108,6 +108,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
         last: if passed { Vec::new() } else { trace::last() },
         marks: runtime::marks().into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
         mutants: runtime::reached(),
+        application: None,
     }
 }
 

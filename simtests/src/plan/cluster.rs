@@ -232,12 +232,17 @@ pub fn draw(profile: Profile, seed: u64, bursts: &Bursts) -> Option<Cluster> {
                 membership,
             }
         }
+        Profile::Application => {
+            let mut on = || rng.chance(1, 2);
+            FaultKinds { partitions: on(), crashes: on(), pauses: on(), calls: on(), ..FaultKinds::default() }
+        }
         Profile::Found => FaultKinds { messages: rng.chance(1, 3), ..FaultKinds::default() },
         Profile::Mix | Profile::Calm | Profile::Crash | Profile::Disk => return None,
     };
     let nodes = match profile {
         Profile::Partition | Profile::Recover => *rng.pick(&[3, 3, 5]),
         Profile::ClusterDisk | Profile::Rot | Profile::Machine => *rng.pick(&[3, 3, 3, 4, 5]),
+        Profile::Application => 3,
         Profile::Found => *rng.pick(&[2, 3, 3, 3, 3, 5]),
         Profile::Shards | Profile::Procedures => *rng.pick(&[4, 4, 4, 5, 5, 6, 7]),
         Profile::Membership => *rng.pick(&[1, 2, 3, 3, 3, 4]),

@@ -14,6 +14,7 @@ pub use founding::{FaultKind, Founding, FoundingFault, Stage};
 pub use procedure::Procedure;
 pub use sharding::{Sharding, ShardingKnobs};
 
+use crate::application::ApplicationPlan;
 use crate::defaults::is_default;
 use crate::nemesis::disk::draw_io_fault;
 use crate::nemesis::{Fault, NodeFault};
@@ -76,6 +77,8 @@ pub enum Profile {
     Procedures,
     /// Several nodes; each kind of fault is on or off.
     Cluster,
+    /// What applications meet: three nodes, crashes, partitions, pauses, and lost or late requests and answers.
+    Application,
 }
 
 impl Profile {
@@ -95,6 +98,7 @@ impl Profile {
             | Profile::Found
             | Profile::Shards
             | Profile::Procedures
+            | Profile::Application
             | Profile::Cluster => true,
         }
     }
@@ -199,6 +203,9 @@ pub struct Plan {
     /// The clients.
     #[serde(default, skip_serializing_if = "is_default")]
     pub clients: Vec<Client>,
+    /// An application's flows, in place of `clients`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<ApplicationPlan>,
 }
 
 /// What the command line may set.
@@ -284,6 +291,7 @@ impl Plan {
             cluster,
             node_faults,
             clients,
+            application: None,
         }
     }
 
@@ -352,6 +360,8 @@ fn draw_knobs(profile: Profile, workload: Workloads, rng: &mut Rng) -> Knobs {
     match profile {
         // Rows that are kept in memory do not rot.
         Profile::Rot => Knobs { memtable_bytes: 1 << 10, cache_bytes: 16 << 10, maintain_ms: 5, ..drawn },
+        // Flushes and compactions take time, and find no bug of an application.
+        Profile::Application => Knobs { memtable_bytes: 4 << 20, log_cache_bytes: 1 << 20, ..drawn },
         _ => drawn,
     }
 }

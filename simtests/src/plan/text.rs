@@ -1,6 +1,7 @@
 //! Writes a plan as compact TOML: one step or fault per line, inline tables, dotted keys, long values wrapped.
 
 use super::Plan;
+use crate::application::{ApplicationPlan, Source};
 use serde_json::{Map, Value};
 
 /// Arrays and long strings wrap at this column. TOML 1.0 allows a line break nowhere else in a value.
@@ -14,6 +15,7 @@ pub(super) fn print(plan: &Plan) -> String {
         unreachable!("a plan is a struct of plain data")
     };
     let (cluster, clients) = (fields.shift_remove("cluster"), fields.shift_remove("clients"));
+    fields.shift_remove("application");
     let mut writer = Writer { text: String::new(), width: WIDTH };
     writer.section("", &fields);
     if let Some(Value::Object(cluster)) = &cluster {
@@ -21,6 +23,9 @@ pub(super) fn print(plan: &Plan) -> String {
     }
     for client in clients.iter().filter_map(Value::as_array).flatten().filter_map(Value::as_object) {
         writer.section("\n[[clients]]\n", client);
+    }
+    if let Some(application) = &plan.application {
+        writer.application(application);
     }
     writer.text
 }
@@ -49,6 +54,34 @@ impl Writer {
             }
             self.text += "\n";
         }
+    }
+
+    /// Writes the files last, each as it is, so that they can be read and edited.
+    fn application(&mut self, application: &ApplicationPlan) {
+        let Ok(Value::Object(mut fields)) = serde_json::to_value(application) else {
+            unreachable!("a plan is a struct of plain data")
+        };
+        fields.retain(|key, _| key != "files" && key != "migration");
+        self.section("\n[application]\n", &fields);
+        for file in &application.files {
+            self.source("\n[[application.files]]\n", file);
+        }
+        if let Some(migration) = &application.migration {
+            self.text += &format!("\n[application.migration]\nat_ms = {}\n", migration.at_ms);
+            self.source("\n[application.migration.schema]\n", &migration.schema);
+        }
+    }
+
+    fn source(&mut self, header: &str, Source { name, text }: &Source) {
+        self.text.extend([header, "name = "]);
+        self.scalar(&name.as_str().into());
+        self.text += "\ntext = ";
+        if text.contains("'''") || text.chars().any(|c| c.is_control() && c != '\n' && c != '\t') {
+            self.scalar(&text.as_str().into());
+        } else {
+            self.text.extend(["'''\n", text, "'''"]);
+        }
+        self.text += "\n";
     }
 
     /// Writes `key = value`; a table of one field becomes a dotted key.

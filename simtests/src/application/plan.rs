@@ -1,0 +1,60 @@
+//! The part of a plan that runs an application: its files, and the flows of its clients.
+//!
+//! A flow depends on no other entry, so the minimiser may remove any of them.
+
+use crate::defaults::is_default;
+use serde::{Deserialize, Serialize};
+
+/// The default length of an application's run, in virtual seconds.
+pub const TIME_S: u64 = 30;
+/// The longest one.
+pub const TIME_S_MAX: u64 = 300;
+
+/// A file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    /// Its name in messages.
+    pub name: String,
+    /// Its contents.
+    pub text: String,
+}
+
+/// What the clients of an application do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApplicationPlan {
+    /// Accepted findings: a checker, or `checker:operation`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub allow: Vec<String>,
+    /// The flows of all clients, by their start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub flows: Vec<PlannedFlow>,
+    /// The schema and the workload.
+    pub files: Vec<Source>,
+    /// A schema change during the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<Migration>,
+}
+
+/// The schema change of `--migrate`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Migration {
+    /// Virtual milliseconds after the clients began.
+    pub at_ms: u64,
+    /// The next schema.
+    pub schema: Source,
+}
+
+/// One run of one flow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedFlow {
+    /// Its client, from 1. A client runs one flow at a time.
+    pub client: u64,
+    /// The flow's name in the files.
+    pub name: String,
+    /// The earliest start, in virtual microseconds after the clients began.
+    pub at_micros: u64,
+    /// The longest pause between two steps.
+    pub pause_micros: u64,
+    /// Seeds its values, its choice of nodes and the fates of its calls.
+    pub stream: u64,
+}

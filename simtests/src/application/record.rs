@@ -1,0 +1,230 @@
+//! What a run of an application recorded: its steps, the verdicts of its invariants, and what the checkers found.
+//!
+//! Times are virtual microseconds since the run began, as in the timeline. Steps are referred to by their index in
+//! [`Record::steps`].
+
+use crate::check::Violation;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+/// The checkers whose findings are the application's.
+pub const APPLICATION_CHECKERS: [&str; 6] =
+    ["invariant", "expect", "lost-update", "duplicate", "stale-read", "migration"];
+/// The checker that reports files which are valid but cannot be run.
+pub const INPUT: &str = "input";
+
+/// One run of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    /// When the set-up was done and the clients began.
+    pub began_micros: u64,
+    /// Every step of the workload in file order, also those that this run did not reach.
+    pub operations: Vec<OperationCounts>,
+    /// The steps that clients reached, in the order in which they began.
+    pub steps: Vec<StepRecord>,
+    /// Every invariant, in file order.
+    pub invariants: Vec<InvariantRecord>,
+    /// The schema change of `--migrate`, once it has begun.
+    pub migration: Option<MigrationRecord>,
+    /// The first finding of each checker and subject, the gravest first. The first that is not allowed is the verdict.
+    pub findings: Vec<Finding>,
+}
+
+/// How the runs of one step of the workload ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OperationCounts {
+    /// The name of the operation.
+    pub name: String,
+    /// The name of its flow.
+    pub flow: String,
+    /// Where it is declared, as `file:line`.
+    pub location: String,
+    /// How often it was answered without an error.
+    pub succeeded: u64,
+    /// How often its `if` was false.
+    pub skipped: u64,
+    /// Its refusals, by error code.
+    pub refusals: BTreeMap<String, Refusals>,
+}
+
+/// The refusals of an operation with one code.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refusals {
+    /// How many.
+    pub count: u64,
+    /// The message of the first.
+    pub message: String,
+}
+
+/// One step of one planned flow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepRecord {
+    /// The index of its flow in the plan.
+    pub flow: usize,
+    /// Its client, from 1.
+    pub client: u64,
+    /// The name of the operation.
+    pub operation: String,
+    /// What kind of operation it is.
+    pub kind: StepKind,
+    /// Who sent it: `admin`, a role, or a role and a user, as in `user 2`.
+    pub caller: String,
+    /// When the client reached it.
+    pub begun_micros: u64,
+    /// When the client went on.
+    pub ended_micros: u64,
+    /// Its variables.
+    pub variables: Map<String, Value>,
+    /// What it exported.
+    pub exports: Map<String, Value>,
+    /// How it ended for its client.
+    pub outcome: Outcome,
+    /// Each time that it was sent; for a subscription, each message.
+    pub attempts: Vec<Attempt>,
+}
+
+/// The three kinds of GraphQL operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepKind {
+    /// A query.
+    Query,
+    /// A mutation.
+    Mutation,
+    /// A live query or a change stream.
+    Subscription,
+}
+
+/// How a step or an attempt ended, as the client saw it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "outcome")]
+pub enum Outcome {
+    /// Answered without an error.
+    Succeeded {
+        /// The version that it read or committed.
+        version: u64,
+    },
+    /// Answered with an error that says that nothing was written.
+    Refused {
+        /// The code of the first error.
+        code: String,
+        /// Its message.
+        message: String,
+    },
+    /// The client cannot tell whether it was executed.
+    Unknown {
+        /// Why, as in `the answer was lost`.
+        reason: String,
+    },
+    /// Its `if` was false, so it was not sent.
+    Skipped,
+}
+
+/// One request of a step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    /// The machine that it was sent to, from 1.
+    pub node: u64,
+    /// When it was sent.
+    pub begun_micros: u64,
+    /// When it was answered, or the client gave up.
+    pub ended_micros: u64,
+    /// What the client saw.
+    pub outcome: Outcome,
+    /// The version of the commit that it made, whatever the client saw. A repeat under one key makes none.
+    pub committed: Option<u64>,
+}
+
+/// What one invariant was after the commits of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvariantRecord {
+    /// The name of its query.
+    pub name: String,
+    /// Where it is declared, as `file:line`.
+    pub location: String,
+    /// How many commits it was checked after.
+    pub commits: u64,
+    /// False if every answer was empty: nothing but nulls, empty lists and counts of 0.
+    pub saw_data: bool,
+    /// The commits at which its verdict changed. It holds before the first, so the first is a failure.
+    pub verdicts: Vec<InvariantVerdict>,
+}
+
+/// A commit after which an invariant became false, or true again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InvariantVerdict {
+    /// Whether it holds from here on.
+    pub holds: bool,
+    /// The version of the commit.
+    pub version: u64,
+    /// When it was committed, as nearly as that is known.
+    pub micros: u64,
+    /// The step that committed; none for the migration.
+    pub step: Option<usize>,
+    /// The caller whose answers these are, as in [`StepRecord::caller`].
+    pub caller: String,
+    /// The answer before the commit.
+    pub before: Value,
+    /// The answer after it.
+    pub after: Value,
+}
+
+/// The schema change of `--migrate`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MigrationRecord {
+    /// When it was first sent.
+    pub begun_micros: u64,
+    /// When it was known to be applied or refused.
+    pub ended_micros: Option<u64>,
+    /// Why it was refused.
+    pub refusal: Option<String>,
+}
+
+/// Something that a checker of applications found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    /// One of [`APPLICATION_CHECKERS`], [`INPUT`], or a checker of Vivarium.
+    pub checker: String,
+    /// The invariant or the operation that it is about. `--allow CHECKER:SUBJECT` accepts it.
+    pub subject: String,
+    /// Where that is declared, as `file:line`; for [`INPUT`], `file:line:column`.
+    pub location: String,
+    /// What is wrong, as in `499 + 3 is not 500` or `product.stock was 498 by then`.
+    pub message: String,
+    /// The step that it happened at.
+    pub step: Option<usize>,
+    /// Other steps that take part: the read and the overwritten write of a lost update, the write that a read missed.
+    pub related: Vec<usize>,
+    /// `--allow` accepts it, so it does not fail the run.
+    pub is_allowed: bool,
+}
+
+/// Whose fault a finding is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Blame {
+    /// A bug of the application.
+    Application,
+    /// The files cannot be run as they are.
+    Input,
+    /// A fault of the database or of the simulator.
+    Vivarium,
+}
+
+impl Blame {
+    /// Whose fault the findings of a checker are.
+    pub fn of(checker: &str) -> Blame {
+        match checker {
+            INPUT => Blame::Input,
+            _ if APPLICATION_CHECKERS.contains(&checker) => Blame::Application,
+            _ => Blame::Vivarium,
+        }
+    }
+}
+
+impl Finding {
+    /// The finding as the verdict of a run. Its class is the subject, so that the minimiser keeps to this finding.
+    pub fn violation(&self) -> Violation {
+        Violation::new(&self.checker, &self.subject, format!("{}: {}", self.location, self.message))
+    }
+}
