@@ -315,7 +315,9 @@ impl Type {
             ["information_schema", "sql_identifier"] => Some(Type::Name),
             ["information_schema", "character_data" | "yes_or_no"] => Some(Type::Varchar),
             ["information_schema", "cardinal_number"] => Some(Type::Int4),
-            [name @ ("inet" | "cidr" | "macaddr" | "money" | "xml" | "timetz" | "jsonpath")] => {
+            [name] | ["pg_catalog", name]
+                if Self::from_name(name).is_none() && LACKING.split(' ').any(|it| it == name) =>
+            {
                 return Err(Error::unsupported(format_args!("type {name}")));
             }
             [name] | ["pg_catalog", name] => Self::from_name(name),
@@ -326,6 +328,12 @@ impl Type {
         })
     }
 }
+
+/// PostgreSQL's types that values can have, and that do not exist here.
+const LACKING: &str = "aclitem bit box cid cidr circle datemultirange daterange inet int4multirange int4range \
+    int8multirange int8range jsonpath line lseg macaddr macaddr8 money nummultirange numrange path pg_lsn pg_snapshot \
+    point polygon refcursor regcollation regconfig regdictionary regoper regoperator regprocedure regrole tid timetz \
+    tsmultirange tsquery tsrange tstzmultirange tstzrange tsvector txid_snapshot varbit xid xid8 xml";
 
 impl Display for Type {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

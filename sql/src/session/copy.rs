@@ -140,6 +140,10 @@ impl Session<'_> {
             let (row, mut fields, mut bytes) = (row?, Vec::new(), 0);
             for (value, column) in row.iter().zip(&query.columns) {
                 let text = (!value.is_null()).then(|| value.to_text(column.ty, source)).transpose()?;
+                if text.as_ref().is_some_and(|text| text.contains('\0')) {
+                    let error = Error::unsupported(format_args!("copying the character NUL in \"{}\"", column.name));
+                    return Err(error.with_hint("PostgreSQL cannot load it. Replace the value.").into());
+                }
                 bytes += text.as_ref().map_or(0, String::len);
                 if bytes > ROW_BYTES_MAX {
                     return Err(Error::new(

@@ -133,11 +133,10 @@ fn values_come_back_as_they_were_written() {
 #[test]
 fn what_no_field_holds_is_refused() {
     let cases = [
-        ("Float", "NaN", "22003"),
-        ("Float", "Infinity", "22003"),
-        ("DateTime", "infinity", "22008"),
-        ("Date", "-infinity", "22008"),
-        ("Duration", "1 month", "22015"),
+        ("Float", "NaN", "0A000"),
+        ("Float", "Infinity", "0A000"),
+        ("DateTime", "infinity", "0A000"),
+        ("Date", "-infinity", "0A000"),
         ("Mood", "SO", "22P02"),
     ];
     for (field, text, code) in cases {

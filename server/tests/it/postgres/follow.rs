@@ -28,6 +28,26 @@ fn traffic(n: usize) -> String {
 
 #[test]
 #[ignore = "needs PostgreSQL"]
+fn spellings_and_both_kinds_of_null_are_copied_and_followed() {
+    use crate::sql::values::{READ, ROWS, SPANS};
+    let (postgres, target) = (Postgres::start("logical"), Target::start());
+    postgres.run(&format!("{SPANS}; {ROWS};"));
+    let follower = Follower::following(&postgres, &target, &[]);
+    assert_eq!(target.sql(READ), postgres.run(READ));
+    // The long text is not sent again when its row gets another key.
+    postgres.run(
+        "UPDATE spans SET span = '1 day 12:00', doc = NULL WHERE id = 1;
+        UPDATE spans SET span = '36 hours', docb = 'null',
+            doc = (SELECT json_agg(md5(n::text)) FROM generate_series(1, 300) AS n) WHERE id = 3;",
+    );
+    await_that("the rows are equal", || target.sql(READ) == postgres.run(READ));
+    postgres.run("UPDATE spans SET id = 4 WHERE id = 3;");
+    follower.stop();
+    assert_eq!(target.sql(READ), postgres.run(READ));
+}
+
+#[test]
+#[ignore = "needs PostgreSQL"]
 fn long_a_follower_that_is_killed_under_writes_loses_and_doubles_nothing() {
     let (mut postgres, target, is_done) = (Postgres::with_shop(), Target::start(), AtomicBool::new(false));
     let position = || position(&target);

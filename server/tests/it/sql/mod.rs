@@ -21,6 +21,7 @@ mod settings;
 mod sign_in;
 mod transactions;
 mod undrop;
+pub mod values;
 mod write_statements;
 mod writes;
 

@@ -6,6 +6,9 @@ use crate::{
     plan::{Aggregate, Expr, Invocation, Op, Window},
 };
 
+/// The hidden columns that every table has in PostgreSQL.
+const SYSTEM_COLUMNS: [&str; 6] = ["cmax", "cmin", "ctid", "tableoid", "xmax", "xmin"];
+
 /// An expression over the row of an outer scope, and that scope's position.
 pub(super) type Capture = (usize, Expr);
 
@@ -192,8 +195,11 @@ impl Binder<'_> {
     /// Resolves `column`, `relation.column` or `schema.relation.column`; or `relation`, for its whole row.
     pub(super) fn column(&mut self, path: &[String]) -> Result<Typed> {
         let (name, qualifier) = path.split_last().ok_or_else(|| Error::syntax("a name is empty"))?;
-        let missing =
-            || Error::new(SqlState::UNDEFINED_COLUMN, format!("column \"{}\" does not exist", path.join(".")));
+        let is_system = SYSTEM_COLUMNS.contains(&name.as_str()) && self.scopes.iter().any(|it| !it.visible.is_empty());
+        let missing = || match is_system {
+            true => Error::unsupported(format_args!("the system column {name}")),
+            false => Error::new(SqlState::UNDEFINED_COLUMN, format!("column \"{}\" does not exist", path.join("."))),
+        };
         if !qualifier.is_empty() {
             let (level, relation) = self.relation(qualifier)?;
             return self.scopes[level]

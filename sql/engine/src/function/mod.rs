@@ -7,6 +7,7 @@ mod datetime;
 mod format;
 mod json;
 mod json_text;
+mod lacking;
 mod number;
 mod overload;
 mod pattern;

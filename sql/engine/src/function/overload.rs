@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use super::{Body, Callee, TABLES};
+use super::{Body, Callee, TABLES, lacking};
 use crate::{
     Column, DataSource, Error, Result, Returns, Signature, SqlState, Type,
     bind::common_type,
@@ -65,12 +65,16 @@ pub(crate) fn resolve(name: &str, types: &[Type], source: &dyn DataSource) -> Re
         [left, right] if is_operator => format!("operator {left} {name} {right}"),
         _ => format!("{} {name}({})", if is_operator { "operator" } else { "function" }, names.join(", ")),
     };
+    let is_unknown = hosted.is_empty() && !OVERLOADS.contains_key(name);
     match best {
         Some((_, callee)) if untyped && !callee.types[0].is_string() => {
             Err(Error::new(SqlState::AMBIGUOUS_FUNCTION, format!("{call} is not unique"))
                 .with_hint("Cast one of the operands."))
         }
         Some((_, callee)) => Ok(Arc::new(callee)),
+        None if is_unknown && lacking::has_name(name) || lacking::has_overload(name, types) => {
+            Err(Error::unsupported(&call).with_hint("See the SQL reference for the functions that Vivarium has."))
+        }
         None if name == "last_insert_id" => {
             Err(Error::new(SqlState::UNDEFINED_FUNCTION, format!("{call} does not exist"))
                 .with_hint("Use INSERT ... RETURNING."))

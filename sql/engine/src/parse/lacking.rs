@@ -1,9 +1,9 @@
 //! PostgreSQL's statements and clauses that the parser cannot read. They are refused, and not called syntax errors.
 
-use sqlparser::tokenizer::{Token, TokenWithSpan};
+use sqlparser::tokenizer::{Token, TokenWithSpan, TokenizerError};
 
 use super::token_rewrite::is;
-use crate::{Error, hint};
+use crate::{Error, Result, hint};
 
 /// The first words of the statements that a pattern applies to (empty for all), the pattern, and a hint at an alternative.
 /// A pattern has alternatives for each token, `_` for any token, and `^` for the start of the statement.
@@ -122,6 +122,26 @@ pub(super) fn refusal(tokens: &[TokenWithSpan], at: usize) -> Option<Error> {
             Some(hint.iter().fold(error, |error, hint| error.with_hint(*hint)))
         })
     })
+}
+
+/// Refuses `U&"..."`, which would be read as an operator between two columns. The tokens include spaces.
+pub(super) fn refuse_escaped_names(tokens: &[TokenWithSpan]) -> Result<()> {
+    let is_escaped = |three: &[TokenWithSpan]| {
+        three[1].token == Token::Ampersand
+            && is(three.first(), "u")
+            && matches!(&three[2].token, Token::Word(word) if word.quote_style.is_some())
+    };
+    if tokens.windows(3).any(is_escaped) {
+        return Err(Error::unsupported("a name with Unicode escapes").with_hint("Write the characters themselves."));
+    }
+    Ok(())
+}
+
+/// The refusal of a character that `U&'...'` writes as a surrogate pair.
+pub(super) fn surrogate(error: &TokenizerError) -> Option<Error> {
+    let code = u32::from_str_radix(error.message.strip_prefix("Invalid unicode character: ")?, 16).ok()?;
+    let refusal = || Error::unsupported("a surrogate pair in an escape").with_hint("Write it as \\+01F600.");
+    (0xD800..0xDC00).contains(&code).then(refusal)
 }
 
 fn find<'t>(statement: &'t [TokenWithSpan], pattern: &[&str]) -> Option<&'t [TokenWithSpan]> {

@@ -145,8 +145,10 @@ fn tokenize(dialect: &dyn Dialect, text: &str) -> Result<Vec<TokenWithSpan>> {
     if text.len() > TEXT_BYTES_MAX || (2 * TOKENS_MAX..text.len()).step_by(2 * TOKENS_MAX).any(is_dense) {
         return Err(too_long());
     }
-    let mut tokens =
-        Tokenizer::new(dialect, text).tokenize_with_location().map_err(|error| from_parser(error.into()))?;
+    let mut tokens = Tokenizer::new(dialect, text)
+        .tokenize_with_location()
+        .map_err(|error| lacking::surrogate(&error).unwrap_or_else(|| from_parser(error.into())))?;
+    lacking::refuse_escaped_names(&tokens)?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
     let is_heavy = |token: &&TokenWithSpan| {
         token.token == Token::SemiColon || mentions(std::slice::from_ref(token), &[Keyword::SELECT, Keyword::VALUES])

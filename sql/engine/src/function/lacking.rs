@@ -1,0 +1,29 @@
+//! Tells a call that PostgreSQL would answer, which is refused with 0A000, from one that is wrong there too.
+
+use crate::Type;
+use crate::value::cast::{Coercion, coercion};
+
+/// A line for each name, after the comments.
+const POSTGRESQL: &str = include_str!("postgresql.txt");
+
+/// Whether PostgreSQL has a function or an operator of this name.
+pub(super) fn has_name(name: &str) -> bool {
+    overloads(name).is_some()
+}
+
+/// Whether it has an overload for these arguments, among those whose parameters all have types of ours.
+pub(super) fn has_overload(name: &str, types: &[Type]) -> bool {
+    let takes = |(parameter, given): (&&str, &Type)| {
+        Type::from_name(parameter)
+            .is_some_and(|ty| ty != Type::Record && coercion(*given, ty) == Some(Coercion::Implicit))
+    };
+    overloads(name).into_iter().flat_map(|overloads| overloads.split(' ')).any(|overload| {
+        let parameters = Vec::from_iter(overload.split(',').filter(|parameter| *parameter != "-"));
+        parameters.len() == types.len() && parameters.iter().zip(types).all(takes)
+    })
+}
+
+fn overloads(name: &str) -> Option<&'static str> {
+    let mut lines = POSTGRESQL.lines().filter(|line| !line.starts_with("--"));
+    lines.find_map(|line| line.split_once(' ').filter(|(own, _)| *own == name).map(|(_, overloads)| overloads))
+}
