@@ -1,11 +1,11 @@
 //! Joins. The left side is streamed in order; the right side is hashed, either entirely or for a batch of keys.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::VecDeque,
     sync::Arc,
 };
 
-use super::{Env, Pushdown, Reservation, Stream, optional, pushdown::one_of};
+use super::{Env, Pushdown, Reservation, Stream, hash_table::HashTable, optional, pushdown::one_of};
 use crate::{
     Filter, Result, Row, Value,
     plan::{FETCH_COST, Join, JoinKind, JoinMethod, KEY_COST},
@@ -20,6 +20,8 @@ pub(super) const BATCH_BYTES_MAX: usize = 4 << 20;
 pub(super) const LOOKUPS_MIN: u64 = 200;
 /// An index join changes to a hash join only if that takes at most this part of the memory that is left.
 const MEMORY_SHARE: usize = 2;
+/// What a hashed row takes besides its values: its links, and its part of the spare room.
+const ENTRY_BYTES: usize = 48;
 
 impl Env {
     pub(super) fn join(&self, join: &Arc<Join>, seed: &[Value], pushdown: &Pushdown) -> Result<Stream> {
@@ -39,8 +41,8 @@ impl Env {
             batch_rows: BATCH_ROWS_MIN,
             lookup_cost: 0,
             may_hash: true,
-            right: Vec::new(),
-            chains: HashMap::new(),
+            right: HashTable::default(),
+            matched: Vec::new(),
             complete: false,
             memory,
             probe: None,
@@ -78,21 +80,14 @@ struct HashJoin {
     lookup_cost: u64,
     /// False once an index join has failed to hash its right side.
     may_hash: bool,
-    right: Vec<Entry>,
-    /// The first and the last entry of each key.
-    chains: HashMap<Row, (usize, usize)>,
+    /// The keys of right rows, and the values of the join's slots.
+    right: HashTable,
+    /// In a full join, whether each right row has been paired.
+    matched: Vec<bool>,
     /// Whether `right` holds the whole right side.
     complete: bool,
     memory: Reservation,
     probe: Option<Probe>,
-}
-
-struct Entry {
-    /// The values of the join's slots.
-    values: Row,
-    /// The next entry with the same key.
-    next: Option<usize>,
-    matched: bool,
 }
 
 /// The left row that is being paired.
@@ -112,7 +107,7 @@ impl HashJoin {
                 self.read_left()?;
             }
             let Some((row, key)) = self.waiting.pop_front() else { return self.unmatched_right() };
-            self.probe = Some(Probe { row, next: self.chains.get(&key).map(|chain| chain.0), matched: false });
+            self.probe = Some(Probe { row, next: self.right.first(&key), matched: false });
         }
     }
 
@@ -120,11 +115,13 @@ impl HashJoin {
         let Some(mut probe) = self.probe.take() else { return Ok(None) };
         while let Some(at) = probe.next {
             self.env.context.step()?;
-            let entry = &mut self.right[at];
-            probe.next = entry.next;
-            self.join.slots.iter().zip(&entry.values).for_each(|(slot, value)| probe.row[*slot] = value.clone());
+            probe.next = self.right.after(at);
+            self.place(at, &mut probe.row);
             if self.env.holds(&self.join.conditions, &probe.row)? {
-                (probe.matched, entry.matched) = (true, true);
+                probe.matched = true;
+                if let Some(matched) = self.matched.get_mut(at) {
+                    *matched = true;
+                }
                 return Ok(Some(if probe.next.is_some() { self.probe.insert(probe).row.clone() } else { probe.row }));
             }
         }
@@ -159,17 +156,16 @@ impl HashJoin {
             return Ok(());
         }
         let (result, cost) = self.env.clone().metered(|| self.read_right(Some((key, slot, keys)), usize::MAX));
-        self.lookup_cost += cost.max(self.right.len() as u64 * FETCH_COST);
+        self.lookup_cost += cost.max(self.right.count() as u64 * FETCH_COST);
         result
     }
 
     /// Hashes the right side: all of it, or only the rows in which a key, which reads a slot, has one of the `wanted`
     /// values. Beyond `bytes_max` it stops, and the right side is not complete.
     fn read_right(&mut self, wanted: Option<(usize, usize, Row)>, bytes_max: usize) -> Result<()> {
-        self.right.clear();
-        self.chains.clear();
+        self.right = HashTable::new(self.join.right_keys.len(), self.join.slots.len(), self.env.context.source.now());
         self.memory.release();
-        let mut pushdown = self.pushdown.clone();
+        let (mut pushdown, mut key) = (self.pushdown.clone(), Row::new());
         pushdown.filters.extend(wanted.clone().map(|(_, slot, keys)| Filter::In(slot, keys)));
         for row in self.env.open(&self.join.right, &self.seed, pushdown)? {
             let mut row = row?;
@@ -181,19 +177,15 @@ impl HashJoin {
             {
                 continue;
             }
-            let key = self.env.evaluate_all(&self.join.right_keys, &row)?;
-            let values: Row = self.join.slots.iter().map(|slot| std::mem::take(&mut row[*slot])).collect();
-            self.memory.grow(size_of::<Entry>() + row_size(&key) + row_size(&values))?;
-            let at = self.right.len();
-            if !key.iter().any(Value::is_null) {
-                let chain = self.chains.entry(key).or_insert((at, at));
-                if let Some(last) = self.right.get_mut(std::mem::replace(&mut chain.1, at)) {
-                    last.next = Some(at);
-                }
-            }
-            self.right.push(Entry { values, next: None, matched: false });
+            self.env.evaluate_into(&self.join.right_keys, &row, &mut key)?;
+            let values = self.join.slots.iter().map(|slot| std::mem::take(&mut row[*slot]));
+            self.memory.grow(ENTRY_BYTES + row_size(self.right.push(&key, values)))?;
         }
+        self.right.link();
         self.complete = wanted.is_none();
+        if self.join.kind == JoinKind::Full {
+            self.matched = vec![false; self.right.count()];
+        }
         Ok(())
     }
 
@@ -204,10 +196,18 @@ impl HashJoin {
         if !self.complete {
             self.read_right(None, usize::MAX)?;
         }
-        Ok(std::iter::from_fn(|| self.right.pop()).find(|entry| !entry.matched).map(|entry| {
-            let mut row = self.seed.clone();
-            self.join.slots.iter().zip(entry.values).for_each(|(slot, value)| row[*slot] = value);
-            row
-        }))
+        while let Some(is_matched) = self.matched.pop() {
+            if !is_matched {
+                let mut row = self.seed.clone();
+                self.place(self.matched.len(), &mut row);
+                return Ok(Some(row));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Copies the values of a right row to their slots.
+    fn place(&self, at: usize, row: &mut Row) {
+        self.join.slots.iter().zip(self.right.values(at)).for_each(|(slot, value)| row[*slot] = value.clone());
     }
 }

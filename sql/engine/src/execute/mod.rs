@@ -7,6 +7,7 @@ mod evaluate;
 mod explain;
 mod filter;
 mod frame;
+mod hash_table;
 mod join;
 mod prefetch;
 mod pushdown;
