@@ -7,6 +7,7 @@ in POSTGRES_BIN. Installs the data generator from PyPI into a temporary environm
 
 import argparse
 import itertools
+import math
 import re
 import subprocess
 import sys
@@ -26,6 +27,8 @@ ROWS_PER_COPY = 10_000
 # The targets: CPU time as a multiple of PostgreSQL's, and its growth as a multiple of the growth of the rows.
 RATIO_MAX, GROWTH_MAX = 10, 1.5
 IDLE_CPU_MS_MAX, IDLE_WAIT_SECONDS_MAX = 50, 120
+# Parallel workers would spend CPU time in other processes.
+POSTGRES_SETTINGS = "SET max_parallel_workers_per_gather = 0; SET jit = off; SET work_mem = '64MB';"
 END = "end of the answer"
 
 
@@ -54,8 +57,10 @@ class Session:
         return time.clock_gettime(~self.pid << 3 | 2) * 1000
 
     def measure(self, query: str) -> tuple[float, list[str]]:
-        before, rows = self.cpu_ms(), self.run(query)
-        return self.cpu_ms() - before, rows
+        """The lesser CPU time of two runs in a row, of which the second has warm caches, and the answer."""
+        began, _ = self.cpu_ms(), self.run(query)
+        between, rows = self.cpu_ms(), self.run(query)
+        return min(between - began, self.cpu_ms() - between), rows
 
     def wait_until_idle(self) -> None:
         """Compactions follow a load, and their CPU time would count for the queries."""
@@ -75,10 +80,20 @@ class Session:
 
 
 @dataclass
+class Scale:
+    """Both databases, with the tables at one scale."""
+
+    factor: float
+    vivarium: Session
+    postgres: Session
+
+
+@dataclass
 class Result:
-    vivarium_ms: float
-    postgres_ms: float
-    is_equal: bool
+    vivarium_ms: float = math.inf
+    postgres_ms: float = math.inf
+    is_equal: bool = True
+    rows: int = 0
 
 
 def install_generator(folder: Path) -> Path:
@@ -87,53 +102,77 @@ def install_generator(folder: Path) -> Path:
     return folder / "bin/tpchgen-cli"
 
 
-def run_scale(binary: Path, generator: Path, scale: float, rounds: int) -> dict[str, Result]:
-    """Each time is the least of several runs in a row, so the caches of both databases are warm."""
-    script = Path(__file__).with_suffix(".sql").read_text().replace(":fraction", f"{0.0001 / scale:.10f}")
+def read_script(factor: float) -> tuple[str, dict[str, str]]:
+    """The definition of the tables, and the queries by their names."""
+    script = Path(__file__).with_suffix(".sql").read_text().replace(":fraction", f"{0.0001 / factor:.10f}")
     queries = dict(re.findall(r"^-- (\w+)\n(.*?;)\n(?:\n|\Z)", script, re.MULTILINE | re.DOTALL))
-    tables, results = queries.pop("tables"), {}
-    with ExitStack() as cleanup:
-        folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
-        subprocess.run([generator, "tbl", "--quiet", f"--scale-factor={scale}", f"--output-dir={folder}"], check=True)
-        postgres = Session(start_postgres(folder / "postgres", cleanup), None, cleanup)
-        # Parallel workers would spend CPU time in other processes.
-        postgres.run("SET max_parallel_workers_per_gather = 0; SET jit = off; SET work_mem = '64MB';")
-        pid, _, url = start_vivarium(binary, folder / "vivarium", cleanup)
-        vivarium = Session(url, pid, cleanup)
-        for session in (vivarium, postgres):
-            session.load(tables, folder)
-        vivarium.wait_until_idle()
-        print(f"scale {scale}\nquery  Vivarium, ms  PostgreSQL, ms  ratio  rows", flush=True)
-        for name, query in queries.items():
-            (ours, our_rows), (theirs, their_rows) = (
-                min(session.measure(query) for _ in range(rounds)) for session in (vivarium, postgres)
-            )
-            results[name] = Result(ours, theirs, our_rows == their_rows)
-            answer = len(our_rows) if our_rows == their_rows else "different"
-            print(f"{name:5} {ours:13.1f} {theirs:15.1f} {ours / theirs:6.1f}  {answer}", flush=True)
+    return queries.pop("tables"), queries
+
+
+def load(binary: Path, generator: Path, factor: float, cleanup: ExitStack) -> Scale:
+    folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
+    subprocess.run([generator, "tbl", "--quiet", f"--scale-factor={factor}", f"--output-dir={folder}"], check=True)
+    postgres = Session(start_postgres(folder / "postgres", cleanup), None, cleanup)
+    postgres.run(POSTGRES_SETTINGS)
+    pid, _, url = start_vivarium(binary, folder / "vivarium", cleanup)
+    vivarium = Session(url, pid, cleanup)
+    for session in (vivarium, postgres):
+        session.load(read_script(factor)[0], folder)
+    vivarium.wait_until_idle()
+    return Scale(factor, vivarium, postgres)
+
+
+def measure(scales: list[Scale], names: list[str], rounds: int) -> dict[str, list[Result]]:
+    """Returns the least times of each query at each scale.
+
+    Other work on the machine changes CPU times by a factor of two, for seconds or minutes. So the times that are
+    compared are taken one right after the other, and the rounds of a query are spread over the whole run.
+    """
+    results = {name: [Result() for _ in scales] for name in names}
+    for _, name in itertools.product(range(rounds), names):
+        for scale, result in zip(scales, results[name], strict=True):
+            query = read_script(scale.factor)[1][name]
+            (ours, our_rows), (theirs, their_rows) = scale.vivarium.measure(query), scale.postgres.measure(query)
+            result.vivarium_ms, result.postgres_ms = min(result.vivarium_ms, ours), min(result.postgres_ms, theirs)
+            result.is_equal &= our_rows == their_rows
+            result.rows = len(our_rows)
     return results
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("binary", type=Path)
-    parser.add_argument("--scales", type=float, nargs=2, default=[0.01, 0.1], metavar=("SMALL", "LARGE"))
-    parser.add_argument("--rounds", type=int, default=3)
-    options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder:
-        generator = install_generator(Path(folder))
-        small, large = (run_scale(options.binary.resolve(), generator, each, options.rounds) for each in options.scales)
-    factor, missed = options.scales[1] / options.scales[0], []
+def report(scales: list[Scale], results: dict[str, list[Result]]) -> list[str]:
+    """Prints the results, and returns the targets that they miss."""
+    for at, scale in enumerate(scales):
+        print(f"scale {scale.factor}\nquery  Vivarium, ms  PostgreSQL, ms  ratio  rows")
+        for name, both in results.items():
+            ours, theirs = both[at].vivarium_ms, both[at].postgres_ms
+            answer = both[at].rows if both[at].is_equal else "different"
+            print(f"{name:5} {ours:13.1f} {theirs:15.1f} {ours / theirs:6.1f}  {answer}")
+    factor, missed = scales[1].factor / scales[0].factor, []
     print(f"growth with {factor:g} times the rows\nquery  Vivarium  PostgreSQL")
-    for name, result in large.items():
-        growth = result.vivarium_ms / small[name].vivarium_ms
-        print(f"{name:5} {growth:9.1f} {result.postgres_ms / small[name].postgres_ms:11.1f}")
+    for name, (small, large) in results.items():
+        growth = large.vivarium_ms / small.vivarium_ms
+        print(f"{name:5} {growth:9.1f} {large.postgres_ms / small.postgres_ms:11.1f}")
         targets = {
-            "answer": result.is_equal and small[name].is_equal,
-            "ratio": result.vivarium_ms <= RATIO_MAX * result.postgres_ms,
+            "answer": large.is_equal and small.is_equal,
+            "ratio": large.vivarium_ms <= RATIO_MAX * large.postgres_ms,
             "growth": growth <= GROWTH_MAX * factor,
         }
         missed += [f"{target} of {name}" for target, is_met in targets.items() if not is_met]
+    return missed
+
+
+def main() -> None:
+    names = list(read_script(1)[1])
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--scales", type=float, nargs=2, default=[0.01, 0.1], metavar=("SMALL", "LARGE"))
+    parser.add_argument("--queries", nargs="+", choices=names, default=names, metavar="NAME")
+    parser.add_argument("--rounds", type=int, default=3)
+    options = parser.parse_args()
+    with ExitStack() as cleanup:
+        generator = install_generator(Path(cleanup.enter_context(tempfile.TemporaryDirectory())))
+        scales = [load(options.binary.resolve(), generator, factor, cleanup) for factor in options.scales]
+        missed = report(scales, measure(scales, options.queries, options.rounds))
     if missed:
         sys.exit(f"missed: {', '.join(missed)}")
 

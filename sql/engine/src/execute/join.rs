@@ -1,9 +1,6 @@
 //! Joins. The left side is streamed in order; the right side is hashed, either entirely or for a batch of keys.
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-};
+use std::{collections::VecDeque, sync::Arc};
 
 use super::{Env, Pushdown, Reservation, Stream, hash_table::HashTable, optional, pushdown::one_of};
 use crate::{
