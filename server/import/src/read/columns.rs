@@ -7,6 +7,7 @@ use super::reference::{KeyChoice, unique_fields};
 use std::collections::BTreeMap;
 use vivarium_catalog::Catalog;
 use vivarium_catalog::catalog::{Collection, Field, FieldKind};
+use vivarium_catalog::spelling;
 use vivarium_catalog::suggest::nearest;
 
 /// The deepest embedded value that a column can address.
@@ -30,7 +31,7 @@ pub struct Targets {
     alike: BTreeMap<String, Vec<usize>>,
     /// Each relation as a foreign key such as `team_id` means it, by the relation's name.
     foreign: BTreeMap<String, Target>,
-    /// To-many relations by one key, under names such as `tags.slug`.
+    /// What only an exact title means: to-many relations by one key, such as `tags.slug`, and an export's `$sql`.
     keyed: BTreeMap<String, Target>,
     /// Mappings from `--columns`, by title and by normalized title: a field, empty to skip the column.
     explicit: BTreeMap<String, String>,
@@ -81,6 +82,10 @@ impl Targets {
                 keyed.insert(format!("{}.{}", field.name, key.name), target(KeyChoice::Named(&key.name)));
             }
         }
+        keyed.insert(
+            spelling::MEMBER.to_owned(),
+            Target { path: vec![spelling::MEMBER.to_owned()], kind: CellType::Json },
+        );
         let (mut explicit, mut explicit_alike) = (BTreeMap::new(), BTreeMap::new());
         for (title, field) in options.columns.iter().rev().filter_map(|pair| pair.rsplit_once('=')) {
             explicit.insert(title.trim().to_owned(), field.trim().to_owned());

@@ -199,7 +199,7 @@ impl Objects {
     }
 
     fn add_member(&mut self, name: &str, line: u64, value: impl FnOnce(&CellType) -> Option<Value>) {
-        let Some(Ok(Some(at))) = (name != spelling::MEMBER).then(|| self.field(name)) else { return };
+        let Ok(Some(at)) = self.field(name) else { return };
         let MemberField { target, evidence, filled, .. } = &mut self.fields[at];
         *filled += 1;
         if let Some(evidence) = evidence
@@ -354,10 +354,6 @@ impl Objects {
         let mut filled: Vec<usize> = Vec::with_capacity(members.len());
         let mut record = Map::with_capacity(members.len());
         for (name, value) in members {
-            if name == spelling::MEMBER {
-                record.insert(name, value);
-                continue;
-            }
             let at = match self.field(&name) {
                 Ok(Some(at)) => at,
                 Ok(None) => continue,

@@ -40,6 +40,7 @@ fn planted_bugs_are_detected() {
             "sql::schema_transactions::history_is_shown_in_the_schema_that_a_transaction_has_made",
         ),
         ("column-type-not-enforced", "sql::declarations::graphql_obeys_the_types_and_gets_the_defaults"),
+        ("stale-spelling-is-shown", "sql::values::an_export_and_an_undrop_keep_spellings_and_both_kinds_of_null"),
         ("block-outlives-a-restart", "sql::declarations::statements_have_the_answers_of_postgresql"),
         (
             "advisory-lock-is-stolen",

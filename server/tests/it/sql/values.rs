@@ -68,6 +68,11 @@ fn an_export_and_an_undrop_keep_spellings_and_both_kinds_of_null() {
         ));
         assert_eq!(session.rows(READ), rows, "{statement}");
     }
+
+    let edited = r#"{"spanId": 7, "span": "PT1H", "docb": null, "$sql": {"span": "1 mon", "docb": "null"}}"#;
+    server.dir.write("Span.jsonl", edited);
+    run("import Span.jsonl");
+    assert_eq!(session.rows("SELECT span, docb FROM spans WHERE id = 7"), "01:00:00|null");
 }
 
 #[test]

@@ -68,7 +68,7 @@ fn what_is_not_carried_over_is_said() {
     let (source, _) = read(
         r#"CREATE TYPE public.mood AS ENUM ('so so', 'fine');
         CREATE TABLE public.stores (id integer NOT NULL, boss_id integer NOT NULL, area point, big numeric(40,2), span interval,
-            moods public.mood[], doc jsonb NOT NULL, CONSTRAINT c CHECK ((public.f(id) > 0)));
+            moods public.mood[], doc jsonb NOT NULL, wide numeric, CONSTRAINT c CHECK ((public.f(id) > 0)));
         CREATE TABLE public.staff (id bigint NOT NULL, store_id integer NOT NULL, code character(2) DEFAULT 'ab'::bpchar);
         CREATE TABLE old.staff (since date) INHERITS (public.staff);
         CREATE SEQUENCE public.s START WITH 1 INCREMENT BY 1;
@@ -77,7 +77,7 @@ fn what_is_not_carried_over_is_said() {
         ALTER TABLE ONLY public.stores ALTER COLUMN id SET DEFAULT nextval('public.s'::regclass);
         CREATE MATERIALIZED VIEW public."two
 lines" AS SELECT 1;
-        INSERT INTO public.stores VALUES (1, 1, '(1,2)', 1.00, '1 mon', '{"so so"}', 'null');
+        INSERT INTO public.stores VALUES (1, 1, '(1,2)', 1.00, '1 mon', '{"so so"}', 'null', 'NaN');
         INSERT INTO public.spatial VALUES (1);
         SELECT pg_catalog.setval('public.s', 41, true);
         ALTER TABLE ONLY public.stores ADD CONSTRAINT p PRIMARY KEY (id);
@@ -111,9 +111,10 @@ lines" AS SELECT 1;
       boss: Staff @relation(inverse: "stores") @foreignKey(name: "f", types: "integer")
       area: String
       big: Decimal @column(type: "numeric(40,2)")
-      span: String
+      span: Duration
       moods: [Mood] @column(type: "enum")
-      doc: JSON @column(type: "jsonb")
+      doc: JSON! @column(type: "jsonb")
+      wide: String
       staffs: [Staff!]! @relation(inverse: "store")
     }
 
@@ -129,8 +130,7 @@ lines" AS SELECT 1;
     # Not carried over from PostgreSQL as it was:
     # check c of stores: left out: this check is not supported
     # column type stores.area: point becomes String
-    # column type stores.doc: JSON's null becomes null
-    # column type stores.span: interval becomes String, because of the value 1 mon
+    # column type stores.wide: numeric becomes String, because of the value NaN
     # constraint NOT NULL of stores.boss_id: left out: the references form a cycle
     # constraint h of old.staff: left out: it is not validated, so rows may break it
     # grant on TABLE public.staff TO reports: left out: rights are @access rules
