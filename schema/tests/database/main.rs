@@ -12,6 +12,7 @@ mod history;
 mod kv;
 mod laws;
 mod live;
+mod locks;
 mod mutations;
 mod queries;
 mod requests;

@@ -23,6 +23,9 @@ const LEASE: Duration = Duration::from_secs(10);
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 /// An expired grant that nobody wants is kept this long, for a holder that comes back after an outage.
 const EXPIRED_MICROS_MAX: u64 = 3_600_000_000;
+/// Earlier evictions that each of the 256 cells keeps. A holder notices its own at its next renewal, long before thousands
+/// of others have displaced it.
+const EVICTED_MAX: usize = 64;
 
 /// A lock, in the mode in which it is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -143,7 +146,13 @@ impl Interactive {
     /// `Conflict` if it is evicted already; storage errors.
     pub fn depend_on_locks(&mut self, locks: &LockHolder) -> Result<(), TransactionError> {
         let holder = &locks.holder;
-        if meta::get::<u64>(&mut self.transaction, &holder.eviction_key(holder.id))? == Some(holder.id) {
+        let key = holder.eviction_key(holder.id);
+        let evicted: Option<Vec<u64>> = if mutant("evicted-holder-commits") {
+            meta::peek(&self.transaction, &key)?
+        } else {
+            meta::get(&mut self.transaction, &key)?
+        };
+        if evicted.is_some_and(|evicted| evicted.contains(&holder.id)) {
             holder.is_evicted.store(true, SeqCst);
             return Err(Error::Conflict.into());
         }
@@ -208,12 +217,13 @@ impl Holder {
             return Ok(Outcome::Taken);
         }
         let expires_micros = now + LEASE.as_secs() * 1_000_000;
+        let mut evicted: BTreeMap<Key, BTreeSet<u64>> = BTreeMap::new();
         for (key, mut grants) in cells {
             grants.retain(|grant| grant.holder != self.id);
             for grant in
                 grants.extract_if(.., |grant| is_rival(grant) || now > grant.expires_micros + EXPIRED_MICROS_MAX)
             {
-                meta::put(transaction, self.eviction_key(grant.holder), &grant.holder);
+                evicted.entry(self.eviction_key(grant.holder)).or_default().insert(grant.holder);
             }
             let own = wanted.iter().filter(|lock| self.grants_key(lock) == key);
             grants.extend(own.map(|lock| Grant { holder: self.id, owner: self.owner, lock: *lock, expires_micros }));
@@ -222,6 +232,12 @@ impl Holder {
             } else {
                 meta::put(transaction, key, &grants);
             }
+        }
+        for (key, holders) in evicted {
+            let mut all: Vec<u64> = meta::get(transaction, &key)?.unwrap_or_default();
+            all.drain(..all.len().saturating_sub(EVICTED_MAX));
+            all.extend(holders);
+            meta::put(transaction, key, &all);
         }
         Ok(Outcome::Granted)
     }
@@ -232,7 +248,7 @@ impl Holder {
         meta::key(meta::ADVISORY_LOCKS, self.database, &[0, slot])
     }
 
-    /// The cell that names a holder once it is evicted. Renewals do not write it, so commits can depend on it.
+    /// The cell that lists a holder once it is evicted. Renewals do not write it, so commits can depend on it.
     fn eviction_key(&self, holder: u64) -> Key {
         meta::key(meta::ADVISORY_LOCKS, self.database, &[1, holder.to_le_bytes()[0]])
     }
