@@ -67,7 +67,7 @@ pub fn judge(action: &Action, reply: Reply, disk: Disk) -> Classification {
     let codes: Vec<&str> = reply.errors.iter().map(|(code, _)| code.as_str()).collect();
     if codes.is_empty() {
         return match reply.version {
-            version if version.is_some() || action.imports().is_some() || matches!(action, Action::Access(_)) => {
+            version if version.is_some() || !action.has_version() => {
                 Classification { end: End::Done { version, reply }, violation: None }
             }
             _ => {

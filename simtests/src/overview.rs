@@ -7,7 +7,7 @@ use crate::workload::rows::filter::OrderKey;
 use crate::workload::rows::table::Table;
 use crate::workload::rows::{self, Operation, Query, Walk, WalkDirection};
 use crate::workload::task::{Part, Task};
-use crate::workload::{Action, Workload, access, import};
+use crate::workload::{Action, Workload, access, import, ledger};
 use std::collections::BTreeSet;
 
 /// Lists that one transaction reads.
@@ -42,6 +42,7 @@ impl Workload {
             Workload::Counter => return read_tables(&[Table::Counter, Table::Tick]),
             Workload::Import => return tenants(past),
             Workload::Access => return grants(past),
+            Workload::Ledger => return vec![Action::Ledger(ledger::Task::Read)],
             Workload::Append | Workload::Interactive => transactions(past),
             Workload::Bank => vec![Task::ReadAccounts, Task::ReadAccountsByBalance],
             Workload::Register => registers(past),

@@ -11,6 +11,7 @@ use crate::single_node;
 use crate::timeline;
 use crate::trace;
 use crate::verdict::{Report, RunStats, Verdict};
+use crate::workload::Workload;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -74,7 +75,7 @@ pub fn run(plan: &Plan, outputs: &Outputs) -> Report {
     }
     if plan.has_clock_jumps() {
         shared.expect_snapshots_to_age();
-        if plan.knobs.workload.has_notes() {
+        if plan.knobs.workload.has_notes() || plan.knobs.workload.has(Workload::Ledger) {
             shared.record_clock_jump();
         }
     }

@@ -8,6 +8,7 @@ pub mod elle;
 pub mod explain;
 pub mod import;
 pub mod isolation;
+pub mod ledger;
 pub mod linear;
 pub mod model;
 pub mod muted_checkers;
@@ -32,7 +33,7 @@ use crate::history::Call;
 use serde::{Deserialize, Serialize};
 
 /// All checkers of the product. Each must be the only one to catch some planted bug: see mutants.toml.
-pub const CHECKERS: [&str; 26] = [
+pub const CHECKERS: [&str; 27] = [
     "access",
     "bank",
     "certificate",
@@ -42,6 +43,7 @@ pub const CHECKERS: [&str; 26] = [
     "expiry",
     "import",
     "index",
+    "ledger",
     "linear",
     "live",
     "liveness",

@@ -159,7 +159,9 @@ impl State {
                 Ok(self.notes.read(*viewer, *query).map_or(Answer::Unspecified, Answer::Data))
             }
             Action::Notes(_) => Ok(Answer::Unspecified),
-            Action::Import(_) | Action::Access(_) => unreachable!("these workloads run without the certificate"),
+            Action::Import(_) | Action::Access(_) | Action::Ledger(_) => {
+                unreachable!("these workloads run without the certificate")
+            }
             _ if action.is_mutation() => {
                 let mut next = self.clone();
                 let answer = next.write(action)?;

@@ -4,7 +4,7 @@
 
 use super::elle::{self, Key, MicroOperation, Outcome, Transaction, Value};
 use super::linear::{self, Verdict};
-use super::{Violation, access, certificate, import, muted_checkers, rows, temporal};
+use super::{Violation, access, certificate, import, ledger, muted_checkers, rows, temporal};
 use crate::history::{Call, End, History};
 use crate::workload::Action;
 use crate::workload::task::{Part, Task};
@@ -51,7 +51,11 @@ pub fn black_box_violations(history: &History) -> Vec<Violation> {
     let all = [check_lists(&tasks), check_registers(history, &tasks), check_accounts(&tasks), check_set(&tasks)];
     let tenants = import::check(history, &operations(history, import_task));
     let of_rows = rows::oracles::black_box_violations(history, &operations(history, over_tables));
-    all.into_iter().chain([tenants, access::check(history)]).filter_map(Result::err).chain(of_rows).collect()
+    all.into_iter()
+        .chain([tenants, access::check(history), ledger::check(history)])
+        .filter_map(Result::err)
+        .chain(of_rows)
+        .collect()
 }
 
 /// All tasks of a history.

@@ -6,7 +6,7 @@ use crate::check::replica::Dump;
 use crate::simfs::Drive;
 use crate::workload::schema_change::Declaration;
 use crate::workload::task::{Part, Task};
-use crate::workload::{Action, ReadOptions, Reply, Workload, Workloads, access, notes};
+use crate::workload::{Action, ReadOptions, Reply, Workload, Workloads, access, ledger, notes};
 use madsim::time::{Instant, sleep, timeout};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
@@ -22,6 +22,7 @@ pub(super) enum NodeRequest {
     Import(BulkBatch, oneshot::Sender<Reply>),
     Access(access::Task, Box<Request>, oneshot::Sender<Reply>),
     Block(Vec<Part>, Option<String>, oneshot::Sender<Reply>),
+    Ledger(ledger::Task, oneshot::Sender<Reply>),
     Notes(notes::Task, Box<Request>, oneshot::Sender<Reply>),
     Subscribe(notes::Viewer, Box<Request>, mpsc::Receiver<Pull>),
     Verify(oneshot::Sender<Result<VerifyReport, String>>),
@@ -116,6 +117,11 @@ impl NodeHandle {
             && self.workload.has(Workload::Interactive)
         {
             return self.ask(|answer| NodeRequest::Block(parts.clone(), key.map(str::to_owned), answer)).await.map(Ok);
+        }
+        if let Action::Ledger(task) = action
+            && action.is_mutation()
+        {
+            return self.ask(|answer| NodeRequest::Ledger(*task, answer)).await.map(Ok);
         }
         let request = request(action, key, asked);
         if let Action::Access(task) = action {

@@ -15,10 +15,10 @@ use vivarium_schema::filter::{Criterion, Operator};
 use vivarium_schema::view::Record;
 use vivarium_schema::{ApiError, Code, Database, Input, Session, TransactionError};
 use vivarium_storage::runtime::{Instant, now, sometimes};
-use vivarium_storage::{CollectionId, FieldId, Value, ValueRef, Version};
+use vivarium_storage::{CollectionId, DocumentId, FieldId, Value, ValueRef, Version};
 
 /// For all attempts of a block together.
-const BLOCK_TIME_MAX: Duration = Duration::from_secs(30);
+pub(super) const BLOCK_TIME_MAX: Duration = Duration::from_secs(30);
 const PAUSE_MICROS_MAX: u64 = 2_000;
 /// The value of appends that are rolled back. No step has it.
 const UNDONE: u64 = 0;
@@ -30,15 +30,16 @@ const LIST_INDEXES: [&str; 2] = [
     "type Entry @collection @index(fields: [\"list\", \"place\"]) {\n  id: ID!\n  list: Int!\n",
 ];
 
-struct Block<'a> {
+/// An open transaction of an admin.
+pub(super) struct Block<'a> {
     database: &'a Database,
-    open: Interactive,
+    pub(super) open: Interactive,
     deadline: Instant,
 }
 
 pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) -> Reply {
     let (deadline, mut attempts) = (now() + BLOCK_TIME_MAX, Attempts::default());
-    let failure = loop {
+    loop {
         match attempt(database, (parts, key), &mut attempts, deadline).await {
             Ok((mut data, version)) => {
                 let fields = data.as_object_mut().into_iter().flat_map(|fields| fields.values_mut());
@@ -51,9 +52,13 @@ pub(super) async fn run(database: &Database, parts: &[Part], key: Option<&str>) 
                 sometimes("a block conflicts, and runs again");
                 attempts.back_off(database).await;
             }
-            Err(abort) => break abort.into_failure(),
+            Err(abort) => return failed(abort),
         }
-    };
+    }
+}
+
+pub(super) fn failed(abort: TransactionError) -> Reply {
+    let failure = abort.into_failure();
     let code = json!(failure.code).as_str().unwrap_or_default().to_owned();
     Reply { data: Json::Null, errors: vec![(code, failure.message)], version: None }
 }
@@ -65,7 +70,7 @@ async fn attempt(
     deadline: Instant,
 ) -> Result<(Json, Version), TransactionError> {
     let mode = if parts.iter().any(Part::writes) { Mode::ReadWrite } else { Mode::ReadOnly };
-    let mut block = Block { database, open: database.begin(&Session::admin(), mode, deadline).await?, deadline };
+    let mut block = Block::begin(database, mode, deadline).await?;
     if let Some(key) = key
         && let Some(receipt) = block.find(("Receipt", "key"), Value::String(key.to_owned())).await?.pop()
     {
@@ -84,6 +89,20 @@ async fn attempt(
 }
 
 impl Block<'_> {
+    pub(super) async fn begin(
+        database: &Database,
+        mode: Mode,
+        deadline: Instant,
+    ) -> Result<Block<'_>, TransactionError> {
+        Ok(Block { database, open: database.begin(&Session::admin(), mode, deadline).await?, deadline })
+    }
+
+    /// The time between two statements.
+    pub(super) async fn pause(&mut self) -> Result<(), TransactionError> {
+        sleep(Duration::from_micros(self.draw(PAUSE_MICROS_MAX))).await;
+        self.open.resume(self.deadline).await
+    }
+
     async fn perform(&mut self, parts: &[Part], mode: Mode) -> Result<Json, TransactionError> {
         let missing = || TransactionError::from(ApiError::new(Code::NotFound, "There is no such gate."));
         let (mut data, mut payload) = (json!({}), reads_first(parts).then(|| "gate".to_owned()));
@@ -91,8 +110,7 @@ impl Block<'_> {
             return Err(missing());
         }
         for (place, part) in parts.iter().enumerate() {
-            sleep(Duration::from_micros(self.draw(PAUSE_MICROS_MAX))).await;
-            self.open.resume(self.deadline).await?;
+            self.pause().await?;
             let (Part::Append { list, .. } | Part::Read { list }) = *part else { return Err(missing()) };
             if mode == Mode::ReadWrite && self.draw(3) == 0 {
                 self.append_and_undo(list).await?;
@@ -134,19 +152,24 @@ impl Block<'_> {
 
     /// Drops the index of the lists, and builds the other one. No entry is rewritten, since its version gives its order.
     async fn replace_index(&mut self) -> Result<(), TransactionError> {
-        let ([one, other], sdl) = (LIST_INDEXES, self.open.catalog().sdl.clone());
+        self.swap_in_schema(LIST_INDEXES).await
+    }
+
+    /// Replaces whichever of two pieces the schema has by the other.
+    pub(super) async fn swap_in_schema(&mut self, [one, other]: [&str; 2]) -> Result<(), TransactionError> {
+        let sdl = self.open.catalog().sdl.clone();
         let next = if sdl.contains(one) { sdl.replace(one, other) } else { sdl.replace(other, one) };
-        assert_ne!(next, sdl, "the schema has one of the indexes");
+        assert_ne!(next, sdl, "the schema has one of the pieces");
         match self.open.change_schema(SchemaEdit { sdl: &next, records_max: usize::MAX }).await {
             Ok(()) => Ok(()),
             Err(SchemaRefusal::Invalid(SchemaError::Consensus(error))) => Err(error.into()),
-            Err(refusal) => panic!("all entries fit both indexes: {refusal:?}"),
+            Err(refusal) => panic!("all records fit both schemas: {refusal:?}"),
         }
     }
 
     async fn append(&mut self, list: u64, value: u64, place: usize) -> Result<(), TransactionError> {
         let fields = [("list", list), ("value", value), ("place", place as u64)];
-        self.create("Entry", fields.map(|(name, number)| (name, Input::Int(number.cast_signed())))).await
+        self.create("Entry", fields.map(|(name, number)| (name, Input::Int(number.cast_signed())))).await.map(drop)
     }
 
     async fn read(&mut self, list: u64) -> Result<Json, TransactionError> {
@@ -163,20 +186,31 @@ impl Block<'_> {
         Ok(json!({ "nodes": Vec::from_iter(entries.iter().map(node)), "pageInfo": { "hasNextPage": false } }))
     }
 
-    async fn create<const N: usize>(
+    pub(super) async fn create<const N: usize>(
         &mut self,
         collection: &str,
         fields: [(&str, Input); N],
-    ) -> Result<(), TransactionError> {
+    ) -> Result<DocumentId, TransactionError> {
         let collection = self.field(collection, fields[0].0).0;
         let data = Input::Object(fields.map(|(name, value)| (name.to_owned(), value)).into());
-        self.open.create(collection, &[data]).await.map(drop)
+        Ok(self.open.create(collection, &[data]).await?[0])
     }
 
     /// The records of a collection that have this value in a field.
-    async fn find(&mut self, (collection, field): (&str, &str), value: Value) -> Result<Vec<Record>, TransactionError> {
+    pub(super) async fn find(
+        &mut self,
+        (collection, field): (&str, &str),
+        value: Value,
+    ) -> Result<Vec<Record>, TransactionError> {
         let (collection, field) = self.field(collection, field);
-        let criteria = vec![Criterion::Value(vec![field], Operator::Equal(value))];
+        self.select(collection, vec![Criterion::Value(vec![field], Operator::Equal(value))]).await
+    }
+
+    pub(super) async fn select(
+        &mut self,
+        collection: CollectionId,
+        criteria: Vec<Criterion>,
+    ) -> Result<Vec<Record>, TransactionError> {
         let mut scan = self.open.scan(&Query { collection, criteria, order: Vec::new(), limit: None })?;
         let mut found = Vec::new();
         loop {
@@ -187,13 +221,13 @@ impl Block<'_> {
         }
     }
 
-    fn field(&self, collection: &str, field: &str) -> (CollectionId, FieldId) {
+    pub(super) fn field(&self, collection: &str, field: &str) -> (CollectionId, FieldId) {
         let mut collections = self.open.catalog().collections.iter();
         let collection = collections.find(|each| each.name == collection).expect("the schema has the collection");
         (collection.id, collection.fields.iter().find(|each| each.name == field).expect("and the field").id)
     }
 
-    fn draw(&self, bound: u64) -> u64 {
+    pub(super) fn draw(&self, bound: u64) -> u64 {
         self.database.node().runtime().random() % bound
     }
 }

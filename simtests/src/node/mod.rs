@@ -6,6 +6,7 @@
 mod access;
 mod handle;
 mod interactive;
+mod ledger;
 mod notes;
 mod schema_edit;
 mod shards;
@@ -241,6 +242,9 @@ async fn respond(database: Database, number: u64, workload: Workloads, ask: Node
         }
         NodeRequest::Block(parts, key, answer) => {
             let _ = answer.send(Box::pin(interactive::run(&database, &parts, key.as_deref())).await);
+        }
+        NodeRequest::Ledger(task, answer) => {
+            let _ = answer.send(Box::pin(ledger::run(&database, task)).await);
         }
         NodeRequest::Notes(task, request, answer) => {
             let _ = answer.send(Box::pin(notes::run(&database, &task, *request)).await);

@@ -295,7 +295,7 @@ impl Plan {
         }
     }
 
-    /// True if the versions in responses are discarded. Responses of imports and of `access` have none.
+    /// True if the versions in responses are discarded. Those of some workloads have none.
     pub fn forgets_versions(&self) -> bool {
         self.black_box || !self.knobs.workload.iter().any(Workload::has_versions)
     }

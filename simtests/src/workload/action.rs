@@ -4,6 +4,7 @@
 
 use super::access;
 use super::import;
+use super::ledger;
 use super::notes;
 use super::rows::Operation;
 use super::schema_change;
@@ -181,6 +182,7 @@ pub enum Action {
     Import(import::Task),
     Access(access::Task),
     Notes(notes::Task),
+    Ledger(ledger::Task),
 }
 
 impl Action {
@@ -192,6 +194,7 @@ impl Action {
             Action::Import(task) => task.writes(),
             Action::Access(task) => task.writes(),
             Action::Notes(task) => task.writes(),
+            Action::Ledger(task) => task.writes(),
             _ => self.document().starts_with("mutation"),
         }
     }
@@ -212,7 +215,7 @@ impl Action {
 
     /// False for the workloads whose responses have no version that the certificate can replay.
     pub fn has_version(&self) -> bool {
-        !matches!(self, Action::Import(_) | Action::Access(_))
+        !matches!(self, Action::Import(_) | Action::Access(_) | Action::Ledger(_))
     }
 
     /// True when one call reads a subscription for a while.
@@ -251,6 +254,7 @@ impl Action {
             Action::Schema(task) => format!("{} needs {:?}", word(task), task.needs()),
             Action::Import(task) => task.kind(),
             Action::Access(task) => task.kind(),
+            Action::Ledger(task) => task.kind(),
             Action::Notes(task) => word(task),
             _ => word(self),
         }
@@ -283,6 +287,7 @@ impl Action {
             Action::Schema(task) => return task.document(),
             Action::Import(task) => return task.document(),
             Action::Access(task) => task.document(),
+            Action::Ledger(task) => task.document(),
             Action::Notes(task) => return Cow::Owned(task.document()),
             Action::CreateItem { .. } => concat!(
                 "mutation($data: ItemCreate!) { createItem(data: $data) { item { ",
@@ -380,7 +385,7 @@ impl Action {
             Action::Page { kind, first, place } => json!({ "kind": kind, "first": first, "after": place.after }),
             Action::ListByMark { mark } => json!({ "mark": mark }),
             Action::ListByRank { least, most } => json!({ "least": least, "most": most }),
-            Action::CountItems | Action::Notes(_) => json!({}),
+            Action::CountItems | Action::Notes(_) | Action::Ledger(_) => json!({}),
             Action::Task(task) => task.variables(),
             Action::Rows(operation) => operation.variables(),
             Action::Schema(task) => task.variables(),

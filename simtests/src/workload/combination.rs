@@ -17,7 +17,7 @@ const WORKLOADS_MAX: usize = 8;
 /// The line between two sections of a schema.
 const SECTION_BREAK: &str = "\n# The next workload.\n";
 /// Workloads that change what another reads: the schema, or the records of subscribers.
-const DISTURBING: [Workload; 7] = [
+const DISTURBING: [Workload; 8] = [
     Workload::Schema,
     Workload::Access,
     Workload::Live,
@@ -25,6 +25,7 @@ const DISTURBING: [Workload; 7] = [
     Workload::Past,
     Workload::Expiry,
     Workload::Interactive,
+    Workload::Ledger,
 ];
 /// Workloads that cannot share a database, and why.
 const EXCLUSIONS: [(Workload, fn(Workload) -> bool, &str); 2] = [
@@ -246,7 +247,7 @@ mod tests {
     #[test]
     fn the_sections_of_all_families_are_one_valid_schema() {
         for last in ["access", "live,past"] {
-            let sdl = named(&format!("mixed,bank,interactive,index,schema,import,{last}")).schema();
+            let sdl = named(&format!("mixed,bank,interactive,index,schema,ledger,{last}")).schema();
             vivarium_schema::sdl::declare(&sdl, None).unwrap();
             assert!(sdl.contains("type Receipt") && sdl.contains("@history") == (last != "access"));
         }

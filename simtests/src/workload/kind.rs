@@ -6,7 +6,7 @@ use super::rows::table::Table;
 use super::rows::{self, NewRow, Operation, Query};
 use super::task::{Part, Task};
 use super::{
-    Action, Freshness, Sent, Step, access, counter, import, index, pagination, relation, schema_change, unique,
+    Action, Freshness, Sent, Step, access, counter, import, index, ledger, pagination, relation, schema_change, unique,
 };
 use crate::rng::Rng;
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,8 @@ pub enum Workload {
     Kv,
     /// The transactions of `append` as blocks of several calls, with pauses, savepoints and schema changes.
     Interactive,
+    /// Blocks with advisory locks, deferred references, restarts of a sequence, and schema changes that rewrite records.
+    Ledger,
 }
 
 /// Workloads over the same collections.
@@ -95,6 +97,7 @@ pub(super) enum Family {
     Stations,
     Visits,
     Notes,
+    Invoices,
 }
 
 impl Workload {
@@ -105,6 +108,7 @@ impl Workload {
             Workload::Schema => Family::Things,
             Workload::Import => Family::Stations,
             Workload::Access => Family::Visits,
+            Workload::Ledger => Family::Invoices,
             _ if self.has_tasks() => Family::Tasks,
             _ if self.has_notes() => Family::Notes,
             _ => Family::Rows,
@@ -113,7 +117,7 @@ impl Workload {
 
     /// Whether its responses name versions that the certificate can replay.
     pub fn has_versions(self) -> bool {
-        !matches!(self, Workload::Import | Workload::Access)
+        !matches!(self, Workload::Import | Workload::Access | Workload::Ledger)
     }
 
     /// Whether it is one of the workloads in [`super::task`].
@@ -150,6 +154,7 @@ impl Workload {
             Workload::Schema => schema_change::SCHEMA,
             Workload::Import => import::SCHEMA,
             Workload::Access => access::SCHEMA,
+            Workload::Ledger => ledger::SCHEMA,
             Workload::Past => &WITH_HISTORY,
             _ if self.has_notes() => notes::SCHEMA,
             Workload::Interactive => concat!(include_str!("tasks.graphql"), include_str!("receipts.graphql")),
@@ -181,6 +186,7 @@ impl Workload {
                 Workload::Schema => Action::Schema(schema_change::draw(nth, number, rng)),
                 Workload::Import => Action::Import(import::draw(client, number, rng)),
                 Workload::Access => Action::Access(access::draw(rng)),
+                Workload::Ledger => Action::Ledger(ledger::draw(client * STEPS_MAX + number, rng)),
                 Workload::Live | Workload::Stream | Workload::Past | Workload::Expiry | Workload::Kv => {
                     Action::Notes(self.note_task(client * STEPS_MAX + number, rng))
                 }
@@ -220,6 +226,11 @@ impl Workload {
             }
             Workload::Import => Action::Import(import::Task::probe(number)),
             Workload::Access => Action::Access(access::Task::Probe),
+            Workload::Ledger => Action::Ledger(ledger::Task::Bill {
+                stamp: number + PROBE_VALUE,
+                payer: 0,
+                with: ledger::Extra::Nothing,
+            }),
             _ if self.has_notes() => Action::Notes(notes::Task::Write(vec![notes::Write::Probe(number)])),
             _ => {
                 let rows = vec![NewRow::new(format!("probe{number}"), [])];
@@ -240,6 +251,7 @@ impl Workload {
             }
             Workload::Import => Action::Import(import::Task::read_probe()),
             Workload::Access => Action::Access(access::Task::List),
+            Workload::Ledger => Action::Ledger(ledger::Task::Read),
             Workload::Expiry => Action::Notes(notes::Task::Read(Viewer::Admin, notes::Query::CountLeases)),
             _ if self.has_notes() => Action::Notes(notes::Task::Read(Viewer::Admin, notes::Query::Folders)),
             _ => {

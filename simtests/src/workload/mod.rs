@@ -10,6 +10,7 @@ mod freshness;
 pub mod import;
 pub mod index;
 mod kind;
+pub mod ledger;
 pub mod notes;
 pub mod pagination;
 mod relation;

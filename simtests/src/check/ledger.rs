@@ -1,0 +1,137 @@
+//! The checker of the workload `ledger`. In every read, holders of a lock took their turns one after the other, numbers
+//! belong to the era that their block saw, references lead to their payers, and all invoices fit the schema.
+
+use super::Violation;
+use crate::history::{Call, End, History};
+use crate::workload::Action;
+use crate::workload::ledger::{ERA_NUMBERS, Extra, Task};
+use crate::workload::notes;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use vivarium_storage::runtime::sometimes;
+
+/// A grant lasts this long without a renewal (docs/decisions/0059).
+const LEASE_MICROS: u64 = 10_000_000;
+
+/// The class and the description of a finding.
+type Finding = (&'static str, String);
+
+/// Checks all calls of this workload.
+///
+/// # Errors
+/// The first violation.
+pub fn check(history: &History) -> Result<(), Violation> {
+    for (call, task, data) in answered(history) {
+        let checked = match task {
+            Task::Bill { with, .. } if data["committed"] != (with != Extra::UndoneNewPayer) => {
+                Err(("wrong-outcome", format!("{task:?} was answered {data}")))
+            }
+            Task::Lock { .. } if data["evicted"] == true => check_eviction(history, call),
+            Task::Read => check_read(history, call, data),
+            Task::Bill { .. } | Task::Lock { .. } => Ok(()),
+        };
+        checked.map_err(|(class, detail)| Violation::new("ledger", class, detail).about([call]))?;
+    }
+    Ok(())
+}
+
+fn answered(history: &History) -> impl Iterator<Item = (&Call, Task, &Value)> {
+    history.calls.iter().filter_map(|call| match (&call.action, &call.end) {
+        (Action::Ledger(task), End::Done { reply, .. }) => Some((call, *task, &reply.data)),
+        _ => None,
+    })
+}
+
+/// With right clocks, nobody takes a lock away before its lease has ended.
+fn check_eviction(history: &History, call: &Call) -> Result<(), Finding> {
+    sometimes("the holder of an advisory lock is evicted");
+    let ended = call.ended.expect("it was answered");
+    let mut earlier = history.calls.iter().filter(|other| other.begun.order < ended.order);
+    let clocks_jump = earlier.any(|other| other.action.note_task() == Some(&notes::Task::ClocksJump));
+    let micros = ended.micros.saturating_sub(call.begun.micros);
+    // The calls of an audit have no duration.
+    if clocks_jump || call.client == 0 || micros >= LEASE_MICROS {
+        return Ok(());
+    }
+    Err(("evicted-early", format!("{:?} lost its lock within {micros} microseconds", call.action)))
+}
+
+fn check_read(history: &History, read: &Call, data: &Value) -> Result<(), Finding> {
+    let nodes = |name: &str| {
+        let nodes = data[name]["nodes"].as_array().filter(|nodes| data[name]["totalCount"] == nodes.len());
+        nodes.ok_or_else(|| ("wrong-count", format!("not all of {} {name} are listed", data[name]["totalCount"])))
+    };
+    let (invoices, mut numbers) = (nodes("invoices")?, BTreeSet::new());
+    for invoice in invoices {
+        check_invoice(invoice)?;
+        if !numbers.insert(integer(&invoice["number"])) {
+            return Err(("number-twice", format!("another invoice has the number of {invoice}")));
+        }
+    }
+    let stamps: BTreeSet<u64> = invoices.iter().filter_map(|invoice| invoice["stamp"].as_u64()).collect();
+    if stamps.contains(&0) {
+        return Err(("undone-write", "there is an invoice that was rolled back to a savepoint".into()));
+    }
+    for (call, task, data) in answered(history) {
+        let Task::Bill { stamp, .. } = task else { continue };
+        let is_earlier = call.ended.is_some_and(|ended| ended.order < read.begun.order);
+        if is_earlier && data["committed"] != stamps.contains(&stamp) {
+            return Err(("not-atomic", format!("{task:?} was answered {data}, and a later read says otherwise")));
+        }
+    }
+    check_turns(nodes("turns")?)
+}
+
+fn check_invoice(invoice: &Value) -> Result<(), Finding> {
+    let field = |name: &str| integer(&invoice[name]);
+    let class = if invoice["payer"]["name"] != invoice["payerName"] {
+        "dangling-reference"
+    } else if field("number").map(|number| number / ERA_NUMBERS) != field("era") {
+        "number-of-another-era"
+    } else if field("total").is_none() || field("total") != field("dueTotal") || field("amount") != field("stamp") {
+        "not-migrated"
+    } else {
+        return Ok(());
+    };
+    Err((class, format!("an invoice is {invoice}")))
+}
+
+/// No holder commits between the first and the last turn of another, unless both share the lock.
+fn check_turns(turns: &[Value]) -> Result<(), Finding> {
+    let mut turns: Vec<&Value> = turns.iter().collect();
+    turns.sort_by_key(|turn| (turn["lock"].as_u64(), integer(&turn["_meta"]["version"])));
+    let mut firsts: BTreeMap<Option<&str>, usize> = BTreeMap::new();
+    for (at, turn) in turns.iter().enumerate() {
+        let first = *firsts.entry(turn["holder"].as_str()).or_insert(at);
+        let excludes = |other: &&&Value| {
+            other["holder"] != turn["holder"] && (other["isShared"] == false || turn["isShared"] == false)
+        };
+        if let Some(other) = turns[first..at].iter().find(excludes) {
+            return Err(("two-holders", format!("{other} came between {} and {turn}", turns[first])));
+        }
+    }
+    Ok(())
+}
+
+/// An Int, or a BigInt, Decimal or version, which are strings.
+fn integer(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| value.as_str()?.parse().ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn only_holders_that_share_a_lock_may_interleave() {
+        let class = |holders: [(&str, u64, bool); 3]| {
+            let turn = |(version, (holder, lock, is_shared)): (u64, (&str, u64, bool))| json!({ "lock": lock, "holder": holder, "isShared": is_shared, "_meta": { "version": version } });
+            check_turns(&Vec::from_iter((1..).zip(holders).map(turn))).err().map(|(class, _)| class)
+        };
+        assert_eq!(class([("a", 0, false), ("a", 0, false), ("b", 0, false)]), None);
+        assert_eq!(class([("a", 0, true), ("b", 0, true), ("a", 0, true)]), None);
+        assert_eq!(class([("a", 0, false), ("b", 1, false), ("a", 0, false)]), None);
+        assert_eq!(class([("a", 0, true), ("b", 0, false), ("a", 0, true)]), Some("two-holders"));
+    }
+}

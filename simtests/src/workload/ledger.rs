@@ -1,0 +1,103 @@
+//! The workload `ledger`: blocks with advisory locks, deferred references, restarts of a sequence and DDL over records.
+//!
+//! Each block leaves records that say what it has seen, so a repeated one needs no special handling.
+
+use crate::rng::Rng;
+use serde::{Deserialize, Serialize};
+
+/// The schema that it begins with.
+pub const SCHEMA: &str = include_str!("ledger.graphql");
+/// The n-th restart of the sequence sets it to n times this.
+pub const ERA_NUMBERS: i64 = 1_000_000;
+/// Sizes of the pools: small, for contention.
+const PAYERS: u64 = 12;
+const LOCKS: u64 = 2;
+/// A page holds all that a run creates.
+const READ: &str = "query { \
+    invoices(first: 1000) { totalCount nodes { stamp amount total dueTotal number era payerName payer { name } } } \
+    turns(first: 1000) { totalCount nodes { lock holder isShared _meta { version } } } }";
+
+/// One step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Task {
+    /// One block, which creates an invoice with this stamp. `data` has `committed`, which is false if it left a
+    /// reference dangling.
+    Bill {
+        /// Identifies the step.
+        stamp: u64,
+        /// The number of the invoice's payer, which the block creates if it is absent.
+        payer: u64,
+        /// What else the block does.
+        with: Extra,
+    },
+    /// Takes a lock, commits two turns, and releases it. `data` says whether the holder was `evicted`.
+    Lock {
+        /// Its key.
+        lock: u64,
+        /// Others may hold it too.
+        is_shared: bool,
+        /// The time between the turns.
+        pause_ms: u64,
+    },
+    /// Reads all invoices and turns.
+    Read,
+}
+
+/// What a block does besides creating its invoice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Extra {
+    /// Nothing.
+    Nothing,
+    /// Restarts the sequence first, which begins an era.
+    Restart,
+    /// Restarts the sequence, takes a number, and rolls back to a savepoint.
+    UndoneRestart,
+    /// Changes the schema so that all invoices are rewritten, before or after it creates its own.
+    Migration,
+    /// The same, and rolls back to a savepoint.
+    UndoneMigration,
+    /// Deletes the payer while the references to it are deferred, and creates it again.
+    NewPayer,
+    /// The same, and rolls back to a savepoint between the two. The commit must fail.
+    UndoneNewPayer,
+}
+
+impl Task {
+    pub(super) fn writes(self) -> bool {
+        self != Task::Read
+    }
+
+    pub(super) fn kind(self) -> String {
+        match self {
+            Task::Bill { with, .. } => format!("Bill {with:?}"),
+            _ => super::action::word(&self),
+        }
+    }
+
+    /// Empty for the tasks that are not GraphQL operations.
+    pub(super) fn document(self) -> &'static str {
+        if self == Task::Read { READ } else { "" }
+    }
+}
+
+/// `stamp` is unique to the step.
+pub(super) fn draw(stamp: u64, rng: &mut Rng) -> Task {
+    let with = match rng.below(24) {
+        0 | 1 => return Task::Read,
+        2..=6 => {
+            // A long pause spans a renewal.
+            let pause_ms = if rng.chance(1, 12) { 2500 } else { rng.spread(1, 64) };
+            return Task::Lock { lock: rng.below(LOCKS), is_shared: rng.chance(1, 4), pause_ms };
+        }
+        7 | 8 => Extra::Restart,
+        9 => Extra::UndoneRestart,
+        10 | 11 => Extra::Migration,
+        12 => Extra::UndoneMigration,
+        13 | 14 => Extra::NewPayer,
+        15 => Extra::UndoneNewPayer,
+        _ => Extra::Nothing,
+    };
+    Task::Bill { stamp, payer: rng.below(PAYERS), with }
+}
