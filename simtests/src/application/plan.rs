@@ -2,6 +2,7 @@
 //!
 //! A flow depends on no other entry, so the minimiser may remove any of them.
 
+use super::file::Source;
 use crate::defaults::is_default;
 use serde::{Deserialize, Serialize};
 
@@ -9,15 +10,6 @@ use serde::{Deserialize, Serialize};
 pub const TIME_S: u64 = 30;
 /// The longest one.
 pub const TIME_S_MAX: u64 = 300;
-
-/// A file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Source {
-    /// Its name in messages.
-    pub name: String,
-    /// Its contents.
-    pub text: String,
-}
 
 /// What the clients of an application do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

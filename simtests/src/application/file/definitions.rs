@@ -1,0 +1,133 @@
+//! The definitions of all files, sorted into the schema, operations and fragments.
+
+use super::source::{Error, Errors, Excerpt, Position, Source, range};
+use super::{BYTES_MAX, GENERATED, OPERATIONS_MAX};
+use apollo_compiler::Node;
+use apollo_compiler::ast::{Definition, Document, FragmentDefinition, OperationDefinition};
+use apollo_compiler::diagnostic::ToCliReport;
+use std::collections::BTreeMap;
+use vivarium_schema::{Catalog, plan, sdl};
+
+/// The deepest nesting of a file, as of a request. It guards the parser's stack.
+const RECURSION_MAX: usize = 128;
+
+/// Files whose syntax is valid.
+pub(crate) struct Definitions<'a> {
+    pub(crate) schema: Excerpt<'a>,
+    pub(crate) operations: Vec<Located<'a, OperationDefinition>>,
+    pub(crate) fragments: BTreeMap<String, Located<'a, FragmentDefinition>>,
+    /// The position of errors that concern no definition.
+    pub(crate) start: Position,
+}
+
+/// A definition with its file.
+pub(crate) struct Located<'a, T> {
+    pub(crate) source: &'a Source,
+    pub(crate) node: Node<T>,
+}
+
+impl<'a> Definitions<'a> {
+    /// # Errors
+    /// The first syntax error of each file, names that are taken, and exceeded bounds.
+    pub(crate) fn parse(sources: &'a [Source]) -> Result<Definitions<'a>, Errors> {
+        let file = sources.first().map(|source| source.name.clone()).unwrap_or_default();
+        let start = Position { file, line: 1, column: 1 };
+        let mut found = Self { schema: Excerpt::default(), operations: Vec::new(), fragments: BTreeMap::new(), start };
+        let mut errors = Vec::new();
+        let mut bytes = 0;
+        for (at, source) in sources.iter().enumerate() {
+            bytes += if source.name == GENERATED { 0 } else { source.text.len() };
+            if bytes > BYTES_MAX {
+                return Err(source.error(None, "With this file, the files are larger than 1 MiB together.").into());
+            }
+            if sources[..at].contains(source) {
+                errors.push(source.error(None, "This file is given twice."));
+                continue;
+            }
+            match document(source) {
+                Ok(document) => found.add(source, document, &mut errors),
+                Err(error) => errors.push(error),
+            }
+        }
+        let mut names = BTreeMap::new();
+        for operation in found.operations.iter().take(OPERATIONS_MAX) {
+            if let Some(first) = names.insert(operation.name(), operation) {
+                let (name, first) = (operation.name(), first.position());
+                errors.push(operation.error(format!("There is already an operation {name}, at {first}.")));
+            }
+        }
+        if let Some(operation) = found.operations.get(OPERATIONS_MAX) {
+            let count = found.operations.len();
+            errors.push(operation.error(format!("There are {count} operations; the limit is {OPERATIONS_MAX}.")));
+        }
+        Errors::check(errors).map(|()| found)
+    }
+
+    /// Compiles the type definitions.
+    ///
+    /// # Errors
+    /// There are none, or they are invalid.
+    pub(crate) fn catalog(&self, previous: Option<&Catalog>) -> Result<Catalog, Errors> {
+        if self.schema.text.is_empty() {
+            return Err(Error::new(&self.start, "There are no type definitions: name the schema's file too.").into());
+        }
+        let located = |error: sdl::SchemaError| {
+            Error::new(&self.schema.position((error.line, error.column), |_| 1), error.message)
+        };
+        sdl::declare(&self.schema.text, previous).map_err(|errors| Errors(errors.into_iter().map(located).collect()))
+    }
+
+    fn add(&mut self, source: &'a Source, document: Document, errors: &mut Vec<Error>) {
+        let executable = document.definitions.iter().filter(|definition| definition.is_executable_definition());
+        let cuts: Vec<_> = executable.map(|definition| range(definition.location())).collect();
+        if cuts.len() < document.definitions.len() {
+            self.schema.push(source, source.content(), cuts);
+        }
+        for definition in document.definitions {
+            match definition {
+                Definition::OperationDefinition(node) => self.operations.push(Located { source, node }),
+                Definition::FragmentDefinition(node) => {
+                    let (name, at) = (node.name.to_string(), node.location());
+                    if let Some(first) = self.fragments.insert(name.clone(), Located { source, node }) {
+                        let first = first.position();
+                        errors.push(source.error(at, format!("There is already a fragment {name}, at {first}.")));
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl<T> Located<'_, T> {
+    pub(super) fn position(&self) -> Position {
+        self.source.position(range(self.node.location()).start)
+    }
+
+    pub(super) fn error(&self, message: impl Into<String>) -> Error {
+        Error::new(&self.position(), message)
+    }
+}
+
+impl Located<'_, OperationDefinition> {
+    pub(super) fn name(&self) -> String {
+        let unnamed = || format!("{}:{}", self.source.name, self.position().line);
+        self.node.name.as_ref().map_or_else(unnamed, ToString::to_string)
+    }
+}
+
+fn document(source: &Source) -> Result<Document, Error> {
+    // The parser refuses a text without definitions.
+    let is_blank = |line: &str| line.trim_start().is_empty() || line.trim_start().starts_with('#');
+    if source.text[source.content()].split(['\n', '\r']).all(is_blank) {
+        return Ok(Document::new());
+    }
+    let mut parser = Document::parser().recursion_limit(RECURSION_MAX);
+    parser.parse_ast(plan::without_commas(&source.text), &source.name).map_err(|failed| {
+        // Later errors are mostly consequences of the first.
+        let first = failed.errors.iter().next().expect("a document that does not parse has an error");
+        let text = first.error.to_string();
+        let text = text.trim_start_matches("syntax error: ").trim_end_matches('.');
+        source.error(ToCliReport::location(first.error), format!("This cannot be read as GraphQL: {text}."))
+    })
+}

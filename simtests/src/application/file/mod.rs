@@ -1,0 +1,160 @@
+//! Workload files: type definitions are the schema, operations the workload. See docs/reference/workloads.md.
+//!
+//! Files go one way: `definitions` (syntax) -> `directive` (ours are checked and cut) -> `operation` (validated as the
+//! server does) -> `flow` (values and expressions). An `Application` that exists is valid.
+
+mod answer;
+mod caller;
+mod definitions;
+mod directive;
+mod expression;
+mod flow;
+mod operation;
+mod source;
+mod variable;
+
+pub use answer::Export;
+pub use caller::Caller;
+pub use expression::Expression;
+pub use flow::{ExportAt, Flow, Invariant, Retry, Setup, Step};
+pub use operation::Operation;
+pub use source::{Error, Errors, Position, Source};
+pub use variable::Variable;
+
+pub(super) use answer::Selected;
+pub(super) use caller::Api;
+pub(super) use definitions::Definitions;
+pub(super) use operation::{Argument, VARIABLE_MARK};
+pub(super) use variable::{Draw, to_json};
+
+use super::init;
+use flow::Compiler;
+use serde_json::Value as Json;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use vivarium_schema::Catalog;
+
+/// The most bytes of all files together. A saved plan embeds them.
+pub const BYTES_MAX: usize = 1 << 20;
+/// The most operations: with more, a run would meet few of them twice.
+pub const OPERATIONS_MAX: usize = 200;
+/// The definitions of the five directives, as SDL.
+pub const DIRECTIVES: &str = include_str!("directives.graphql");
+/// The variable that holds the id of the caller's user.
+pub const ME: &str = "me";
+
+/// The name of the source that stands in for a missing workload.
+const GENERATED: &str = "generated.graphql";
+
+/// Values by name: those of a flow, or those of a request.
+pub type Variables = serde_json::Map<String, Json>;
+
+/// A schema with its workload.
+#[derive(Clone, Debug)]
+pub struct Application {
+    /// The files, and the generated workload if they have no operations.
+    pub sources: Vec<Source>,
+    /// The SDL to apply.
+    pub schema: String,
+    /// What the SDL declares.
+    pub catalog: Arc<Catalog>,
+    /// In file order.
+    pub setup: Vec<Setup>,
+    /// One for each caller that is a user.
+    pub users: Vec<Users>,
+    /// Queries that find the records of the setup, whose answers need not show their ids.
+    pub surveys: Vec<Operation>,
+    /// In the order of their first steps.
+    pub flows: Vec<Flow>,
+    /// In file order.
+    pub invariants: Vec<Invariant>,
+}
+
+/// How an admin finds and creates the users of a caller.
+#[derive(Clone, Debug)]
+pub struct Users {
+    /// A [`Caller::User`].
+    pub caller: Caller,
+    /// Lists them.
+    pub list: Operation,
+    /// Creates one.
+    pub create: Operation,
+}
+
+impl Application {
+    /// Parses and validates the files. If they have no operations, the workload is that of [`init::generate`].
+    ///
+    /// # Errors
+    /// Those of the first stage that has any: syntax, schema, operations.
+    pub fn parse(sources: &[Source]) -> Result<Application, Errors> {
+        let definitions = Definitions::parse(sources)?;
+        let catalog = Arc::new(definitions.catalog(None)?);
+        if !definitions.operations.is_empty() {
+            return Application::compile(sources, &definitions, catalog);
+        }
+        let generated = Source { name: GENERATED.to_owned(), text: init::workload(&catalog) };
+        let sources = [sources, &[generated]].concat();
+        Application::compile(&sources, &Definitions::parse(&sources)?, catalog)
+    }
+
+    /// The SDL of the schema that follows this one.
+    ///
+    /// # Errors
+    /// It is invalid, or the file has operations.
+    pub fn migration(&self, next: &Source) -> Result<String, Errors> {
+        let definitions = Definitions::parse(std::slice::from_ref(next))?;
+        if let Some(operation) = definitions.operations.first() {
+            let message = "The file of a migration holds only the next schema: move this operation to the workload.";
+            return Err(operation.error(message).into());
+        }
+        definitions.catalog(Some(&self.catalog))?;
+        Ok(definitions.schema.text)
+    }
+
+    /// The steps of all flows.
+    pub fn steps(&self) -> impl Iterator<Item = &Step> {
+        self.flows.iter().flat_map(|flow| &flow.steps)
+    }
+
+    fn compile(sources: &[Source], definitions: &Definitions<'_>, catalog: Arc<Catalog>) -> Result<Self, Errors> {
+        let mut compiler = Compiler::new(&catalog);
+        let workload = compiler.workload(definitions)?;
+        let api = compiler.api(&Caller::Admin);
+        let steps = workload.flows.iter().map(|flow| &flow.steps[0].operation);
+        let mut operations: Vec<_> = steps.chain(workload.invariants.iter().map(|each| &each.operation)).collect();
+        // Plain users come first: those with a role would count as such.
+        operations.sort_by_key(|operation| &operation.caller);
+        let mut seen = BTreeSet::new();
+        let mut users = Vec::new();
+        for operation in operations.into_iter().filter(|operation| seen.insert(&operation.caller)) {
+            let Caller::User(role) = &operation.caller else { continue };
+            let [list, create] = init::users(&catalog, &api, role.as_deref()).map(|text| compiler.generated(text));
+            let refused = |errors: Errors| {
+                let message = "Users are listed and created through the API of the @account collection, which fails:";
+                Error::new(&operation.position, format!("{message} {}", errors.0[0].message))
+            };
+            let (list, create) = (list.map_err(refused)?, create.map_err(refused)?);
+            users.push(Users { caller: operation.caller.clone(), list, create });
+        }
+        let surveys = init::surveys(&catalog, &api).into_iter().map(|text| compiler.generated(text));
+        let surveys = surveys.collect::<Result<_, _>>()?;
+        Ok(Application {
+            sources: sources.to_vec(),
+            schema: definitions.schema.text.clone(),
+            catalog,
+            setup: workload.setup,
+            users,
+            surveys,
+            flows: workload.flows,
+            invariants: workload.invariants,
+        })
+    }
+}
+
+impl Users {
+    /// The ids in an answer of [`Users::list`].
+    pub fn ids(data: &Json) -> Vec<String> {
+        let nodes = data["users"]["nodes"].as_array().into_iter().flatten();
+        nodes.filter_map(|node| node["id"].as_str().map(str::to_owned)).collect()
+    }
+}
