@@ -104,7 +104,10 @@ pub(super) fn plan<'f>(
                 let loses_key = target == revision.collection.id
                     && ids == [revision.id]
                     && !is_fit(working_set, field, revision.document());
+                let is_null = |part: &FieldId| revision.document().field(*part).is_null();
+                let takes_null = loses_key && !field.required && field.referenced_key(catalog).iter().all(is_null);
                 let action = match field.on_update() {
+                    ReferentialAction::Cascade if takes_null => ReferentialAction::SetNull,
                     ReferentialAction::Cascade if loses_key => ReferentialAction::Restrict,
                     action => action,
                 };

@@ -131,3 +131,13 @@ fn a_key_that_is_a_foreign_key_stays_one_that_can_be_shown() {
     session.fails("UPDATE b SET n = NULL", "23503");
     session.fails("CREATE TABLE d (n int REFERENCES b (n))", "0A000");
 }
+
+#[test]
+fn a_key_that_becomes_null_cascades_to_a_column_that_may_be_null() {
+    let server = SqlServer::start();
+    let mut session = server.session(
+        "CREATE TABLE a (code text UNIQUE); CREATE TABLE b (code text REFERENCES a (code) ON UPDATE CASCADE);
+         INSERT INTO a VALUES ('x'); INSERT INTO b VALUES ('x')",
+    );
+    assert_eq!(session.rows("UPDATE a SET code = NULL; UPDATE a SET code = 'y'; SELECT code FROM b"), "NULL");
+}
