@@ -6,7 +6,7 @@ use super::report::Report;
 use super::shape::Shapes;
 use super::table::{NAME_BYTES_MAX, field_mut};
 use crate::catalog::{
-    Catalog, Check, Deferral, Field, FieldKind, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction,
+    Catalog, Deferral, FieldKind, ForeignKeyMapping, IndexMapping, KeyConstraint, ReferentialAction,
 };
 
 /// Adds each `@foreignKey` to its field.
@@ -63,17 +63,6 @@ pub(super) fn index_mapping(directive: &str, each: DirectiveUse<'_>, report: &mu
         report.add(each.place(""), "sql-name", message);
     }
     mapping
-}
-
-/// Whether a catalog has any of them, a `@convert`, or a `@check` with arguments for SQL.
-pub(super) fn is_used(catalog: &Catalog) -> bool {
-    let is_mapped = |check: &Check| check.name.is_some() || check.condition.is_some();
-    let has_key = |field: &Field| field.foreign_key().is_some();
-    catalog.conversions.iter().any(|conversion| conversion.of_keys().is_some())
-        || catalog.embedded.iter().flat_map(|each| &each.checks).any(is_mapped)
-        || catalog.collections.iter().any(|each| {
-            !each.index_mappings.is_empty() || each.fields.iter().any(has_key) || each.checks.iter().any(is_mapped)
-        })
 }
 
 fn name(each: DirectiveUse<'_>, argument: &str, report: &mut Report<'_>) -> Option<String> {

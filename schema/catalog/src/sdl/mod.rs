@@ -37,7 +37,7 @@ mod table;
 
 pub use caller_value::{editable_text, escaped, stored_warnings, unescaped};
 pub use extension::without_extensions;
-pub use feature_level::is_extended;
+pub use feature_level::{is_annotated, is_extended};
 
 use crate::Catalog;
 use report::Report;
@@ -118,13 +118,20 @@ fn compile(
     Ok((catalog, warnings))
 }
 
-/// A stored catalog with its `@table`, `@column` and `@sql`, even if a member of an older release stored it without them.
+/// A stored catalog with its `@table`, `@column`, `@sql` and annotations, even if a member of an older release stored it
+/// without them.
 pub fn with_sql_names(mut catalog: Catalog) -> Catalog {
     let is_declared = ["@table", "@column", "@sql"].iter().any(|name| catalog.sdl.contains(name));
-    if is_declared && !table::is_used(&catalog) {
+    let lacks_names = is_declared && !table::is_used(&catalog);
+    if lacks_names || feature_level::may_lack_annotations(&catalog) {
         let sdl = std::mem::take(&mut catalog.sdl);
         if let Ok((declared, _)) = compile(&sdl, Some(&catalog), Origin::Stored) {
-            table::copy(&declared, &mut catalog);
+            if lacks_names {
+                table::copy(&declared, &mut catalog);
+            }
+            if is_annotated(&declared) {
+                feature_level::copy_annotations(&declared, &mut catalog);
+            }
         }
         catalog.sdl = sdl;
     }

@@ -27,7 +27,10 @@ pub(super) async fn check_applicable(
         let reason = "Older releases ignore @history, @ttl and @bucket.";
         feature_level::require(node, transaction, FeatureLevel::LIVE_DATA, reason).await.map_err(refused)?;
     }
-    if crate::sdl::is_extended(target) {
+    // Annotations do not wait for the last upgrade. After it they forbid going back, to a release that cannot edit them.
+    if crate::sdl::is_extended(target)
+        || crate::sdl::is_annotated(target) && node.members_below(FeatureLevel::EXTENDED_SDL).await?.is_empty()
+    {
         let reason = "Older releases do not understand @deprecated, type extensions, the length of a text, or these declarations of SQL.";
         feature_level::require(node, transaction, FeatureLevel::EXTENDED_SDL, reason).await.map_err(refused)?;
     }

@@ -83,6 +83,9 @@ async fn changes_that_an_outdated_member_would_corrupt_are_refused_until_it_is_g
         assert!(expected.iter().all(|part| refusal.contains(part)), "{to}: {refusal}");
         assert_eq!(stored_catalog(&database).await, before);
     }
+    let annotated = r#"type Tag @collection { id: ID! no: Int! @autoIncrement @sequence(kind: SERIAL)
+        name: String @unique(constraint: UNIQUE) note: Note @foreignKey }"#;
+    apply(&database, &format!("{NOTES} {annotated}")).await.unwrap();
     let put = answer(&database, r#"mutation { putKv(bucket: "b", key: "k", value: 1) { existed } }"#, json!({})).await;
     assert_eq!(put["errors"][0]["extensions"]["code"], "PRECONDITION_FAILED", "{put}");
     database.node().remove_member(outdated, soon()).await.unwrap();
